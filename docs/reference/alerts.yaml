@@ -18,6 +18,14 @@ groups:
         annotations:
           summary: Acknowledged data was missing at startup.
           description: Check the disk, and restore a backup if you need the data. A restart clears this report.
+      - alert: AkasaStoreCorrupt
+        expr: akasa_problems{problem="storeCorrupt"} > 0
+        labels:
+          severity: critical
+          problem: storeCorrupt
+        annotations:
+          summary: The store has corrupt data.
+          description: Check the disk. Stop the broker, and run `akasa repair` or restore a backup.
       - alert: AkasaQueueFull
         expr: akasa_problems{problem="queueFull"} > 0
         labels:

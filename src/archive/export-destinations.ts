@@ -8,6 +8,8 @@ import { type FoundDestination, queueEntries, readDestinations, readGroups, stre
 export interface DestinationExport {
   /** Returns null for a session that is not exported. */
   readonly clientIdOf: (session: number) => string | null;
+  /** See `StoreView.lacksJobsOf`. */
+  readonly lacksJobsOf: (queue: number) => boolean;
   /** Called once for each stream or queue with missing or corrupt messages. */
   readonly onMissing: (missing: MissingMessages) => void;
 }
@@ -135,5 +137,7 @@ async function* queueLines(found: FoundDestination, source: Source): AsyncGenera
       yield [{ kind: "queue-message", queue, offset, attempts: entry.failedAttempts, ...content }];
     }
   }
+  // A broker that has met the damage has already taken the lost jobs out of the counters.
+  if (source.lacksJobsOf(found.id)) left += found.queue?.lost ?? 0;
   if (left > 0) source.onMissing({ from: "queue", name: queue, messages: left });
 }

@@ -29,8 +29,8 @@ export const headLine: string = textOf({ kind: "akasa-export", version: archiveV
 const linesPerChunk = 1000;
 
 /**
- * Streams the data directory of a stopped broker as JSON lines, without line endings. Only client ids, cursors and
- * the queue entries of shared message bodies are held in memory.
+ * Streams the data directory of a stopped broker as JSON lines, without line endings. Memory grows with the
+ * number of sessions, but not with their queues.
  * @throws AkasaError `file_missing`, `store_locked`, `store_damaged`, `store_too_new`; `usage` if a multi-shard broker
  * was killed with messages in flight between shards
  */
@@ -67,9 +67,14 @@ export async function* exportLines(source: string | StoreView, reports: ExportRe
       onProgress(page.length);
     }
     const missing: MissingMessages[] = lost === 0 ? [] : [{ from: "sessions", messages: lost }];
-    if (view.omittedMessages > 0) missing.push({ from: "unknown", messages: view.omittedMessages });
+    const unknown = view.omittedMessages + (view.lostBytes > 0 ? 1 : 0);
+    if (unknown > 0) missing.push({ from: "unknown", messages: unknown });
     const clientIdOf = (session: number): string | null => (found.has(session) ? found.clientId(session) : null);
-    for await (const lines of destinationLines(journal, { clientIdOf, onMissing: (entry) => missing.push(entry) })) {
+    for await (const lines of destinationLines(journal, {
+      clientIdOf,
+      lacksJobsOf: (queue) => view.lacksJobsOf(queue),
+      onMissing: (entry) => missing.push(entry),
+    })) {
       for (const line of lines) yield textOf(line);
       onProgress(lines.length);
     }

@@ -1,4 +1,4 @@
-import type { LocalJournal, ReadStreams } from "../store/mod.ts";
+import type { LocalJournal, ReadStreams, StoreView } from "../store/mod.ts";
 import type { DestinationSource } from "./archive-line.ts";
 import type { OnProgress } from "./open-folder.ts";
 import { type FoundDestination, queueEntries, readDestinations, streamPages } from "./read-destinations.ts";
@@ -36,13 +36,14 @@ export interface DestinationSummaries {
 /** Summarizes all streams and queues. Reads their messages only if `verifies` is true. */
 export async function summarizeDestinations(
   { readStreamsOnce: read }: LocalJournal,
+  view: StoreView,
   { verifies = false, onProgress = () => {} }: { readonly verifies?: boolean; readonly onProgress?: OnProgress },
 ): Promise<DestinationSummaries> {
   const streams: StreamSummary[] = [];
   const queues: QueueSummary[] = [];
   for (const found of await readDestinations(read)) {
     const { id, definition, source, next: nextOffset, queue } = found;
-    const corruptMessages = verifies ? await countCorrupt(read, found, onProgress) : null;
+    const corruptMessages = verifies ? await countCorrupt(read, view, found, onProgress) : null;
     const common = { name: definition.name, filter: definition.filter, source, nextOffset, corruptMessages };
     if (queue === null) {
       const { first = nextOffset, bytes = 0, erased = 0 } = (await read({ kind: "extent", id })) ?? {};
@@ -56,7 +57,12 @@ export async function summarizeDestinations(
   return { streams, queues };
 }
 
-async function countCorrupt(read: ReadStreams, found: FoundDestination, onProgress: OnProgress): Promise<number> {
+async function countCorrupt(
+  read: ReadStreams,
+  view: StoreView,
+  found: FoundDestination,
+  onProgress: OnProgress,
+): Promise<number> {
   if (found.queue === null) {
     let lost = 0;
     for await (const page of streamPages(read, found)) {
@@ -70,5 +76,11 @@ async function countCorrupt(read: ReadStreams, found: FoundDestination, onProgre
     if (message !== null) intact++;
     onProgress(1);
   }
-  return Math.max(0, found.queue.messages + found.queue.deadLetters - intact);
+  return Math.max(
+    0,
+    found.queue.messages +
+      found.queue.deadLetters -
+      intact +
+      (view.lacksJobsOf(found.id) ? (found.queue.lost ?? 0) : 0),
+  );
 }

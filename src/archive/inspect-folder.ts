@@ -56,7 +56,7 @@ export async function inspectFolder(path: string, options: InspectOptions = {}):
     for await (const page of journal.queuedMessages({ isWanted, onLost })) onProgress(page.length);
   }
   if (view.omittedMessages > 0) onLost(view.omittedMessages);
-  const destinations = await summarizeDestinations(journal, options);
+  const destinations = await summarizeDestinations(journal, view, options);
   const sessions = [...totals.sessions.values()].toSorted(
     (one, other) => other.queuedBytes - one.queuedBytes || (one.clientId < other.clientId ? -1 : 1),
   );

@@ -18,8 +18,12 @@ export function describeMissing(missing: readonly MissingMessages[]): string {
 function describe(entry: MissingMessages): string {
   if (entry.from === "sessions") return `${entry.messages} queued messages of sessions or flows`;
   if (entry.from === "unknown") return `at least ${entry.messages} queued, retained or delayed messages`;
-  const tenant = tenantOf(entry.name);
-  const name = JSON.stringify(`${tenant === undefined ? "" : `${tenant}/`}${localName(entry.name)}`);
   const offsets = entry.from === "stream" ? ` between offsets ${entry.firstOffset} and ${entry.lastOffset}` : "";
-  return `${entry.messages} messages of ${entry.from} ${name}${offsets}`;
+  return `${entry.messages} messages of ${entry.from} ${quotedName(entry.name)}${offsets}`;
+}
+
+/** Returns the name of a stream or queue in quotes, with its tenant. */
+export function quotedName(name: string): string {
+  const tenant = tenantOf(name);
+  return JSON.stringify(`${tenant === undefined ? "" : `${tenant}/`}${localName(name)}`);
 }

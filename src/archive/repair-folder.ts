@@ -1,4 +1,5 @@
 import { holdsStore, loadRepair, type RepairResult, spaceName, type StoreLoss } from "../store/mod.ts";
+import { quotedName } from "./missing-messages.ts";
 import { checkDataFolder } from "./open-folder.ts";
 
 /** What the entries of each key space are to an operator. */
@@ -46,6 +47,8 @@ export function describeLoss(loss: StoreLoss): string {
     const part = loss.bytes === null ? loss.file : `${loss.bytes} bytes of ${loss.file}`;
     return `${part}: recent changes of any kind, so delivered messages may be sent again`;
   }
+  if (loss.kind === "jobs") return `jobs of queue ${quotedName(loss.queue)}: ${loss.count}`;
   const what = contents[spaceName(loss.space)] ?? "internal records";
-  return loss.kind === "entries" ? `${what}: ${loss.count}` : `${what}: ${loss.count} groups of up to 16 KB`;
+  if (loss.kind === "rows") return `${what}: ${loss.count} groups of up to 16 KB`;
+  return `${what}: ${loss.isLowerBound === true ? "at least " : ""}${loss.count}`;
 }

@@ -53,7 +53,7 @@ export { StripedMap, type StripedPage } from "./striped-map.ts";
 export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
 export { syncDirectory, syncDirectorySync } from "./sync-directory.ts";
 export { isSystemEntry, withoutSystemEntries } from "./system-entries.ts";
-export { systemReason } from "./system-reason.ts";
+export { systemCode, systemReason } from "./system-reason.ts";
 export {
   decodeText,
   encodingOf,

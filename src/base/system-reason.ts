@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { constants } from "node:os";
 import { dirname } from "node:path";
 import { isError } from "./is-error.ts";
 
@@ -15,9 +16,16 @@ const meanings: Readonly<Record<string, string>> = {
   EROFS: "the file system is read-only",
 };
 
+/** Returns the code of an error, such as `ENOENT`, or null. Node.js reports `EDQUOT` only by its number. */
+export function systemCode(error: unknown): string | null {
+  if (!isError(error)) return null;
+  if ("errno" in error && error.errno === -constants.errno.EDQUOT) return "EDQUOT";
+  return "code" in error ? String(error.code) : null;
+}
+
 /** Describes a file error, such as `EISDIR: it is a folder`. An unknown code is returned alone. */
 export function systemReason(error: unknown): string {
-  const code = isError(error) && "code" in error ? String(error.code) : "unknown reason";
+  const code = systemCode(error) ?? "unknown reason";
   const meaning = isMissingItself(error) ? "there is no such file" : meanings[code];
   return meaning === undefined ? code : `${code}: ${meaning}`;
 }

@@ -12,6 +12,9 @@ import type { Session } from "./session.ts";
  */
 export type WhenFull = "refuse" | "deliver" | "take";
 
+/** From this size on, finding the receivers first costs little in comparison. */
+const largeBytes = 64 * 1024;
+
 interface StoreAdmissionDependencies {
   readonly journal: Journal;
   readonly router: Router;
@@ -33,7 +36,10 @@ export class StoreAdmission {
   /** Returns true if the message needs a write that the store does not admit. */
   refuses(publication: Publication, topic: Topic, whenFull: WhenFull): boolean {
     const journal = this.#journal;
-    if (journal.admit("add", admissionBytes(publication)) === "admitted") return false;
+    let bytes = admissionBytes(publication);
+    // Admitting a large message reserves disk space for it.
+    if (bytes >= largeBytes && !publication.retain && !this.#needsStore(publication, topic)) bytes = 0;
+    if (journal.admit("add", bytes) === "admitted") return false;
     // Other nodes may have subscribers that a partitioned node does not know of.
     if (publication.qos > 0 && journal.state === "cut_off") return true;
     if (whenFull === "take" && journal.admit("buffer") === "admitted") return false;

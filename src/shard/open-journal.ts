@@ -2,6 +2,7 @@ import type { MessagePort } from "node:worker_threads";
 import { type Clock, type Logger, systemClock, Lease } from "../base/mod.ts";
 import { type Config, durabilityLevels } from "../config/mod.ts";
 import {
+  CommitReserve,
   type FlushPolicy,
   type FromStore,
   type Journal,
@@ -30,6 +31,10 @@ function flushPolicyOf(config: Config): FlushPolicy | null {
     // Write early rather than pause the publishers, or let them exceed the size limit unnoticed.
     bufferedBytesMax: Math.min(storeWaitingBytesMax() / 2, config.max_store_bytes / 8),
   };
+}
+
+function reserveOf({ data_dir }: Config, shardIndex: number | null, flushPolicy: FlushPolicy): CommitReserve {
+  return new CommitReserve({ folder: data_dir, shardIndex, flushPolicy, pace: systemClock });
 }
 
 async function openStore({ data_dir }: Config, logger: Logger): Promise<DiskStore> {
@@ -62,7 +67,7 @@ export async function openJournal(
   return new LocalJournal(
     store,
     { storeBytesMax: config.max_store_bytes },
-    { ...services, pace: systemClock, flushPolicy },
+    { ...services, pace: systemClock, flushPolicy, reserve: reserveOf(config, null, flushPolicy) },
   );
 }
 
@@ -99,5 +104,6 @@ export async function sharedJournal(
   // Shards exchange messages and sessions through the store, so they cannot keep events in memory.
   const flushPolicy = policy === null ? null : { ...policy, bufferedBytesMax: 0 };
   const SharedJournal = await loadSharedJournal();
-  return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, clock, pace: systemClock });
+  const reserve = flushPolicy === null || lease !== null ? null : reserveOf(config, shardIndex, flushPolicy);
+  return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, reserve, clock, pace: systemClock });
 }

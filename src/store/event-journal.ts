@@ -10,6 +10,7 @@ import {
   type WriteKind,
 } from "./admission.ts";
 import { BodyNumbers, type NumberRange } from "./body-numbers.ts";
+import type { CommitReserve } from "./commit-reserve.ts";
 import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
 import type { FlushPolicy } from "./flush-policy.ts";
@@ -19,13 +20,15 @@ import { StoredPage } from "./stored-page.ts";
 import type { StoreTime } from "./store-time.ts";
 import type { ReadStreams, StreamRequest } from "./streams/stream-request.ts";
 
-/** The clocks of an {@link EventJournal}. */
-export interface JournalClocks {
+/** Dependencies of an {@link EventJournal}. */
+export interface JournalDependencies {
   readonly clock: Clock;
   /** Clock for disk waits, which must continue when a test has stopped `clock`. Default: `clock`. */
   readonly pace?: Clock;
   /** Time base of stored timestamps. Default: derived from `clock`. */
   readonly time?: StoreTime;
+  /** Default: null, no disk space is reserved for large commits. */
+  readonly reserve?: CommitReserve | null;
 }
 
 /** Milliseconds for which lazy events may stay unwritten. Losing one only causes a redelivery. */
@@ -52,6 +55,7 @@ export class EventJournal implements Journal {
   protected ownCommitted = 0;
   readonly #sink: EventSink;
   readonly #pace: Clock;
+  readonly #reserve: CommitReserve | null;
   /** Null if every write is durable. */
   readonly #policy: FlushPolicy | null;
   /** True if events stay in memory until the flush interval ends, and acknowledgements do not wait for them. */
@@ -78,11 +82,16 @@ export class EventJournal implements Journal {
   /** Callers of {@link attempted}, which stop waiting when the store fails. */
   #attempting: (() => void)[] = [];
 
-  constructor(sink: EventSink, { clock, pace = clock, time }: JournalClocks, policy: FlushPolicy | null = null) {
+  constructor(
+    sink: EventSink,
+    { clock, pace = clock, time, reserve = null }: JournalDependencies,
+    policy: FlushPolicy | null = null,
+  ) {
     this.#policy = policy;
     this.#buffers = policy !== null && policy.bufferedBytesMax > 0;
     this.#sink = sink;
     this.#pace = pace;
+    this.#reserve = reserve;
     this.log = new EventLog(clock, time);
     // A search starts in the middle of a write, which `settled` must not start again.
     const findFree = (): Promise<NumberRange> => Promise.resolve().then(() => this.findFreeBodies());
@@ -137,7 +146,9 @@ export class EventJournal implements Journal {
 
   admit(kind: WriteKind, bytes: number = 0): WriteAdmission {
     const { condition } = this.#sink;
-    return condition === healthy ? "admitted" : this.admitIn(condition.state, kind, bytes);
+    return condition === healthy && (bytes === 0 || this.#isReserved(bytes))
+      ? "admitted"
+      : this.admitIn(condition.state, kind, bytes);
   }
 
   /** Applies the rule of a state. */
@@ -146,9 +157,19 @@ export class EventJournal implements Journal {
     if (rule === "within_backlog") return this.log.bytes + bytes < backlogBytesMax ? "admitted" : "backlog_full";
     if (rule !== "within_room") return rule;
     const { roomBytes } = this.#sink.condition;
-    if (bytes === 0 || roomBytes === roomBytesMax) return "admitted";
-    this.#lacksRoom = this.log.bytes + (this.#writing?.bytes.length ?? 0) + bytes > roomBytes;
+    if (bytes === 0) return "admitted";
+    this.#lacksRoom =
+      (roomBytes < roomBytesMax && this.#unwrittenBytes + bytes > roomBytes) || !this.#isReserved(bytes);
     return this.#lacksRoom ? "no_space" : "admitted";
+  }
+
+  get #unwrittenBytes(): number {
+    return this.log.bytes + (this.#writing?.bytes.length ?? 0);
+  }
+
+  /** A message can be written twice, for example as a retained and as a queued message. */
+  #isReserved(bytes: number): boolean {
+    return this.#reserve === null || this.#reserve.covers(this.#unwrittenBytes + bytes * 2);
   }
 
   isSafe(handle: number): boolean {
@@ -260,6 +281,7 @@ export class EventJournal implements Journal {
     this.#closing = true;
     this.#timer?.cancel();
     this.#flushTimer?.cancel();
+    if (this.#reserve !== null) await this.#reserve.release();
     await this.#sink.close();
   }
 
@@ -319,6 +341,7 @@ export class EventJournal implements Journal {
     this.#writing = null;
     this.advance(events.ticket);
     this.#handlesEnd = events.handlesEnd;
+    this.#reserve?.committed();
     this.log.recycle();
     this.#settle();
     this.onCommitted();

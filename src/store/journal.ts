@@ -17,6 +17,8 @@ export interface JournalStatistics {
   storeBytes: number;
   /** Gauge: acknowledged bytes that were missing from the end of the commit log at startup. Default: 0. */
   lostBytes?: number;
+  /** Gauge: 1 if the store has met corrupt data since startup. Default: 0. */
+  corrupt?: number;
 }
 
 /**

@@ -21,6 +21,8 @@ export {
   type WriteKind,
 } from "./admission.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
+export { CommitReserve } from "./commit-reserve.ts";
+export { freeBytes } from "./engine/folder-disk.ts";
 export { MessageSlab } from "./message-slab.ts";
 export type { RepairResult } from "./folder/repair-store.ts";
 export type { StoreLoss } from "./engine/salvage.ts";

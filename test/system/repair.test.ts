@@ -77,7 +77,7 @@ scenario("repair skips a corrupt log record, and keeps the records after it", as
 
 scenario("repair gives up a whole checkpoint only if it is forced, and then saves the log", async () => {
   const folder = await filled("killed");
-  for (const suffix of ["", "-wal", "-shm"]) rmSync(join(folder, "store", `checkpoint.sqlite${suffix}`));
+  for (const suffix of ["", "-wal"]) rmSync(join(folder, "store", `checkpoint.sqlite${suffix}`));
   const refused = await akasa("repair", folder).finished;
   assert.notEqual(refused.exitCode, 0);
   assert.match(refused.errors, /no row of the database is readable, so nothing was changed/);

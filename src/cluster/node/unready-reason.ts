@@ -1,6 +1,6 @@
 // Conditions that prevent a node from joining: an incompatible version, a full or failing disk, and clock skew.
-import { statfs } from "node:fs/promises";
 import { pause } from "../../base/mod.ts";
+import { freeBytes } from "../../store/mod.ts";
 import { skewMillisecondsMax, isClockOutlier } from "./clock-skew.ts";
 import { type ClusterState, replicasIn } from "./membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
@@ -84,10 +84,7 @@ const freeBytesMin = 16 * 1024 * 1024;
 export async function fullDisk(folder: string, state: ClusterState, index: number): Promise<string | null> {
   if (!hasFailoverTarget(state, index)) return null;
   // The directory does not exist before the first start.
-  const free = await statfs(folder).then(
-    ({ bavail, bsize }) => bavail * bsize,
-    () => Infinity,
-  );
+  const free = await freeBytes(folder);
   if (free >= freeBytesMin) return null;
   return `${folder}: the disk is full; waiting until ${freeBytesMin / 1024 / 1024} MB are free`;
 }

@@ -1,7 +1,7 @@
-import { mkdtemp, readdir, rmdir, unlink } from "node:fs/promises";
+import { readdir, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { headLine } from "../../archive/mod.ts";
-import type { Clock, Logger } from "../../base/mod.ts";
+import { type Clock, type Logger, randomToken } from "../../base/mod.ts";
 import { TaskWorker } from "../../runtime/mod.ts";
 import type { Config } from "../../config/mod.ts";
 
@@ -21,7 +21,7 @@ export type BackupAnswer =
 const program = new URL(`./backup-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 const prefix = ".backup-copy-";
 /** Matches only our temporary copies, not other files in the data directory such as an operator's backups. */
-const ownFolder = /^\.backup-copy-[A-Za-z0-9]{6}$/;
+const ownFolder = /^\.backup-copy-(?:[A-Za-z0-9]{6}|[\w-]{22})$/;
 
 /** Interval of the empty lines that keep the response alive while the thread works. */
 const keepAliveMilliseconds = 1000;
@@ -39,8 +39,8 @@ export async function* backupOf(
   logger: Logger,
   onLost?: (messages: number) => void,
 ): AsyncGenerator<Uint8Array> {
-  const parent = await mkdtemp(join(config.data_dir, prefix));
-  const workerData: BackupTask = { config, folder: join(parent, "copy") };
+  const folder = join(config.data_dir, `${prefix}${randomToken()}`);
+  const workerData: BackupTask = { config, folder };
   const worker = new TaskWorker<"more", BackupAnswer>({ program, name: "backup", workerData });
   try {
     // Respond immediately. The thread can take a second to start and longer to open a large store, and
@@ -60,7 +60,7 @@ export async function* backupOf(
     }
   } finally {
     await worker.terminate();
-    await removeCopy(parent);
+    await removeCopy(folder);
   }
 }
 

@@ -13,7 +13,7 @@ import { type CheckpointHeader, RunReader, type RunReaderOptions } from "./run-r
 import { RunWriter } from "./run-writer.ts";
 import type { OnCorrupt } from "./runs.ts";
 import { segmentsSchema, SegmentWriter } from "./segment-files.ts";
-import { openSqlite, pageBytes, translated } from "./sqlite.ts";
+import { openCheckpoint, pageBytes, translated } from "./sqlite.ts";
 
 /** The name of the database in the store's directory. */
 export const checkpointFile = "checkpoint.sqlite";
@@ -66,7 +66,7 @@ export interface ReadTransaction {
 
 /** Creates an empty checkpoint in a directory that has none. */
 export function createCheckpoint(folder: string, firstLog: number): void {
-  const database = openSqlite(join(folder, checkpointFile));
+  const database = openCheckpoint(join(folder, checkpointFile), "write");
   try {
     // A crash leaves a directory without a FORMAT file, which is discarded, so these statements need no journal.
     database.exec(`PRAGMA page_size = ${pageBytes}; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = OFF;`);
@@ -81,8 +81,12 @@ export function createCheckpoint(folder: string, firstLog: number): void {
 }
 
 /** Opens a read transaction, which sees no later commit. @throws AkasaError `store_damaged` */
-export function beginReading(path: string | URL, options: RunReaderOptions): ReadTransaction {
-  const database = openSqlite(path, { readOnly: true });
+export function beginReading(
+  path: string,
+  options: RunReaderOptions,
+  access: "snapshot" | "stopped" = "snapshot",
+): ReadTransaction {
+  const database = openCheckpoint(path, access);
   try {
     database.exec("PRAGMA cell_size_check = ON; BEGIN");
     const reader = new RunReader(database, options);
@@ -96,7 +100,7 @@ export function beginReading(path: string | URL, options: RunReaderOptions): Rea
 /** The connection that updates a checkpoint. See `Checkpoint` for the meaning of its calls. */
 export class CheckpointDatabase {
   readonly #folder: string;
-  readonly #onCorrupt: OnCorrupt | null;
+  readonly #readerOptions: RunReaderOptions;
   readonly #database: DatabaseSync;
   readonly #reader: RunReader;
   readonly #writer: RunWriter;
@@ -111,11 +115,11 @@ export class CheckpointDatabase {
     // SQLite would create an empty database.
     if (!existsSync(path)) throw damaged(`${checkpointFile} is missing`);
     this.#folder = folder;
-    this.#onCorrupt = onCorrupt;
-    this.#database = openSqlite(path);
+    this.#readerOptions = { segmentsFolder: folder, onCorrupt, unreadableRows: new Set() };
+    this.#database = openCheckpoint(path, "write");
     try {
       this.#database.exec(settings);
-      this.#reader = new RunReader(this.#database, { segmentsFolder: folder, onCorrupt });
+      this.#reader = new RunReader(this.#database, this.#readerOptions);
       this.#segments = new SegmentWriter(folder, this.#database);
       this.#writer = new RunWriter(this.#database, this.#reader, this.#segments);
     } catch (error) {
@@ -154,8 +158,8 @@ export class CheckpointDatabase {
       case "getMany":
         return this.#readerOf(call.snapshot).getMany(asBuffer(call.keys));
       case "openSnapshot": {
-        const options = { segmentsFolder: this.#folder, onCorrupt: this.#onCorrupt };
-        return void this.#snapshots.set(call.snapshot, beginReading(join(this.#folder, checkpointFile), options));
+        const snapshot = beginReading(join(this.#folder, checkpointFile), this.#readerOptions);
+        return void this.#snapshots.set(call.snapshot, snapshot);
       }
       case "closeSnapshot":
         this.#snapshots.get(call.snapshot)?.close();
@@ -270,10 +274,12 @@ export class CheckpointDatabase {
 
   #status(): CheckpointStatus {
     const { firstLog, segmentBytes } = this.#reader.header();
-    const path = join(this.#folder, `${checkpointFile}-wal`);
-    const writeAheadLog = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+    const sizeOf = (name: string): number => statSync(join(this.#folder, name), { throwIfNoEntry: false })?.size ?? 0;
+    const writeAheadLog = sizeOf(`${checkpointFile}-wal`);
     const unusedBytes = this.#pragma("freelist_count") * pageBytes + writeAheadLog + this.#segments.unusedBytes();
-    return { firstLog, bytes: this.#pragma("page_count") * pageBytes + segmentBytes, unusedBytes };
+    const databaseBytes = this.#pragma("page_count") * pageBytes;
+    const pendingBytes = Math.min(writeAheadLog, Math.max(0, databaseBytes - sizeOf(checkpointFile)));
+    return { firstLog, bytes: databaseBytes + segmentBytes, unusedBytes, pendingBytes };
   }
 
   #pragma(name: string): number {

@@ -69,6 +69,7 @@ const emptyRangeBytesMax = 64;
 /** Runs a {@link CheckpointDatabase} on this thread or on a thread of its own. */
 export class CheckpointHost implements Checkpoint {
   status: CheckpointStatus;
+  isCorrupt = false;
   readonly #folder: string;
   readonly #onCorrupt: OnCorrupt | null;
   readonly #onDamage: FailOnCorruption["onDamage"] | null;
@@ -85,7 +86,13 @@ export class CheckpointHost implements Checkpoint {
   /** @throws AkasaError `store_damaged` */
   constructor(folder: string, corruption: OnCorrupt | FailOnCorruption) {
     this.#folder = folder;
-    this.#onCorrupt = "onDamage" in corruption ? null : corruption;
+    this.#onCorrupt =
+      "onDamage" in corruption
+        ? null
+        : (key, omitted) => {
+            this.isCorrupt = true;
+            corruption(key, omitted);
+          };
     this.#onDamage = "onDamage" in corruption ? corruption.onDamage : null;
     const database = new CheckpointDatabase(folder, this.#onCorrupt);
     try {
@@ -199,6 +206,7 @@ export class CheckpointHost implements Checkpoint {
     } catch (error) {
       // A failure can roll deletions back.
       this.#emptyRanges = new Map();
+      this.isCorrupt ||= isDamage(error);
       if (isDamage(error)) this.#onDamage?.(error);
       throw error;
     }

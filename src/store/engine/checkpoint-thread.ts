@@ -1,6 +1,6 @@
 // The thread that reads and updates a broker's checkpoint, so that the disk never blocks the event loop.
 import { parentPort, workerData } from "node:worker_threads";
-import { freeBuffer, isError } from "../../base/mod.ts";
+import { freeBuffer, isError, systemCode } from "../../base/mod.ts";
 import { CheckpointDatabase } from "./checkpoint-database.ts";
 import type { ThreadCall, ThreadData, ThreadMessage } from "./checkpoint-host.ts";
 
@@ -20,7 +20,7 @@ parentPort?.on("message", ({ id, call }: ThreadCall) => {
     const bytes = result === null || "firstLog" in result ? null : "count" in result ? result.bytes : result;
     send({ kind: "result", id, result }, bytes === null ? [] : [bytes.buffer as ArrayBuffer]);
   } catch (error) {
-    const code = isError(error) && "code" in error ? String(error.code) : "";
+    const code = systemCode(error) ?? "";
     send({ kind: "error", id, code, message: isError(error) ? error.message : String(error) });
   }
   if (call.kind === "apply") freeBuffer(call.changes.buffer as ArrayBuffer);

@@ -11,6 +11,8 @@ export interface CheckpointStatus {
   readonly bytes: number;
   /** Disk space that {@link Checkpoint.shrink} can return to the file system. */
   readonly unusedBytes: number;
+  /** Disk space that emptying the write-ahead log will take, after a backup has kept it from being emptied. */
+  readonly pendingBytes?: number;
 }
 
 /** Reads a checkpoint. A page may be empty although the range has further entries. */
@@ -32,6 +34,8 @@ export interface CheckpointSnapshot extends CheckpointReader {
 export interface Checkpoint extends CheckpointReader {
   /** The result of the latest `finish` or `shrink`. */
   readonly status: CheckpointStatus;
+  /** True once a call has met corruption. Default: false. */
+  readonly isCorrupt?: boolean;
   /** @param transactionBytes the temporary disk space that the update may use */
   begin(transactionBytes: number): Promise<void>;
   /** Applies encoded entries with distinct keys in ascending order. May detach their buffer, but does not keep it. */

@@ -1,5 +1,6 @@
 import { assert } from "../../base/mod.ts";
 import type { Flush } from "./database.ts";
+import { isOutOfSpace } from "./disk-space.ts";
 import type { LogFile, LogFiles } from "./disk.ts";
 import { highWaterMark, type LogContents, recordHead, recordHeader } from "./log-records.ts";
 
@@ -26,6 +27,8 @@ export class CommitLog {
   readonly #older = new Map<number, number>();
   #handle: LogFile;
   #state: TailState = "intact";
+  /** The log as it was opened, until its end is durable. No record is appended before that. */
+  #unrecovered: LogContents | null = null;
   #size: number;
   #syncedSize: number;
   /** Bytes of the batches after the synced size. */
@@ -58,25 +61,22 @@ export class CommitLog {
     lastBatches: (bytes: number) => Buffer,
   ): Promise<CommitLog> {
     const numbers = [...contents.sizes.keys()];
-    for (const [file, size] of contents.sizes) {
-      if (size === 0 && contents.interrupted === null) continue;
-      const handle = await files.open(file);
-      try {
-        // After a kill, the tail may exist only in the page cache, which a failed fsync may have marked as clean.
-        if (contents.tail?.file === file) await handle.write([contents.tail.bytes], contents.tail.offset);
-        await handle.truncate(size);
-        await handle.sync();
-      } finally {
-        await handle.close();
-      }
-    }
+    // Even overwriting takes space on a copy-on-write file system, and a full disk must not prevent the start.
+    const unrecovered = await recover(files, contents).then(
+      () => null,
+      (error: unknown) => {
+        if (!isOutOfSpace(error)) throw error;
+        return contents;
+      },
+    );
     for (const file of await files.list()) if (file < (numbers[0] as number)) await files.remove(file);
     const last = numbers.at(-1) as number;
     // The name of an empty file may not be durable yet.
     const handle = await (contents.sizes.get(last) === 0 ? files.create(last) : files.open(last));
     const log = new CommitLog(files, handle, contents, lastBatches);
+    log.#unrecovered = unrecovered;
     // Otherwise every later start would report the same loss.
-    if (contents.interrupted?.lostBytes !== undefined) await log.#writeMark();
+    if (contents.interrupted?.lostBytes !== undefined && unrecovered === null) await log.#writeMark();
     return log;
   }
 
@@ -89,6 +89,10 @@ export class CommitLog {
 
   /** Appends a batch. An empty batch only flushes. */
   async append(batch: Buffer, flush: Flush): Promise<void> {
+    if (this.#unrecovered !== null) {
+      await recover(this.#files, this.#unrecovered);
+      this.#unrecovered = null;
+    }
     if (this.#state !== "intact") await this.#repair();
     const end = batch.length === 0 ? this.#size : this.#size + recordHead + batch.length;
     try {
@@ -189,5 +193,22 @@ export class CommitLog {
   #markSynced(): void {
     this.#syncedSize = this.#size;
     this.#unsyncedBytes = 0;
+  }
+}
+
+/** Cuts off an interrupted write, and makes the rest durable. */
+async function recover(files: LogFiles, contents: LogContents): Promise<void> {
+  for (const [file, size] of contents.sizes) {
+    if (size === 0 && contents.interrupted === null) continue;
+    const handle = await files.open(file);
+    try {
+      // After a kill, the tail may exist only in the page cache, which a failed fsync may have marked as clean.
+      if (contents.tail?.file === file && contents.tail.bytes.length > 0)
+        await handle.write([contents.tail.bytes], contents.tail.offset);
+      await handle.truncate(size);
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
   }
 }

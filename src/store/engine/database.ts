@@ -58,6 +58,10 @@ export interface Database extends DatabaseReader {
   readonly isDiskAlmostFull?: boolean;
   /** Bytes of durable writes that were missing when the database was opened. Default: 0. */
   readonly lostBytes?: number;
+  /** True if corrupt data has been found since the database was opened. Default: false. */
+  readonly isCorrupt?: boolean;
+  /** Bytes that may be written in order to free space, even if the disk is full. Default: unlimited. */
+  readonly rewriteBytes?: number;
   /** The size of the messages for which the disk has space in the next commit. Default: unlimited. */
   readonly roomBytes?: number;
   /**

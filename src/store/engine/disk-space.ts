@@ -5,7 +5,7 @@
 // * The *reserve* is a file that is released when another program has filled the disk.
 //
 // A quota is not part of the free space that a file system reports, so it is learned from the first write that fails.
-import { isError } from "../../base/mod.ts";
+import { isError, systemCode } from "../../base/mod.ts";
 import type { Volume } from "./disk.ts";
 
 const kilobyte = 1024;
@@ -36,6 +36,8 @@ export class DiskSpace {
   headroomBytes: number = headroom.most;
   /** The number of writes that have failed for lack of space. */
   failedWrites = 0;
+  /** Space that the checkpoint is bound to take, and that therefore does not count as free. Set by the owner. */
+  pendingBytes = 0;
   readonly #volume: Volume;
   /** Never shrinks, or a released reserve would count as free space. */
   #reserveBytes = 0;
@@ -67,10 +69,21 @@ export class DiskSpace {
     return Math.min(this.headroomBytes, Math.max(headroom.least, this.freeBytes));
   }
 
+  /** A transaction is committed to SQLite's write-ahead log, and the reserve must have space to copy it from there. */
+  get transactionBytesMax(): number {
+    return this.#reserveBytes * 0.375;
+  }
+
+  /** See `Database.rewriteBytes`. The rest of the free space is left to deletions. */
+  get rewriteBytes(): number {
+    return this.isFull ? this.freeBytes - this.#spent - this.#reserveBytes / 4 : this.roomBytes;
+  }
+
   /** Counts written bytes. Returns true if {@link measure} is due. */
   spend(bytes: number): boolean {
     this.#spent += bytes;
-    return this.#spent > this.#budget;
+    // A large commit may have a reserve of its own, which the last measurement has not seen.
+    return this.#spent > this.#budget || (!this.isFull && bytes > this.#reserveBytes / 2);
   }
 
   /** Updates the state, and restores the reserve if there is space for it. @param storeBytes the size of the store */
@@ -82,7 +95,11 @@ export class DiskSpace {
   /** Like {@link measure}, but without the large temporary write that tests a quota. */
   async refresh(storeBytes: number): Promise<void> {
     const reserved = (this.#reserved ??= await this.#volume.reserved());
-    const free = Math.min(await this.#volume.free(), Math.max(0, this.#quotaBytes - storeBytes - reserved));
+    const measure = async (): Promise<number> =>
+      Math.max(0, Math.min(await this.#volume.free(), this.#quotaBytes - storeBytes - reserved) - this.pendingBytes);
+    let free = await measure();
+    const isTight = free < this.headroomBytes * 2 + this.#spent * growthFactor;
+    if (isTight && (await this.releaseCommitReserves())) free = await measure();
     this.freeBytes = free;
     this.#spent = 0;
     const available = free + reserved + storeBytes;
@@ -97,6 +114,15 @@ export class DiskSpace {
     if (missing === 0 || (this.isFull && free - missing < this.#reserveBytes)) return;
     this.freeBytes -= missing;
     await this.#resize(this.#reserveBytes);
+    // A store that starts at its quota must not accept data without a reserve.
+    if (this.#reserved <= reserved && !this.isFull && (await this.#volume.lacksSpaceFor(missing))) {
+      await this.release(storeBytes);
+    }
+  }
+
+  /** See {@link Volume.releaseCommitReserves}. */
+  async releaseCommitReserves(): Promise<boolean> {
+    return (await this.#volume.releaseCommitReserves?.()) === true;
   }
 
   /**
@@ -110,6 +136,7 @@ export class DiskSpace {
     const isQuota = storeBytes !== null && (await this.#volume.free()) > this.headroomBytes;
     if (isQuota) this.#quotaBytes = storeBytes + reserved;
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved);
+    await this.releaseCommitReserves();
     if (reserved > 0) await this.#resize(0);
     this.freeBytes = isQuota ? reserved : await this.#volume.free();
     return reserved > 0;
@@ -157,6 +184,6 @@ function partOf(bytes: number, { divisor, least, most }: Record<keyof typeof hea
 export function isOutOfSpace(error: unknown): boolean {
   if (!isError(error)) return false;
   if (isError(error.cause) && isOutOfSpace(error.cause)) return true;
-  const code = "code" in error ? error.code : "";
+  const code = systemCode(error);
   return code === "ENOSPC" || code === "EDQUOT" || /no space left|quota exceeded/i.test(error.message);
 }

@@ -36,4 +36,6 @@ export interface Volume {
   reserved(): Promise<number>;
   /** Changes the size of the reserve. Never rejects: the reserve keeps its size if the disk has no space. */
   reserve(bytes: number): Promise<void>;
+  /** Frees the space that shards have reserved for large commits. Returns false if there was none. Never rejects. */
+  releaseCommitReserves?(): Promise<boolean>;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Random, SeededRandom } from "../../base/mod.ts";
@@ -17,7 +17,8 @@ import { DiskSpace } from "./disk-space.ts";
 import type { Volume } from "./disk.ts";
 import { Engine } from "./engine.ts";
 import { EntryList } from "./entries.ts";
-import { FolderLogFiles, FolderVolume } from "./folder-disk.ts";
+import { FolderLogFiles, FolderVolume, freeBytesOf } from "./folder-disk.ts";
+import { sqliteUri } from "./sqlite.ts";
 
 for (const [first, faults] of ["no other fault", "failing writes and fsyncs", "a full disk"].entries()) {
   test(`a crash at any disk call keeps a prefix of the writes and all durable ones, with ${faults}`, async () => {
@@ -237,4 +238,44 @@ test("an update that has lost its transaction cannot finish", async () => {
   await assert.rejects(checkpoint.finish(2), /interrupted/);
   assert.deepEqual([checkpoint.status.firstLog, await checkpoint.getMany([queuedKey(1, 1)])], [1, [null]]);
   await checkpoint.close();
+});
+
+test("a checkpoint that fails in the middle of a run leaves none of its entries to the next checkpoint", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const checkpoint = new CheckpointHost(folder.path, () => assert.fail("a run is corrupt"));
+  const write = async (key: Buffer): Promise<void> => {
+    await checkpoint.begin(Infinity);
+    await checkpoint.apply(new EntryList().put(key, Buffer.alloc(100)).bytes);
+    await checkpoint.finish(1);
+  };
+  const blockKey = (offset: number): Buffer => offsetKey(KeySpace.block, 1, offset);
+  await checkpoint.begin(Infinity);
+  await checkpoint.apply(new EntryList().put(blockKey(1), Buffer.of(1)).put(blockKey(3), Buffer.of(3)).bytes);
+  await checkpoint.finish(1);
+  await checkpoint.closeSegment(1);
+  const obstacle = join(folder.path, "segment-00000002");
+  mkdirSync(obstacle);
+  await assert.rejects(write(blockKey(2)));
+  rmdirSync(obstacle);
+  await write(queuedKey(1, 1));
+  const keys = (await readEntries(checkpoint, allKeys)).map(([key]) => key);
+  assert.deepEqual(keys, [queuedKey(1, 1), blockKey(1), blockKey(3)]);
+  await checkpoint.close();
+});
+
+test("free space is counted in fragments, not in the preferred size of a transfer", () => {
+  assert.equal(freeBytesOf({ blocks: 100, bavail: 10, bsize: 1 << 20, frsize: 4096 }), 40_960);
+});
+
+test("the URI of a database on a network share has no host", () => {
+  assert.equal(sqliteUri(new URL("file://nas/my data/db"), "immutable=1"), "file:////nas/my%20data/db?immutable=1");
+});
+
+test("the zeros in the reserve of an older version are replaced, because they compress", async () => {
+  using folder = testFolder();
+  const file = join(folder.path, "RESERVE");
+  writeFileSync(file, Buffer.alloc(300_000));
+  await new FolderVolume(folder.path).prepare();
+  assert.deepEqual([statSync(file).size, readFileSync(file).includes(Buffer.alloc(16))], [300_000, false]);
 });

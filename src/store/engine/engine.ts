@@ -2,6 +2,7 @@
 // the table to the checkpoint database in the background, and removes the log files that it covers.
 // docs/internals/store.md has the invariants, and what a crash does at each step.
 import { assert, memoryFraction, Semaphore } from "../../base/mod.ts";
+import { isDamage } from "../events/damaged.ts";
 import { cachedBytesMax, type Checkpoint } from "./checkpoint.ts";
 import { CommitLog } from "./commit-log.ts";
 import type { Database, DatabaseProblem, Flush, Page, ReadRequest, Snapshot } from "./database.ts";
@@ -21,6 +22,8 @@ export interface EngineParts {
   readonly space: DiskSpace;
   /** Called for a torn write from the previous run, which is ignored, and for a log that has lost its end. */
   readonly onInterrupted: (write: InterruptedWrite) => void;
+  /** Called every second. Once it returns false, another process owns the files, and the engine stops writing. */
+  readonly renewLock?: () => boolean;
   /** Size of the table at which a checkpoint begins. Default: 6 MB, or less with little memory. */
   readonly tableBytesMax?: number;
 }
@@ -68,6 +71,9 @@ export class Engine implements Database {
   /** Serializes the calls of the log. */
   readonly #writes = new Semaphore(1);
   readonly #tableBytesMax: number;
+  readonly #renewLock: () => boolean;
+  /** The error of all writes once another process has taken the lock. */
+  #lostLock: Error | null = null;
   #spareTable = new RecentChanges();
   #background: Background = { phase: "idle" };
   /** Why the last checkpoint has failed; null if it succeeded. */
@@ -86,6 +92,7 @@ export class Engine implements Database {
     this.#checkpoint = parts.checkpoint;
     this.#space = parts.space;
     this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
+    this.#renewLock = parts.renewLock ?? (() => true);
     this.#log = log;
     this.#layers = layers;
     this.#bytesSinceCheckpoint = this.#table.length;
@@ -114,12 +121,21 @@ export class Engine implements Database {
   }
 
   get problem(): DatabaseProblem | null {
-    if (this.#space.isFull) return { kind: "disk_full" };
+    if (this.#lostLock !== null) return { kind: "failing", error: this.#lostLock };
+    if (this.#space.isFull || isOutOfSpace(this.#failure?.error)) return { kind: "disk_full" };
     return this.#failure === null ? null : { kind: "failing", error: this.#failure.error };
   }
 
   get isDiskAlmostFull(): boolean {
     return this.#space.isAlmostFull;
+  }
+
+  get isCorrupt(): boolean {
+    return this.#checkpoint.isCorrupt === true;
+  }
+
+  get rewriteBytes(): number {
+    return this.#table.length < this.#tableBytesMax * backlogFactor ? this.#space.rewriteBytes : 0;
   }
 
   get roomBytes(): number {
@@ -135,6 +151,10 @@ export class Engine implements Database {
   /** The size of the table at which a checkpoint is due. */
   get #tableBytes(): number {
     return Math.min(this.#tableBytesMax, this.#bytesMax / tableDivisor, this.#space.workingBytes / tableDivisor);
+  }
+
+  get #transactionBytes(): number {
+    return Math.min(this.#tableBytes, this.#space.transactionBytesMax);
   }
 
   read(request: ReadRequest): Promise<Page> {
@@ -167,7 +187,11 @@ export class Engine implements Database {
   }
 
   async maintain(): Promise<void> {
-    if (this.#closing !== null) return;
+    if (this.#closing !== null || this.#lostLock !== null) return;
+    if (!this.#renewLock()) {
+      this.#lostLock = new Error("another process has taken the data folder; stop both processes, and start one");
+      return;
+    }
     this.#log.maintain();
     const isQuiet = this.#writesSinceMaintenance === 0;
     this.#writesSinceMaintenance = 0;
@@ -179,7 +203,10 @@ export class Engine implements Database {
       this.#space.isFull ||
       ++this.#quietSeconds % quietMeasureSeconds === 0
     ) {
-      await this.#writes.run(() => this.#space.measure(this.bytes));
+      // The test of a quota would take the space of a running checkpoint.
+      await this.#writes.run(() =>
+        this.#background.phase === "idle" ? this.#space.measure(this.bytes) : this.#space.refresh(this.bytes),
+      );
     }
     if (this.#background.phase !== "idle") return;
     const { bytes, unusedBytes } = this.#checkpoint.status;
@@ -234,13 +261,18 @@ export class Engine implements Database {
   }
 
   async #write(batch: Buffer, flush: Flush): Promise<void> {
+    if (this.#lostLock !== null) throw this.#lostLock;
     if (this.#space.isFull) await this.#reclaimSpace();
     else if (this.#table.length >= this.#tableBytes) await this.#makeRoom();
-    try {
-      await this.#log.append(batch, flush);
-    } catch (error) {
-      if (!isOutOfSpace(error) || !(await this.#space.release(this.bytes))) throw error;
-      await this.#log.append(batch, flush);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await this.#log.append(batch, flush);
+        break;
+      } catch (error) {
+        if (!isOutOfSpace(error) || attempt > 2) throw error;
+        const hadOwnReserve = attempt === 1 && (await this.#space.releaseCommitReserves());
+        if (!hadOwnReserve && !(await this.#space.release(this.bytes))) throw error;
+      }
     }
     this.#table.apply(batch);
     this.#bytesSinceCheckpoint += batch.length;
@@ -275,10 +307,12 @@ export class Engine implements Database {
   /** Freezes the table. Call only between two writes. Never rejects. */
   async #startCheckpoint(unused: "keep" | "shrink"): Promise<void> {
     assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
+    if (this.#lostLock !== null) return;
     this.#bytesSinceCheckpoint = 0;
     const { isFull, freeBytes, failedWrites } = this.#space;
     // Values that do not fit would use up the space that the log needs for further deletions.
-    const fits = !isFull || valueBytesOf(this.#table) * pageFactor + this.#tableBytes * 2 <= freeBytes;
+    const needed = isFull ? valueBytesOf(this.#table) * pageFactor : 0;
+    const fits = needed <= Math.max(this.#tableBytes, freeBytes - this.#tableBytes * 2);
     const changes = fits ? "all" : "deletions";
     try {
       // A checkpoint may become durable in parts, so the log must have all of its changes first. Only an attempt that
@@ -294,7 +328,7 @@ export class Engine implements Database {
     const isCancelled = (): boolean =>
       fits && ((this.#space.isFull && !isFull) || this.#space.failedWrites > failedWrites);
     const firstLog = fits ? this.#log.file : this.#checkpoint.status.firstLog;
-    const options = { firstLog, changes, isCancelled, transactionBytes: this.#tableBytes } as const;
+    const options = { firstLog, changes, isCancelled, transactionBytes: this.#transactionBytes } as const;
     this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, options, unused) };
   }
 
@@ -309,6 +343,7 @@ export class Engine implements Database {
     } catch (error) {
       await this.#noteFailure(error);
     }
+    this.#space.pendingBytes = this.#checkpoint.status.pendingBytes ?? 0;
     if (outcome === "written" && options.changes === "all") await this.#dropTable(frozen, options.firstLog);
     else this.#thaw(frozen);
     this.#background = { phase: "idle" };
@@ -344,8 +379,10 @@ export class Engine implements Database {
   }
 
   async #releaseReserveFor(error: unknown): Promise<void> {
+    if (isDamage(error)) return;
     // SQLite has a transaction both in its write-ahead log and in the database.
-    if (await this.#space.explains(error, this.#tableBytes * pageFactor * 2)) await this.#space.release(this.bytes);
+    if (await this.#space.explains(error, this.#transactionBytes * pageFactor * 2))
+      await this.#space.release(this.bytes);
   }
 
   #beginShrinking(): void {
@@ -358,7 +395,8 @@ export class Engine implements Database {
     try {
       await this.#checkpoint.startThread();
       for (let before = Infinity; this.#closing === null;) {
-        await this.#checkpoint.shrink(this.#tableBytes / 2);
+        await this.#checkpoint.shrink(Math.min(this.#tableBytes / 2, this.#transactionBytes));
+        this.#space.pendingBytes = this.#checkpoint.status.pendingBytes ?? 0;
         const { unusedBytes } = this.#checkpoint.status;
         const isCheckpointDue = this.#table.length >= this.#tableBytes && !this.#space.isFull;
         if (unusedBytes === 0 || unusedBytes >= before || isCheckpointDue) break;

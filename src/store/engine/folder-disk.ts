@@ -1,4 +1,6 @@
 // The log files and the reserve of a store on a real file system.
+import { randomBytes } from "node:crypto";
+import type { StatsFs } from "node:fs";
 import { constants, type FileHandle, open, readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../../base/mod.ts";
@@ -8,10 +10,23 @@ import type { LogFile, LogFiles, Volume } from "./disk.ts";
 const logName = /^log-(\d+)$/;
 const markFile = "SYNCED";
 
+/** The name of the reserve in a data directory. The reserves of commits add a hyphen and a number. */
+export const reserveFile = "RESERVE";
+const commitReserveName = /^RESERVE-\d+$/;
+
 /** Returns the free bytes of the file system that has a path; Infinity if they are unknown. */
-export async function freeBytes(path: string): Promise<number> {
-  const disk = await statfs(path).catch(() => null);
-  return disk === null || disk.blocks === 0 ? Infinity : disk.bavail * disk.bsize;
+export function freeBytes(path: string): Promise<number> {
+  return statfs(path).then(freeBytesOf, () => Infinity);
+}
+
+/** Blocks are counted in `frsize`, which older versions of Node.js lack. On virtiofs, `bsize` is 256 times as large. */
+export function freeBytesOf(disk: Pick<StatsFs, "blocks" | "bavail" | "bsize"> & { readonly frsize?: number }): number {
+  return disk.blocks === 0 ? Infinity : disk.bavail * (disk.frsize || disk.bsize);
+}
+
+/** Returns up to 1 MB with which to fill a file. A file system that compresses would store zeros in no space. */
+export function fillerBytes(bytes: number): Buffer {
+  return randomBytes(Math.min(bytes, 1024 * 1024));
 }
 
 /** The log files in a directory. */
@@ -88,7 +103,26 @@ export class FolderVolume implements Volume {
 
   constructor(folder: string) {
     this.#folder = folder;
-    this.#file = join(folder, "RESERVE");
+    this.#file = join(folder, reserveFile);
+  }
+
+  /** Removes the reserves of the last run's commits, and replaces the zeros of older versions. Never rejects. */
+  async prepare(): Promise<void> {
+    await this.releaseCommitReserves();
+    try {
+      await using file = await open(this.#file, "r+");
+      const { size } = await file.stat();
+      const { buffer } = await file.read(Buffer.alloc(16), 0, 16, Math.max(0, size - 16));
+      if (buffer.every((byte) => byte === 0) && (await this.free()) > size * 2) await fill(file, 0, size);
+    } catch {
+      // The first measurement creates a missing reserve.
+    }
+  }
+
+  async releaseCommitReserves(): Promise<boolean> {
+    const names = (await readdir(this.#folder).catch(() => [])).filter((name) => commitReserveName.test(name));
+    await Promise.allSettled(names.map((name) => rm(join(this.#folder, name))));
+    return names.length > 0;
   }
 
   free(): Promise<number> {
@@ -101,8 +135,7 @@ export class FolderVolume implements Volume {
       await using file = await open(path, "w", 0o600);
       // The space of a file without a name is freed even after a crash.
       await rm(path);
-      const zeros = Buffer.alloc(Math.min(bytes, 1024 * 1024));
-      for (let left = bytes; left > 0;) left -= (await file.write(zeros, 0, Math.min(left, zeros.length))).bytesWritten;
+      await fill(file, 0, bytes);
       return false;
     } catch (error) {
       return isOutOfSpace(error);
@@ -115,12 +148,23 @@ export class FolderVolume implements Volume {
 
   async reserve(bytes: number): Promise<void> {
     try {
+      // At its quota, btrfs can delete a file, but not truncate it.
+      const remove = (): Promise<void> => rm(this.#file, { force: true });
+      if (bytes === 0) return await remove();
       const size = await this.reserved();
       await using file = await open(this.#file, size > 0 ? "r+" : "w", 0o600);
       if (bytes <= size) await file.truncate(bytes);
-      else await file.write(Buffer.alloc(bytes - size), 0, bytes - size, size).catch(() => file.truncate(size));
+      else
+        await fill(file, size, bytes)
+          .catch(() => file.truncate(size))
+          .catch(remove);
     } catch {
       // The next write reports a full or failing disk.
     }
   }
+}
+
+async function fill(file: FileHandle, start: number, end: number): Promise<void> {
+  const bytes = fillerBytes(end - start);
+  for (let at = start; at < end;) at += (await file.write(bytes, 0, Math.min(end - at, bytes.length), at)).bytesWritten;
 }

@@ -39,7 +39,7 @@ export interface LogContents {
   /** The size of the valid part of each file, by number in ascending order. */
   readonly sizes: ReadonlyMap<number, number>;
   readonly interrupted: InterruptedWrite | null;
-  /** The last records, of which no record says that they were synced; null if the log is empty. */
+  /** The last records, of which neither a record nor the mark says that they were synced; null if the log is empty. */
   readonly tail: (RecordPosition & { readonly bytes: Buffer }) | null;
 }
 
@@ -84,6 +84,7 @@ export async function readLog(files: LogFiles, firstLog: number, apply: (batch: 
   for (let file = firstLog; file <= last; file++) {
     const path = files.pathOf(file);
     const bytes = await files.read(file).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === "EIO") throw damagedStore(path, "the disk cannot read a part of it", error);
       throw error.code === "ENOENT" ? damagedStore(path, "it is missing", error) : error;
     });
     // A file is synced before the next file gets a record.
@@ -93,6 +94,7 @@ export async function readLog(files: LogFiles, firstLog: number, apply: (batch: 
       offset = syncedSize;
       apply(batch);
     });
+    if (mark.file === file && mark.offset <= size) offset = Math.max(offset, mark.offset);
     if (size > 0) tail = { file, offset, bytes: bytes.subarray(offset, size) };
     sizes.set(file, size);
     if (size === bytes.length) continue;

@@ -6,8 +6,9 @@ import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
 import { corruptValue, isCorrupt } from "../events/value-checksum.ts";
 import type { Entry, Page, ReadRequest } from "./database.ts";
 import { asBuffer, compareKey, entryEnd, EntryList, keyAfter, keyAt, ownCopy, valueAt } from "./entries.ts";
-import { groupOf, type OnCorrupt, runBytesMax, runChecksum, salvageRun } from "./runs.ts";
+import { groupOf, type OnCorrupt, runBytesMax, runChecksum, salvageRun, skippableSpaces } from "./runs.ts";
 import { readBlock, type SegmentTotals } from "./segment-files.ts";
+import { isCorruptPage } from "./sqlite.ts";
 
 /** The single row of the table `header`, which every transaction rewrites. */
 export interface CheckpointHeader extends SegmentTotals {
@@ -29,6 +30,10 @@ export interface Run {
 /** Where a {@link RunReader} finds segments, and whom it notifies. */
 export interface RunReaderOptions {
   readonly segmentsFolder: string;
+  /** The descriptors of segments that are not in that directory, by number. */
+  readonly openSegments?: ReadonlyMap<number, number>;
+  /** Collects the ids of the rows that have a corrupt page, for all connections of a thread. */
+  readonly unreadableRows?: Set<number>;
   /** Null if a corrupt run or block fails the call with `store_damaged`, so that nothing is skipped or rewritten. */
   readonly onCorrupt: OnCorrupt | null;
 }
@@ -45,14 +50,20 @@ export class RunReader {
   readonly #from: StatementSync;
   readonly #lastFrom: StatementSync;
   readonly #large: StatementSync;
+  readonly #row: StatementSync;
+  /** These rows are not read again, because meeting a corrupt page makes SQLite's transaction read-only. */
+  readonly #unreadable: Set<number>;
 
   constructor(database: DatabaseSync, options: RunReaderOptions) {
     this.#database = database;
     this.#options = options;
     this.#from = database.prepare(`SELECT ${columns} FROM runs WHERE last >= ? ORDER BY last`);
     this.#from.setReturnArrays(true);
-    this.#lastFrom = database.prepare("SELECT last FROM runs WHERE last >= ? ORDER BY last");
+    this.#lastFrom = database.prepare("SELECT id, last FROM runs WHERE last >= ? ORDER BY last");
     this.#large = database.prepare("SELECT entries FROM runs WHERE id = ?");
+    this.#row = database.prepare(`SELECT ${columns} FROM runs WHERE id = ?`);
+    this.#row.setReturnArrays(true);
+    this.#unreadable = options.unreadableRows ?? new Set();
   }
 
   /** @throws AkasaError `store_damaged` */
@@ -73,8 +84,24 @@ export class RunReader {
 
   /** Returns the first run that ends at or after a key, or null. */
   runFrom(key: Buffer): Run | null {
-    const row = this.#from.get(key) as Row | undefined;
-    return row === undefined ? null : runOf(row);
+    if (this.#unreadable.size === 0) {
+      try {
+        const row = this.#from.get(key) as Row | undefined;
+        return row === undefined ? null : runOf(row);
+      } catch (error) {
+        if (!isCorruptPage(error)) throw error;
+      }
+    }
+    const indexed = this.#lastFrom.get(key);
+    if (indexed === undefined) return null;
+    const id = Number(indexed["id"]);
+    const row = this.#readRow(this.#row, id) as Row | null;
+    return row === null ? { id, last: bytesOf(indexed["last"]), checksum: 0, bytes: noKey } : runOf(row);
+  }
+
+  /** Returns true if a run is known to have a corrupt page. SQLite can neither read nor delete its row. */
+  isUnreadable({ id }: Run): boolean {
+    return this.#unreadable.has(id);
   }
 
   /** Returns the last key of the result of {@link runFrom}. Reads only the index. */
@@ -85,7 +112,13 @@ export class RunReader {
 
   /** Returns the verified entries of a run. Blocks are still pointers. @throws AkasaError `store_damaged` */
   entriesOf({ id, last, checksum, bytes }: Run): Buffer {
-    const entries = bytes ?? bytesOf(this.#large.get(id)?.["entries"]);
+    const column = bytes ?? this.#readRow(this.#large, id)?.["entries"];
+    if (this.#unreadable.has(id)) {
+      if (this.#options.onCorrupt === null || !skippableSpaces.has(last[0] ?? 0)) throw unreadableRun(last);
+      this.#options.onCorrupt(last, 1);
+      return noKey;
+    }
+    const entries = bytesOf(column);
     if (runChecksum(last, entries) === checksum) return entries;
     if (this.#options.onCorrupt === null) throw damaged(`checksum mismatch in ${spaceName(last[0] ?? 0)} entries`);
     const salvaged = salvageRun(last, entries);
@@ -93,10 +126,11 @@ export class RunReader {
     return salvaged.entries;
   }
 
-  /** Yields the entries of a group, like {@link entriesOf}. */
+  /** Yields the entries of a group, like {@link entriesOf}, but skips no unreadable row. */
   *entriesOfGroup(group: Buffer): Generator<Entry> {
     let run = this.runFrom(group);
     for (; run !== null && groupOf(run.last).equals(group); run = this.runFrom(keyAfter(run.last))) {
+      if (this.isUnreadable(run)) throw unreadableRun(run.last);
       const entries = this.entriesOf(run);
       for (let at = 0; at < entries.length; at = entryEnd(entries, at))
         yield [keyAt(entries, at), valueAt(entries, at)];
@@ -107,8 +141,7 @@ export class RunReader {
     const { gte, lt, limit, bytesMax, keysOnly = false } = request;
     const page = new EntryList(keysOnly ? 4096 : Math.min(bytesMax + 1024, runBytesMax));
     const pageTo = (next: Buffer | null): Page => ({ bytes: page.bytes, count: page.count, next });
-    for (const row of this.#from.iterate(gte) as Iterable<Row>) {
-      const run = runOf(row);
+    for (const run of this.#runsFrom(gte)) {
       const isLast = run.last.compare(lt) >= 0;
       if (isLast && (run.bytes === null || groupOf(run.last).compare(lt) >= 0)) break;
       if (keysOnly && run.bytes === null) page.put(run.last, noKey);
@@ -142,6 +175,35 @@ export class RunReader {
     return values.bytes;
   }
 
+  *#runsFrom(key: Buffer): Generator<Run> {
+    let run: Run | null = null;
+    if (this.#unreadable.size === 0) {
+      try {
+        for (const row of this.#from.iterate(key) as Iterable<Row>) yield (run = runOf(row));
+        return;
+      } catch (error) {
+        if (!isCorruptPage(error)) throw error;
+      }
+    }
+    // A scan ends at a corrupt page, so the remaining rows are looked up one by one.
+    for (let from = run === null ? key : keyAfter(run.last); (run = this.runFrom(from)); from = keyAfter(run.last)) {
+      if (run.last.compare(from) < 0) throw damaged("the index of the checkpoint database is corrupt");
+      yield run;
+    }
+  }
+
+  /** Returns null for an unreadable row. */
+  #readRow(statement: StatementSync, id: number): Record<string, unknown> | null {
+    try {
+      const row = this.#unreadable.has(id) ? undefined : statement.get(id);
+      if (row !== undefined) return row;
+    } catch (error) {
+      if (!isCorruptPage(error)) throw error;
+    }
+    this.#unreadable.add(id);
+    return null;
+  }
+
   /** Adds a run's entries in the range to a page. Returns the key at which to continue if the page is full. */
   #addEntries(page: EntryList, entries: Buffer, { gte, lt, limit, bytesMax, keysOnly }: ReadRequest): Buffer | null {
     let at = 0;
@@ -169,11 +231,16 @@ export class RunReader {
   #valueAt(entries: Buffer, at: number): Buffer {
     const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
     if (key[0] !== KeySpace.block) return value;
-    const block = readBlock(this.#options.segmentsFolder, key, value);
+    const block = readBlock(this.#options.segmentsFolder, key, value, this.#options.openSegments);
     if (this.#options.onCorrupt !== null) return block ?? corruptValue(1);
     if (block === null || isCorrupt(key, block)) throw damaged("a stream block is missing or corrupt");
     return block;
   }
+}
+
+/** Returns the error for a run with a corrupt page. */
+export function unreadableRun(last: Buffer): Error {
+  return damaged(`the checkpoint database is corrupt: a page of ${spaceName(last[0] ?? 0)} entries is unreadable`);
 }
 
 function runOf([id, last, checksum, entries]: Row): Run {

@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { assert } from "../../base/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { compareEntries, compareKey, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
-import type { CheckpointHeader, Run, RunReader } from "./run-reader.ts";
+import { type CheckpointHeader, type Run, type RunReader, unreadableRun } from "./run-reader.ts";
 import { cutIntoRuns, groupOf, isInGroup, runChecksum } from "./runs.ts";
 import type { SegmentWriter } from "./segment-files.ts";
 
@@ -60,6 +60,7 @@ export class RunWriter {
     }
     const stored = isTarget && run.bytes !== null ? this.#reader.entriesOf(run) : noEntries;
     const isChanged = this.#merge(stored, changes.subarray(start, end), header) || (isTarget && run.bytes === null);
+    if (isChanged && isTarget && this.#reader.isUnreadable(run)) throw unreadableRun(run.last);
     if (isChanged) this.#replace(isTarget ? run : null, key[0] as number, header);
     // The entries of an intact run are its own bytes.
     if (isChanged && isTarget && key[0] === KeySpace.block && stored !== run.bytes) {
@@ -73,6 +74,8 @@ export class RunWriter {
   /** Fills `#merged`. Returns false if the changes only delete keys that do not exist. */
   #merge(stored: Buffer, changes: Buffer, header: CheckpointHeader): boolean {
     const merged = this.#merged;
+    // A failed step leaves its entries behind.
+    merged.clear(stepBytesMax * 4);
     const isBlock = changes[entryHead] === KeySpace.block;
     let isChanged = false;
     let old = 0;

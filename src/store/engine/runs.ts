@@ -28,6 +28,14 @@ const messageSpaces: ReadonlySet<number> = new Set([
 /** Key spaces in which nothing else depends on an entry, so that a corrupt entry can be left out. */
 const independentSpaces: ReadonlySet<number> = new Set([KeySpace.retained, KeySpace.delayed, KeySpace.delivery]);
 
+/** Key spaces that are not read at the start, so that an unreadable row must not stop a running broker's readers. */
+export const skippableSpaces: ReadonlySet<number> = new Set([
+  KeySpace.queueMessage,
+  KeySpace.deadLetter,
+  KeySpace.blockIndex,
+  KeySpace.block,
+]);
+
 /** What is left of a corrupt run. */
 export interface SalvagedRun {
   readonly entries: Buffer;
@@ -41,6 +49,11 @@ export type OnCorrupt = (key: Buffer, omitted: number) => void;
 /** Returns true for a key space whose readers tolerate a corrupt value. */
 export function isMessageSpace(space: number): boolean {
   return messageSpaces.has(space);
+}
+
+/** Returns true for the key spaces of a work queue's messages. */
+export function isJobSpace(space: number): boolean {
+  return space === KeySpace.queueMessage || space === KeySpace.deadLetter;
 }
 
 /** Returns true for a key space whose corrupt entries cost only themselves. */

@@ -12,13 +12,15 @@ import { nextHeader, readRecords } from "./log-records.ts";
 import { type CheckpointHeader, RunReader } from "./run-reader.ts";
 import { intactEntries, isMessageSpace, runChecksum } from "./runs.ts";
 import { readBlock } from "./segment-files.ts";
-import { type PageRow, SqlitePages } from "./sqlite-pages.ts";
-import { openSqlite } from "./sqlite.ts";
+import { type PageRow, readDamagedFile, SqlitePages } from "./sqlite-pages.ts";
+import { openCheckpoint } from "./sqlite.ts";
 
 /** A part of a store that could not be read. */
 export type StoreLoss =
-  /** Single corrupt entries of a key space. */
-  | { readonly kind: "entries"; readonly space: number; readonly count: number }
+  /** Corrupt entries of a key space. A part in which the keys are lost too counts once, and sets `isLowerBound`. */
+  | { readonly kind: "entries"; readonly space: number; readonly count: number; readonly isLowerBound?: true }
+  /** Jobs and dead letters of a work queue, according to its counters. */
+  | { readonly kind: "jobs"; readonly queue: string; readonly count: number }
   /** Rows of a key space, each with any number of entries. */
   | { readonly kind: "rows"; readonly space: number; readonly count: number }
   /** Without its header, the checkpoint cannot say which rows are missing. */
@@ -42,7 +44,7 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
   const later = existing.filter((file) => file >= first);
   const numbers = new Set([first, ...later.flatMap((file) => (file > first ? [file - 1, file] : []))]);
   for (const file of [...numbers].toSorted((one, other) => one - other)) {
-    const bytes = await files.read(file).catch(() => null);
+    const bytes = await files.read(file).catch(() => orNull(() => readDamagedFile(files.pathOf(file))));
     if (bytes === null) losses.push({ kind: "log", file: files.pathOf(file), bytes: null });
     for (let offset = 0; bytes !== null && offset < bytes.length;) {
       const batches: Buffer[] = [];
@@ -66,7 +68,7 @@ interface Row {
 function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buffer, CheckpointHeader | null> {
   const path = join(folder, checkpointFile);
   using pages = existsSync(path) ? new SqlitePages(path) : null;
-  using database = pages && orNull(() => openSqlite(path, { readOnly: true }));
+  using database = pages && orNull(() => openCheckpoint(path, "stopped"));
   const options = { segmentsFolder: folder, onCorrupt: () => {} };
   const header = (database && orNull(() => new RunReader(database, options).header())) ?? (pages && headerIn(pages));
   const saved = new SavedRuns(folder);
@@ -78,7 +80,9 @@ function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buff
   if (saved.count === 0 && lacksRows()) losses.push({ kind: "checkpoint" });
   else if (header === null) losses.push({ kind: "header" });
   if (saved.count > certain) losses.push({ kind: "deletions", file: path });
-  for (const [space, count] of saved.corrupt) losses.push({ kind: "entries", space, count });
+  for (const [space, count] of saved.corrupt) {
+    losses.push({ kind: "entries", space, count, ...(saved.uncounted.has(space) && { isLowerBound: true }) });
+  }
   if (header !== null) losses.push(...saved.missing(header));
   return header;
 }
@@ -87,8 +91,10 @@ function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buff
 class SavedRuns {
   /** The number of corrupt entries, by key space. */
   readonly corrupt = new Map<number, number>();
+  /** The key spaces that have lost an unknown number of entries. */
+  readonly uncounted = new Set<number>();
   readonly #folder: string;
-  readonly #ids = new Set<number>();
+  readonly #ids = new RowIds();
   /** By key space. */
   readonly #rows = new Map<number, number>();
 
@@ -103,13 +109,13 @@ class SavedRuns {
   /** Yields the readable entries of each row that is new. */
   *add(rows: Iterable<Row>): Generator<Buffer> {
     for (const { id, checksum, entries, ...row } of rows) {
-      if (this.#ids.has(id)) continue;
-      this.#ids.add(id);
+      if (!this.#ids.add(id)) continue;
       const last = [row.last, lastKeyOf(entries)].find((key) => runChecksum(key, entries) === checksum);
       const space = (last ?? row.last)[0] as number;
       const run = last === undefined ? intactEntries(row.last, entries, "replace") : { entries, omitted: 0 };
       this.#rows.set(space, (this.#rows.get(space) ?? 0) + 1);
       if (run.omitted > 0) this.corrupt.set(space, (this.corrupt.get(space) ?? 0) + run.omitted);
+      if (run.omitted > 0) this.uncounted.add(space);
       // Even in an intact run, a value may have changed before the engine got it.
       yield intactOf(space === KeySpace.block ? withBlocks(run.entries, this.#folder) : run.entries, this.corrupt);
     }
@@ -159,14 +165,33 @@ function headerIn(pages: SqlitePages): CheckpointHeader | null {
 }
 
 /** A scan ends at a corrupt page, so this function scans the table and its index from both ends. */
-function rowIds(database: DatabaseSync): Set<number> {
-  const ids = new Set<number>();
+function* rowIds(database: DatabaseSync): Generator<number> {
+  const ids = new RowIds();
   for (const order of ["id", "id DESC", "last", "last DESC"]) {
-    orNull(() => {
-      for (const { id } of database.prepare(`SELECT id FROM runs ORDER BY ${order}`).iterate()) ids.add(Number(id));
-    });
+    try {
+      for (const { id } of database.prepare(`SELECT id FROM runs ORDER BY ${order}`).iterate()) {
+        if (ids.add(Number(id))) yield Number(id);
+      }
+    } catch {
+      // The caller reports what is missing.
+    }
   }
-  return ids;
+}
+
+/** A set that takes about two bytes for each of millions of consecutive ids. */
+class RowIds {
+  size = 0;
+  readonly #words = new Map<number, number>();
+
+  /** Returns false if the set already has the id. */
+  add(id: number): boolean {
+    const [index, bit] = [Math.floor(id / 30), 1 << (id % 30)];
+    const word = this.#words.get(index) ?? 0;
+    if ((word & bit) !== 0) return false;
+    this.#words.set(index, word | bit);
+    this.size++;
+    return true;
+  }
 }
 
 function withBlocks(pointers: Buffer, folder: string): Buffer {

@@ -44,14 +44,23 @@ interface OpenSegment {
   committedBytes: number;
 }
 
-/** Returns the block that a stored pointer refers to, or null if the pointer or the block is lost. */
-export function readBlock(folder: string, key: Buffer, stored: Buffer): Buffer | null {
+/**
+ * Returns the block that a stored pointer refers to, or null if the pointer or the block is lost.
+ * @param descriptors segments that are already open, by number
+ */
+export function readBlock(
+  folder: string,
+  key: Buffer,
+  stored: Buffer,
+  descriptors?: ReadonlyMap<number, number>,
+): Buffer | null {
   const pointer = openPointer(key, stored);
   if (pointer === null) return null;
   const block = Buffer.allocUnsafe(pointer.readUInt32BE(9));
+  const kept = descriptors?.get(pointer.readUInt32BE(1));
   let file: number;
   try {
-    file = openSync(pathOf(folder, pointer.readUInt32BE(1)), "r");
+    file = kept ?? openSync(pathOf(folder, pointer.readUInt32BE(1)), "r");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw error;
@@ -63,7 +72,7 @@ export function readBlock(folder: string, key: Buffer, stored: Buffer): Buffer |
     if ((error as NodeJS.ErrnoException).code === "EIO") return null;
     throw error;
   } finally {
-    closeSync(file);
+    if (kept === undefined) closeSync(file);
   }
 }
 

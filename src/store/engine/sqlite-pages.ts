@@ -78,6 +78,17 @@ export class SqlitePages implements Disposable {
     return number < 1 ? Buffer.alloc(pageBytes) : readPadded(file, offset, pageBytes);
   }
 
+  /** Finds the successor of an overflow page that has lost its link. Returns 0 if the pointer map does not know it. */
+  #overflowAfter(page: number): number {
+    for (let mapNumber = 2; mapNumber < this.#count; mapNumber += mapInterval) {
+      const map = this.#page(mapNumber);
+      for (let index = 0; index < Math.min(mapInterval - 1, this.#count - mapNumber); index++) {
+        if (map[index * 5] === Role.overflow && map.readUInt32BE(index * 5 + 1) === page) return mapNumber + 1 + index;
+      }
+    }
+    return 0;
+  }
+
   *#rowsOf(page: Buffer): Generator<PageRow> {
     if (page[0] !== tableLeaf) return;
     const cells = Math.min(page.readUInt16BE(3), (pageBytes - 8) / 2);
@@ -98,7 +109,7 @@ export class SqlitePages implements Disposable {
     for (let done = local, next = local < size ? page.readUInt32BE(at + local) : 0; next > 0 && done < size;) {
       const overflow = this.#page(next);
       done += overflow.copy(record, done, 4);
-      next = overflow.readUInt32BE(0);
+      next = overflow.readUInt32BE(0) || (done < size ? this.#overflowAfter(next) : 0);
     }
     return { id, columns: columnsOf(record) };
   }
@@ -129,6 +140,15 @@ function varint(bytes: Buffer, start: number): [value: number, end: number] {
     value = value * 128 + (byte & 127);
     if (byte < 128 || at === start + 8) return [value, at + 1];
   }
+}
+
+/** Reads a whole file, with zeros in the place of unreadable sectors. */
+export function readDamagedFile(path: string): Buffer {
+  using cleanup = new DisposableStack();
+  const file = cleanup.adopt(openSync(path, "r"), closeSync);
+  const bytes = Buffer.alloc(fstatSync(file).size);
+  for (let at = 0; at < bytes.length; at += pageBytes) readPadded(file, at, pageBytes).copy(bytes, at);
+  return bytes;
 }
 
 /** What is beyond the end of the file, or in an unreadable sector, reads as zeros. */

@@ -1,5 +1,7 @@
 // Opens SQLite databases, and translates SQLite's errors.
+import { statSync } from "node:fs";
 import type { DatabaseSync, DatabaseSyncOptions } from "node:sqlite";
+import { pathToFileURL } from "node:url";
 import { isError } from "../../base/mod.ts";
 import { damaged } from "../events/damaged.ts";
 
@@ -10,7 +12,7 @@ const ResultCode = { generic: 1, busy: 5, corrupt: 11, full: 13, notADatabase: 2
 const sharedMemorySize = 4874;
 
 /** Opens a database file, or creates it unless `readOnly` is set. */
-export function openSqlite(path: string | URL, options: DatabaseSyncOptions = {}): DatabaseSync {
+export function openSqlite(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   // Node.js 24 warns that the module is experimental when it is loaded. An operator can do nothing about that.
   const emitWarning = Object.getOwnPropertyDescriptor(process, "emitWarning") as PropertyDescriptor;
   Object.defineProperty(process, "emitWarning", { ...emitWarning, value: () => {} });
@@ -21,6 +23,41 @@ export function openSqlite(path: string | URL, options: DatabaseSyncOptions = {}
     Object.defineProperty(process, "emitWarning", emitWarning);
   }
   return new sqlite.DatabaseSync(path, options);
+}
+
+/**
+ * How a checkpoint is opened.
+ * * `write`: by its broker.
+ * * `snapshot`: for reading, in the process of its broker.
+ * * `stopped`: for reading, under a lock that keeps brokers away. Needs no free space.
+ */
+export type CheckpointAccess = "write" | "snapshot" | "stopped";
+
+/**
+ * Opens a checkpoint with the index of its write-ahead log in memory. By default, SQLite maps that index from a `-shm`
+ * file. Some file systems cannot do that, and on a full copy-on-write file system a write to it raises SIGBUS.
+ */
+export function openCheckpoint(path: string, access: CheckpointAccess): DatabaseSync {
+  const open = (query: string): DatabaseSync =>
+    openSqlite(sqliteUri(pathToFileURL(path), query), { readOnly: access !== "write" });
+  if (access === "stopped" && !statSync(`${path}-wal`, { throwIfNoEntry: false })?.size) return open("immutable=1");
+  if (process.platform === "win32") return openSqlite(path, { readOnly: access !== "write" });
+  // The connections of one process share the index.
+  if (access !== "stopped") return open("vfs=unix-excl");
+  // A read-only file cannot be locked exclusively, so this connection takes no locks.
+  const database = open("vfs=unix-none");
+  database.exec("PRAGMA locking_mode = EXCLUSIVE");
+  return database;
+}
+
+/** SQLite rejects a URI with a host, so the server of a UNC path becomes a part of the URI's path. */
+export function sqliteUri({ host, pathname }: URL, query: string): string {
+  return `file://${host === "" ? "" : `//${host}`}${pathname}?${query}`;
+}
+
+/** Returns true if a statement has met a corrupt or unreadable page. */
+export function isCorruptPage(error: unknown): boolean {
+  return (resultCodeOf(error) & 0xff) === ResultCode.corrupt;
 }
 
 /** Returns true if another connection holds the lock that a statement needed. */

@@ -1,5 +1,6 @@
+import { KeySpace } from "../events/store-keys.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import { entryEnd, EntryList, valueLength } from "./entries.ts";
+import { entryEnd, entryHead, EntryList, keyAt, valueLength } from "./entries.ts";
 import { noNode, type RecentChanges } from "./recent-changes.ts";
 
 /** Options of {@link writeCheckpoint}. */
@@ -54,6 +55,8 @@ function fillSlice(slice: EntryList, table: RecentChanges, first: number, change
   for (; node !== noNode && slice.length < sliceBytesMax && slice.count < sliceEntriesMax; node = table.next(node)) {
     const at = table.entryOf(node);
     if (changes === "all" || valueLength(bytes, at) < 0) slice.copy(bytes, at, entryEnd(bytes, at));
+    // The log keeps the new version of a rewritten block, so the segment of the old version can be freed already.
+    else if (bytes[at + entryHead] === KeySpace.block) slice.delete(keyAt(bytes, at));
   }
   return node;
 }

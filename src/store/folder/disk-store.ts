@@ -14,6 +14,7 @@ import { FolderLogFiles, FolderVolume } from "../engine/folder-disk.ts";
 import type { InterruptedWrite } from "../engine/log-records.ts";
 import type { OnCorrupt } from "../engine/runs.ts";
 import { damagedStore } from "../events/damaged-store.ts";
+import { isDamage } from "../events/damaged.ts";
 import { formatVersion } from "../events/event-type.ts";
 import { movePosition, positionEvent } from "../events/position-event.ts";
 import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
@@ -22,7 +23,7 @@ import type { JournalDatabase } from "../writer/journal-database.ts";
 import { type LogPosition, positionOf } from "../writer/restore.ts";
 import { createStore } from "./create-store.ts";
 import { migrationMarker, prepareDataFolder, storeFolder, writeFormat } from "./data-folder.ts";
-import { lockFile, lockStore } from "./store-lock.ts";
+import { lockFile, lockStore, type StoreLock } from "./store-lock.ts";
 
 /** Options of {@link DiskStore.open}. */
 export interface DiskStoreOptions {
@@ -38,6 +39,9 @@ export interface DiskStoreOptions {
    */
   readonly onDamage?: (error: AkasaError) => void;
 }
+
+/** The disk space that opening a store may take. */
+const openingBytes = 256 * 1024;
 
 const positionKey = spaceStart(KeySpace.position);
 
@@ -65,10 +69,10 @@ export class DiskStore implements JournalDatabase {
     try {
       if ((await prepareDataFolder(path)) !== formatVersion) await mkdir(folder, { recursive: true, mode: 0o700 });
       if (!existsSync(folder)) throw damagedStore(folder, "it is missing");
-      cleanup.use(lockStore(folder, "exclusive"));
+      const lock = cleanup.use(await lockStore(folder, "exclusive"));
       // Another process may have created or migrated the store before the lock was free.
       await makeCurrent(path, await prepareDataFolder(path), options);
-      return new DiskStore(path, await openEngine(path, options), cleanup.move(), options);
+      return new DiskStore(path, await openEngine(path, lock, options), cleanup.move(), options);
     } catch (error) {
       throw openingError(path, error);
     }
@@ -193,20 +197,28 @@ async function removeIfOnlyLock(folder: string): Promise<void> {
     });
 }
 
-async function openEngine(path: string, options: DiskStoreOptions): Promise<Engine> {
+async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptions): Promise<Engine> {
   const { onInterrupted = () => {}, onDamage } = options;
   const folder = join(path, storeFolder);
-  const space = new DiskSpace(new FolderVolume(path));
+  const volume = new FolderVolume(path);
+  await volume.prepare();
+  const space = new DiskSpace(volume);
   const open = async (): Promise<Engine> => {
     const checkpoint = new CheckpointHost(folder, onDamage ? { onDamage } : corruptionReporter(path, options));
-    const parts = { files: new FolderLogFiles(folder), checkpoint, space, onInterrupted };
+    const parts = {
+      files: new FolderLogFiles(folder),
+      checkpoint,
+      space,
+      onInterrupted,
+      renewLock: () => lock.renew(),
+    };
     return Engine.open(parts).catch(async (error: unknown) => {
       await checkpoint.close();
       throw error;
     });
   };
   return open().catch(async (error: unknown) => {
-    if (!isOutOfSpace(error) || !(await space.release(null))) throw error;
+    if (isDamage(error) || !(await space.explains(error, openingBytes)) || !(await space.release(null))) throw error;
     return open();
   });
 }

@@ -4,11 +4,13 @@ import { chown, mkdir, mkdtemp, readdir, rename, rm, stat } from "node:fs/promis
 import { join } from "node:path";
 import { AkasaError, silentLogger, syncDirectory, systemClock } from "../../base/mod.ts";
 import { EntryList } from "../engine/entries.ts";
+import { isJobSpace } from "../engine/runs.ts";
 import { salvage, type StoreLoss } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
 import { formatVersion } from "../events/event-type.ts";
+import { KeySpace } from "../events/store-keys.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
-import { repairCatalog, repairCursors } from "../streams/repair-catalog.ts";
+import { countLostJobs, repairCatalog, repairCursors } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
 import { corruptFolder, formatFile, levelFolder, prepareDataFolder, storeFolder, writeFormat } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
@@ -93,7 +95,7 @@ async function rebuild(
   read: Salvage,
   { force }: { readonly force: boolean },
 ): Promise<Omit<RepairResult, "originals">> {
-  using _ = lockStore(join(path, storeFolder), "exclusive");
+  using _ = await lockStore(join(path, storeFolder), "exclusive");
   await rm(join(path, stagingFolder), { recursive: true, force: true });
   const store = await DiskStore.open(join(path, stagingFolder));
   const writer = new StoreWriter(store, { storeBytesMax: Infinity }, { pace: systemClock, logger: silentLogger });
@@ -113,15 +115,22 @@ async function rebuild(
       const advice = "start the node, and it copies the data from its peers. If it has the last copy";
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }
+    const jobs = await countLostJobs(store.database);
     const renamed = await repairCatalog(store.database);
     await repairCursors(store.database);
     // This proves that a broker can start on the result.
     const { orphans } = await writer.restore();
     await store.flush();
-    return { losses, renamed, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
+    return { losses: withJobs(losses, jobs), renamed, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
   } finally {
     await writer.close();
   }
+}
+
+/** Exact numbers of jobs replace the numbers of corrupt parts, unless the counters of a queue may be lost too. */
+function withJobs(losses: readonly StoreLoss[], jobs: readonly StoreLoss[]): StoreLoss[] {
+  const isExact = jobs.length > 0 && !losses.some((loss) => "space" in loss && loss.space === KeySpace.destination);
+  return [...losses.filter((loss) => !(isExact && "space" in loss && isJobSpace(loss.space))), ...jobs];
 }
 
 /** The broker's user could not open files that root has created. */

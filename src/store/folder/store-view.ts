@@ -1,10 +1,9 @@
 // Reads a data directory without changing it, for inspect, export and backups. A view is a read transaction of the
 // checkpoint, with the log replayed in memory. Writes only change that memory.
 import { statSync } from "node:fs";
-import { access, constants, copyFile, link, mkdir, mkdtemp, readdir, rm, stat, symlink } from "node:fs/promises";
+import { access, constants, mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { pathToFileURL } from "node:url";
 import { AkasaError, nextTurn } from "../../base/mod.ts";
 import { beginReading, checkpointFile, type ReadTransaction } from "../engine/checkpoint-database.ts";
 import type { Database, DatabaseReader } from "../engine/database.ts";
@@ -13,14 +12,14 @@ import { FolderLogFiles } from "../engine/folder-disk.ts";
 import { readLog } from "../engine/log-records.ts";
 import { Overlay } from "../engine/overlay.ts";
 import { RecentChanges } from "../engine/recent-changes.ts";
-import type { OnCorrupt } from "../engine/runs.ts";
-import { segmentName } from "../engine/segment-files.ts";
+import { isJobSpace, type OnCorrupt } from "../engine/runs.ts";
 import { translated } from "../engine/sqlite.ts";
 import { damaged } from "../events/damaged.ts";
 import { formatVersion } from "../events/event-type.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
-import { checkFreeSpace, codeOf, levelFolder, prepareDataFolder, storeFolder } from "./data-folder.ts";
+import { codeOf, levelFolder, prepareDataFolder, storeFolder } from "./data-folder.ts";
 import { corruptionReporter, DiskStore, type DiskStoreOptions, openingError } from "./disk-store.ts";
+import { KeptSegments } from "./kept-segments.ts";
 import { lockStore } from "./store-lock.ts";
 
 /** An attempt on a running broker fails only if a checkpoint finishes during the same few milliseconds. */
@@ -32,6 +31,7 @@ interface Contents {
   readonly table: RecentChanges;
   /** Size on disk. */
   readonly bytes: number;
+  readonly lostBytes: number;
   /** See {@link StoreView.omittedMessages}. */
   readonly omitted: { messages: number; readonly runs: Buffer[] };
 }
@@ -77,12 +77,8 @@ export class StoreView implements AsyncDisposable {
         return new StoreView(path, view.#contents, resources.move());
       }
       const folder = join(path, storeFolder);
-      resources.use(lockStore(folder, "shared"));
-      const contents = await readContents(
-        path,
-        { ...options, segmentsFolder: folder, isStopped: true },
-        async () => {},
-      );
+      resources.use(await lockStore(folder, "shared"));
+      const contents = await readContents(path, options, null);
       resources.defer(() => contents.transaction.close());
       return new StoreView(path, contents, resources.move());
     } catch (error) {
@@ -91,24 +87,21 @@ export class StoreView implements AsyncDisposable {
   }
 
   /**
-   * Opens the data directory of a running broker.
+   * Opens the data directory of a broker that runs in this process.
    * @param segmentsFolder a path that does not exist yet. It gets hard links that keep the segments of streams from
    *   being deleted, and the caller removes it.
    * @throws AkasaError `file_unwritable`, `store_damaged`
    */
   static async ofRunning(path: string, segmentsFolder: string, options: DiskStoreOptions = {}): Promise<StoreView> {
-    const kept = new Map<string, "linked" | number>();
-    const keep = (end: number): Promise<void> => keepSegments(join(path, storeFolder), segmentsFolder, end, kept);
+    await using resources = new AsyncDisposableStack();
+    const segments = resources.use(new KeptSegments(join(path, storeFolder), segmentsFolder));
     try {
-      await mkdir(segmentsFolder, { mode: 0o700 });
       for (let attempt = 1; ; attempt++) {
         try {
           // The end of the log is usually incomplete, because the broker is writing it.
-          const reading = { ...options, onInterrupted: () => {}, segmentsFolder, isStopped: false };
-          const contents = await readContents(path, reading, keep);
-          const resources = new AsyncDisposableStack();
+          const contents = await readContents(path, { ...options, onInterrupted: () => {} }, segments);
           resources.defer(() => contents.transaction.close());
-          return new StoreView(path, contents, resources);
+          return new StoreView(path, contents, resources.move());
         } catch (error) {
           const isMoved = error instanceof AkasaError && codeOf(error.cause) === "ENOENT";
           if (!isMoved || attempt === attemptsMax) throw error;
@@ -122,6 +115,18 @@ export class StoreView implements AsyncDisposable {
   /** The number of corrupt messages found so far that no reader can report, because their keys are lost too. */
   get omittedMessages(): number {
     return this.#contents.omitted.messages;
+  }
+
+  /** Bytes of acknowledged writes that are missing from the end of the log. */
+  get lostBytes(): number {
+    return this.#contents.lostBytes;
+  }
+
+  /** Returns true if reads have found that a work queue has lost jobs or dead letters together with their keys. */
+  lacksJobsOf(queue: number): boolean {
+    return this.incompleteRuns.some(
+      (key) => isJobSpace(key[0] as number) && key.length >= 5 && key.readUInt32BE(1) === queue,
+    );
   }
 
   /** The last keys of the runs found so far that have lost entries together with their keys. */
@@ -149,77 +154,36 @@ async function shareLock(original: string, copy: string): Promise<void> {
   if (isLockable && process.platform !== "win32") await symlink(resolve(original, lock), join(copy, lock));
 }
 
-/** @param keep keeps the segments. The log is read afterwards, so it has the deletion of any segment that is gone */
-async function readContents(
-  path: string,
-  options: DiskStoreOptions & { readonly segmentsFolder: string; readonly isStopped: boolean },
-  keep: (nextSegment: number) => Promise<void>,
-): Promise<Contents> {
-  const { segmentsFolder, isStopped, onInterrupted } = options;
+/** @param segments null for a stopped broker */
+async function readContents(path: string, options: DiskStoreOptions, segments: KeptSegments | null): Promise<Contents> {
   const folder = join(path, storeFolder);
   const file = join(folder, checkpointFile);
   if (statSync(file, { throwIfNoEntry: false }) === undefined) throw damaged(`${checkpointFile} is missing`);
-  const url = pathToFileURL(file);
-  // SQLite then creates no files, so a read-only directory can be read too.
-  if (isStopped && !statSync(`${file}-wal`, { throwIfNoEntry: false })?.size) url.search = "immutable=1";
   const omitted: Contents["omitted"] = { messages: 0, runs: [] };
   const report = corruptionReporter(path, { ...options, onCorrupt: (messages) => (omitted.messages += messages) });
   const onCorrupt: OnCorrupt = (key, parts) => {
     if (parts > 0 && !omitted.runs.some((known) => known.equals(key))) omitted.runs.push(key);
     report(key, parts);
   };
-  const transaction = beginReading(url, { segmentsFolder, onCorrupt });
+  const transaction =
+    segments === null
+      ? beginReading(file, { segmentsFolder: folder, onCorrupt }, "stopped")
+      : beginReading(file, { segmentsFolder: segments.folder, openSegments: segments.descriptors, onCorrupt });
   try {
     const { reader, header } = transaction;
     reader.checkCounts(header);
-    await keep(header.nextSegment);
+    // The log is read afterwards, so it has the deletion of any segment that is gone.
+    await segments?.keep(header.nextSegment);
     const table = new RecentChanges();
     const { interrupted, sizes } = await readLog(new FolderLogFiles(folder), header.firstLog, (batch) =>
       table.apply(batch),
     );
-    if (interrupted !== null) onInterrupted?.(interrupted);
+    if (interrupted !== null) options.onInterrupted?.(interrupted);
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, statSync(file).size + header.segmentBytes);
-    return { transaction, table, bytes, omitted };
+    return { transaction, table, bytes, omitted, lostBytes: segments === null ? (interrupted?.lostBytes ?? 0) : 0 };
   } catch (error) {
     transaction.close();
     throw translated(error);
-  }
-}
-
-/**
- * Links the segments before a number into a directory, or copies them on a file system without hard links.
- * @param kept the segments of earlier calls; for a copy, its size
- */
-async function keepSegments(
-  from: string,
-  to: string,
-  end: number,
-  kept: Map<string, "linked" | number>,
-): Promise<void> {
-  const names = (await readdir(from)).filter((name) => Number(segmentName.exec(name)?.[1] ?? end) < end);
-  const unlinked: string[] = [];
-  for (const name of names.filter((each) => kept.get(each) !== "linked")) {
-    // Windows cannot delete a file while another name of it is open.
-    const linking = process.platform === "win32" ? Promise.reject(new Error()) : link(join(from, name), join(to, name));
-    await linking.then(
-      () => kept.set(name, "linked"),
-      (error: unknown) => codeOf(error) === "ENOENT" || unlinked.push(name),
-    );
-  }
-  const sizes = new Map<string, number>();
-  for (const name of unlinked) {
-    const size = (await stat(join(from, name)).catch(() => null))?.size;
-    if (size !== undefined && size !== kept.get(name)) sizes.set(name, size);
-  }
-  await checkFreeSpace(
-    to,
-    [...sizes.values()].reduce((sum, size) => sum + size, 0),
-  );
-  for (const [name, size] of sizes) {
-    await copyFile(join(from, name), join(to, name), constants.COPYFILE_FICLONE).catch((error: unknown) => {
-      if (codeOf(error) !== "ENOENT") throw error;
-    });
-    kept.set(name, size);
   }
 }
 

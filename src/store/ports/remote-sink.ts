@@ -74,6 +74,7 @@ export class RemoteSink implements EventSink {
         this.condition = conditionOf(message.state, message.roomBytes);
         this.statistics.storeBytes = message.storeBytes;
         this.statistics.lostBytes = message.lostBytes ?? 0;
+        this.statistics.corrupt = message.corrupt ?? 0;
         if (isFailing(message.state)) this.listener.failing();
         return undefined;
       case "queue":

@@ -4,7 +4,7 @@ import { roomBytesMax, type StoreState, type WriteAdmission, type WriteKind } fr
 import { numberBefore } from "../body-numbers.ts";
 import { initialSteps } from "../clock-steps.ts";
 import { asBuffer } from "../engine/entries.ts";
-import { EventJournal, type JournalClocks } from "../event-journal.ts";
+import { EventJournal, type JournalDependencies } from "../event-journal.ts";
 import type { EventSegment, ForwardedContent } from "../events/event-log.ts";
 import { LastTopic } from "../events/message-bytes.ts";
 import { readSingleEvent } from "../events/queue-entry.ts";
@@ -21,7 +21,7 @@ import { RetainedFollower } from "./retained-follower.ts";
 import type { FromStore, LivePage, SessionOwner, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
 
 /** Dependencies of a {@link SharedJournal}. */
-export interface SharedJournalDependencies extends JournalClocks {
+export interface SharedJournalDependencies extends JournalDependencies {
   /** The port to the `StoreServer`. */
   readonly port: StorePort<ToStore, FromStore>;
   /** This shard's zero-based index among the shards that share the store. */
@@ -87,9 +87,9 @@ export class SharedJournal extends EventJournal {
   #isInLivePage = false;
   #isClosed = false;
 
-  constructor({ port, shardIndex, lease = null, flushPolicy = null, ...clocks }: SharedJournalDependencies) {
+  constructor({ port, shardIndex, lease = null, flushPolicy = null, ...dependencies }: SharedJournalDependencies) {
     const sink = new RemoteSink(port);
-    super(sink, clocks, flushPolicy);
+    super(sink, dependencies, flushPolicy);
     this.#sink = sink;
     this.#lease = lease;
     this.#port = port;
@@ -105,7 +105,7 @@ export class SharedJournal extends EventJournal {
       if (!fsync) this.startFlushInterval();
       port.send({ kind: "live", id, events, fsync }, [events.buffer]);
     };
-    const pace = clocks.pace ?? clocks.clock;
+    const pace = dependencies.pace ?? dependencies.clock;
     this.#createSender = () => new LiveSender({ log: this.log, pace, send, onLate: () => this.commit() });
     this.#restored.promise.catch(() => {
       // The caller of `restore` receives the error. Without a caller, it does not matter.

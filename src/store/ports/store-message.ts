@@ -112,6 +112,8 @@ export type FromStore =
       readonly storeBytes: number;
       /** Absent if nothing was lost. */
       readonly lostBytes?: number;
+      /** Absent unless the store has met corrupt data. */
+      readonly corrupt?: number;
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }
   | { readonly kind: "streams"; readonly id: number; readonly response: StreamResponse }

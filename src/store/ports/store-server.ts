@@ -338,8 +338,8 @@ export class StoreServer implements SharedStore {
   #sendState({ port }: Client): void {
     const { state, statistics, roomBytes = roomBytesMax } = this.#writer;
     const room = roomBytes < roomBytesMax ? { roomBytes: Math.floor(roomBytes / Math.max(1, this.#clients.size)) } : {};
-    const { storeBytes, lostBytes = 0 } = statistics;
-    const loss = lostBytes > 0 ? { lostBytes } : {};
+    const { storeBytes, lostBytes = 0, corrupt = 0 } = statistics;
+    const loss = { ...(lostBytes > 0 && { lostBytes }), ...(corrupt > 0 && { corrupt }) };
     port.send({ kind: "state", state, storeBytes, ...room, ...loss });
   }
 

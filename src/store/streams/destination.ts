@@ -83,6 +83,8 @@ export interface QueueCounters {
   expired: number;
   /** Absent until the first purge. */
   purged?: number;
+  /** Messages that a recount has not found. Absent until the first loss, and reset by a repair. */
+  lost?: number;
   /** True if a message with an expiry interval was appended since the queue was last empty. */
   mayExpire: boolean;
   /** Incremented when a message in flight becomes available again. */

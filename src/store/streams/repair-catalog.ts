@@ -3,6 +3,7 @@ import type { TopicFilter } from "../../protocol/mod.ts";
 import { type Database, entriesOf, firstKey, getValue, pagesOf, readEntries } from "../engine/database.ts";
 import { deleteRange } from "../engine/delete-range.ts";
 import { EntryList } from "../engine/entries.ts";
+import type { StoreLoss } from "../engine/salvage.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
 import type { CatalogHead, CatalogValue, DefinitionCopy } from "./catalog.ts";
@@ -26,6 +27,21 @@ import {
   readJson,
   trimmedKey,
 } from "./stream-values.ts";
+
+/** Counts the messages that each queue has lost since the last repair. Call before {@link repairCatalog}. */
+export async function countLostJobs(database: Database): Promise<StoreLoss[]> {
+  const losses: StoreLoss[] = [];
+  const range = { ...spaceRange(KeySpace.destination), gte: idKey(KeySpace.destination, 1) };
+  for (const [key, stored] of await readEntries(database, range)) {
+    const value = readJson(key, stored) as CatalogValue;
+    if ("isDeleted" in value || "tailStart" in value.counters || groupOf(value) !== undefined) continue;
+    const { messages, deadLetters, lost = 0 } = value.counters;
+    const found = await countQueue(database, value.id, []);
+    const count = messages + deadLetters + lost - (found.messages + found.deadLetters - found.corrupt);
+    if (count > 0) losses.push({ kind: "jobs", queue: value.definition.name, count });
+  }
+  return losses;
+}
 
 /**
  * Rebuilds lost definitions and a lost head, and recounts all queues. Returns the definitions that had to be made up,
@@ -154,11 +170,16 @@ async function madeUpDestination(database: Database, id: number): Promise<Defini
 async function recounted(database: Database, id: number, counters: StoredQueueCounters): Promise<StoredQueueCounters> {
   const claims = await readEntries(database, { ...rangeOf(KeySpace.delivery, id), keysOnly: true });
   const claimed = claims.filter(hasOffset).map(([key]) => offsetOf(key));
-  const { lostClaims, next, ...sizes } = await countQueue(database, id, claimed);
+  const { lostClaims, next, corrupt: _, ...sizes } = await countQueue(database, id, claimed);
   const batch = new EntryList();
   for (const offset of lostClaims) batch.delete(offsetKey(KeySpace.delivery, id, offset));
   await database.write(batch, "later");
-  return { ...counters, ...sizes, next: Math.max(counters.next, next) };
+  return {
+    ...counters,
+    ...sizes,
+    ...(counters.lost !== undefined && { lost: 0 }),
+    next: Math.max(counters.next, next),
+  };
 }
 
 /** The stream still has the messages of lost references, so a consumer group starts over instead of missing them. */

@@ -234,6 +234,10 @@ export class StoredWorkQueue {
   /** Corrects the counters by the difference between the stored messages and the counters of the same instant. */
   correct(found: QueueSizes, counted: QueueSizes): void {
     for (const name of sizeNames) this.counters[name] += found[name] - counted[name];
+    this.counters.lost = Math.max(
+      0,
+      (this.counters.lost ?? 0) + counted.messages + counted.deadLetters - found.messages - found.deadLetters,
+    );
     // A lost message would block its key.
     this.#indexer = null;
     this.feed.omit("anything");

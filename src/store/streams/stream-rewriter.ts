@@ -34,6 +34,8 @@ export class StreamRewriter {
   readonly #stream: StoredStream;
   readonly #database: Database;
   #pass: Pass | null = null;
+  /** The number of the last rule whose space a pass has begun to free without a checkpoint. */
+  #freedRule = 0;
   /** The end of the stream at the last step. */
   #position: number;
 
@@ -48,8 +50,7 @@ export class StreamRewriter {
     const { position, erasure } = this.#stream.tail.committed;
     const appended = position - this.#position;
     this.#position = position;
-    // A rewrite needs space before it frees space.
-    if (erasure === undefined || this.#database.problem !== null) return false;
+    if (erasure === undefined || this.#database.problem?.kind === "failing") return false;
     const pass = (this.#pass ??= await this.#begin());
     if (pass === null) return false;
     let left = Math.min(stepBytes.most, stepBytes.least + appended * stepBytes.perAppended);
@@ -59,8 +60,7 @@ export class StreamRewriter {
       if (read === null) return false;
       left -= read;
     }
-    if (pass.rules.length > 0) {
-      await this.#database.scrub(this.#stream.id);
+    if (pass.rules.length > 0 && (await this.#scrub())) {
       await this.#stream.purges.rules.delete(this.#database, pass.rules);
     }
     this.#pass = null;
@@ -68,15 +68,32 @@ export class StreamRewriter {
   }
 
   async #begin(): Promise<Pass | null> {
-    const { id, tail, compaction, purges } = this.#stream;
+    const { tail, compaction, purges } = this.#stream;
     const [{ index }, { committedRules }] = [compaction, purges];
     const rules = committedRules.filter(({ before }) => before <= tail.committed.tailStart);
     if (rules.length === 0 && (index === null || index.garbageBytes < Math.max(garbageBytesMin, index.bytes / 2)))
       return null;
     // No block that this pass leaves in place may share a file with a purged message.
-    if (rules.length > 0) await this.#database.scrub(id);
+    const isScrubbed = rules.length === 0 || (await this.#scrub());
+    if (!isScrubbed) {
+      // This pass only frees space. The rules stay, so another pass follows once a checkpoint fits.
+      const last = rules.at(-1)?.number ?? 0;
+      if (last <= this.#freedRule) return null;
+      this.#freedRule = last;
+    }
     if (index !== null) index.garbageBytes = 0;
-    return { rules, offset: 0, end: tail.committed.tailStart };
+    return { rules: isScrubbed ? rules : [], offset: 0, end: tail.committed.tailStart };
+  }
+
+  /** Returns false if the disk is too full for a checkpoint. */
+  async #scrub(): Promise<boolean> {
+    try {
+      await this.#database.scrub(this.#stream.id);
+      return true;
+    } catch (error) {
+      if (this.#database.problem?.kind !== "disk_full") throw error;
+      return false;
+    }
   }
 
   /** Merges the next blocks into one block. Returns the bytes that it has read; null if the disk has no room. */
@@ -102,7 +119,8 @@ export class StreamRewriter {
       keptBytes = records.reduce((sum, { bytes }) => sum + bytes.length, keptBytes);
       read += block.records.length;
     }
-    if (keptBytes > (this.#database.roomBytes ?? Infinity)) return null;
+    // A rewrite needs space before it frees space.
+    if (keptBytes > Math.max(0, this.#database.rewriteBytes ?? Infinity)) return null;
     await this.#replace(merged, kept);
     pass.offset = to;
     return read;

@@ -1,5 +1,6 @@
 import type { Clock, Logger } from "../../base/mod.ts";
 import type { NumberRange } from "../body-numbers.ts";
+import type { CommitReserve } from "../commit-reserve.ts";
 import { EventJournal } from "../event-journal.ts";
 import type { EventSink } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
@@ -23,6 +24,8 @@ export interface LocalJournalDependencies {
   readonly pace?: Clock;
   /** Default: the policy of the level `local`. */
   readonly flushPolicy?: FlushPolicy;
+  /** Default: no disk space is reserved for large commits. */
+  readonly reserve?: CommitReserve;
 }
 
 /**
@@ -35,14 +38,14 @@ export class LocalJournal extends EventJournal {
   readonly #writer: StoreWriter;
 
   constructor(store: JournalDatabase, limits: LocalJournalLimits, services: LocalJournalDependencies) {
-    const { clock, logger, pace = clock, flushPolicy = localFlushPolicy } = services;
+    const { clock, logger, pace = clock, flushPolicy = localFlushPolicy, reserve = null } = services;
     const time = new StoreTime(clock);
     const writer = new StoreWriter(
       store,
       { ...limits, coalesces: flushPolicy.bufferedBytesMax > 0 },
       { pace, logger, time },
     );
-    super(new WriterSink(writer), { clock, pace, time }, flushPolicy);
+    super(new WriterSink(writer), { clock, pace, time, reserve }, flushPolicy);
     this.#writer = writer;
   }
 

@@ -576,8 +576,11 @@ export class StoreWriter {
   }
 
   #measure(): void {
-    const isResized = this.statistics.storeBytes !== this.#database.bytes;
+    // A replica replaces its corrupt store.
+    const corrupt = this.#database.isCorrupt === true && this.#store.reportsDamage !== true ? 1 : 0;
+    const isChanged = this.statistics.storeBytes !== this.#database.bytes || corrupt > (this.statistics.corrupt ?? 0);
+    this.statistics.corrupt = corrupt;
     this.statistics.storeBytes = this.#database.bytes;
-    if (this.#updateHealth() || isResized) this.listener.state();
+    if (this.#updateHealth() || isChanged) this.listener.state();
   }
 }

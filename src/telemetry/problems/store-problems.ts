@@ -13,6 +13,7 @@ type Name =
   | "storeFailing"
   | "storeAlmostFull"
   | "storeLostData"
+  | "storeCorrupt"
   | "queueFull"
   | "queueFailing"
   | "groupFailing"
@@ -41,6 +42,12 @@ export const storeProblems: ProblemRows<Name> = {
     remedy: "Check the disk, and restore a backup if you need the data. A restart clears this report.",
     find: ({ journal: { lostBytes = 0 } }) =>
       when(lostBytes > 0, { warning: "store: acknowledged data was missing at startup" }),
+  },
+  storeCorrupt: {
+    severity: "critical",
+    summary: "The store has corrupt data.",
+    remedy: "Check the disk. Stop the broker, and run `akasa repair` or restore a backup.",
+    find: ({ journal: { corrupt = 0 } }) => when(corrupt > 0, { warning: "store: corrupt data; run akasa repair" }),
   },
   queueFull: {
     severity: "critical",

@@ -261,6 +261,7 @@ const injectedStatistics: ProblemCase = async (site, see) => {
   assert.ok(shard && flow && destinations && stream);
   const acme = { file: "", lifetimeDays: 90, hasCertificate: true, failures: 0, isSynchronized: false };
   const changes = [
+    ["storeCorrupt", { journal: { ...journal, corrupt: 1 } }],
     ["storeLostData", { journal: { ...journal, lostBytes: 1 } }],
     ["eventLoopLate", { shards: [{ ...shard, loopDelayMax: 101 }] }],
     ["flowSlow", { flows: [{ ...flow, state: "running", oldestSeconds: 121 }] }],
