@@ -87,6 +87,16 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/bin/strace"),
   },
   {
+    debianPackage: "btrfs-progs",
+    usedFor: "tests of the store on btrfs",
+    isInstalled: () => spawnSync("mkfs.btrfs", ["-V"]).status === 0,
+  },
+  {
+    debianPackage: "e2fsprogs",
+    usedFor: "tests of the store on ext4",
+    isInstalled: () => spawnSync("mkfs.ext4", ["-V"]).status === 0,
+  },
+  {
     debianPackage: "iproute2",
     usedFor: "tests of clusters whose networks are cut",
     isInstalled: () => spawnSync("ip", ["-V"]).status === 0,

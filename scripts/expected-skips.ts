@@ -30,6 +30,7 @@ const expectedReasons: readonly (string | RegExp)[] = [
 
   // A setting of the host, which a container cannot change.
   "this machine has no IPv6",
+  /^the kernel cannot mount an image of /,
   "other users cannot read this checkout",
   /^needs \d{5} open files/,
 ];
