@@ -1,5 +1,6 @@
 // The inbox entries that the store's thread has passed to their shards without writing them.
 // docs/internals/live-forwarding.md has the protocol.
+import { assert } from "../../base/mod.ts";
 import { forwardedLayout } from "../events/event-type.ts";
 import { eventEnd, forwardedContent } from "../events/stored-event.ts";
 import type { InboxChange } from "../writer/read-forwarded.ts";
@@ -44,6 +45,7 @@ export class LiveInbox {
   #unwritten: SentPart[] = [];
   /** The numbers of the parts that were written after all. */
   readonly #written: Pick<SentPart, "first" | "count">[] = [];
+  #sentTo = 0;
 
   constructor(shardIndex: number, send: (page: LivePage) => void) {
     this.#shardIndex = shardIndex;
@@ -55,12 +57,17 @@ export class LiveInbox {
     return this.#written.length > 0;
   }
 
+  get hasUnwritten(): boolean {
+    return this.#unwritten.length > 0;
+  }
+
   add(part: SentPart): void {
     const { runs, batch, first } = part;
     const events = Buffer.allocUnsafeSlow(part.bytes);
     for (let run = 0, at = 0; run < runs.length; run += 2)
       at += batch.events.copy(events, at, runs[run], runs[run + 1]);
     this.#unwritten.push(part);
+    this.#sentTo = first + part.count - 1;
     this.#send({ kind: "live", first, events });
   }
 
@@ -79,6 +86,7 @@ export class LiveInbox {
 
   /** Removes the messages up to a number. The result deletes the written ones, and completes the others. */
   confirm(last: number): InboxWrite {
+    assert(last <= this.#sentTo, "a shard confirms only messages that it has received");
     const inbox: InboxChange[] = [];
     for (const { first, count } of takeUpTo(this.#written, last)) {
       for (let number = first; number < first + count; number++) {
@@ -138,9 +146,12 @@ function partsOf(events: Buffer): Map<number, Part> {
   return parts;
 }
 
-function takeUpTo<T extends { readonly first: number }>(parts: T[], last: number): T[] {
+function takeUpTo<T extends Pick<SentPart, "first" | "count">>(parts: T[], last: number): T[] {
   const end = parts.findIndex(({ first }) => first > last);
-  return parts.splice(0, end < 0 ? parts.length : end);
+  const taken = parts.splice(0, end < 0 ? parts.length : end);
+  const newest = taken.at(-1);
+  assert(newest === undefined || newest.first + newest.count - 1 <= last, "a shard confirms whole pages");
+  return taken;
 }
 
 function release(parts: readonly SentPart[]): void {

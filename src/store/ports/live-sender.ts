@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../base/mod.ts";
+import { assert, type Clock, type Timer } from "../../base/mod.ts";
 import { EventBytes } from "../events/event-bytes.ts";
 import type { EventLog } from "../events/event-log.ts";
 
@@ -71,7 +71,8 @@ export class LiveSender {
   complete(id: number, memory: ArrayBuffer): void {
     if (this.#spares.length < sparesMax && memory.byteLength <= spareBytesMax) this.#spares.push(memory);
     const index = this.#batches.findIndex((batch) => batch.id === id);
-    if (index >= 0) this.#unsafeBytes -= this.#batches.splice(index, 1)[0]?.bytes ?? 0;
+    assert(index >= 0, "a live batch becomes safe once");
+    this.#unsafeBytes -= this.#batches.splice(index, 1)[0]?.bytes ?? 0;
   }
 
   /** Makes the next segment complete all batches, so that they no longer wait for another shard. */

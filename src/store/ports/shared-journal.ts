@@ -1,4 +1,4 @@
-import type { Lease } from "../../base/mod.ts";
+import { assert, type Lease } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import { roomBytesMax, type StoreState, type WriteAdmission, type WriteKind } from "../admission.ts";
 import { numberBefore } from "../body-numbers.ts";
@@ -241,9 +241,11 @@ export class SharedJournal extends EventJournal {
   }
 
   protected override advance(ticket: number): void {
+    const { committed } = this;
     super.advance(ticket);
     if (this.#live === null) return;
     this.committed = Math.min(ticket, this.#live.safeTicket);
+    assert(this.committed >= committed, "no ticket completes before its live messages are safe");
     this.#confirm();
   }
 
@@ -361,6 +363,7 @@ export class SharedJournal extends EventJournal {
 
   #takeLivePage(): void {
     const { first, events } = this.#livePages.shift() as HeldPage;
+    assert(first > this.#takenLive && first > this.#taken, "live and written entries are delivered in inbox order");
     const bytes = asBuffer(events);
     this.onForwardedPage();
     this.#isInLivePage = true;

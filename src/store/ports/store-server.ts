@@ -1,4 +1,4 @@
-import { AkasaError, freeBuffer, type Lease } from "../../base/mod.ts";
+import { AkasaError, assert, freeBuffer, type Lease } from "../../base/mod.ts";
 import { isFailing, roomBytesMax } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
@@ -289,6 +289,9 @@ export class StoreServer implements SharedStore {
 
   #writeNext(): void {
     if (this.#writing !== null || this.#waiting.length === 0) return;
+    if (this.#waiting.some(({ forwards }) => forwards)) {
+      for (const { live } of this.#clients.values()) assert(live?.hasUnwritten !== true, "a stored inbox has no gap");
+    }
     this.#writing = this.#waiting;
     this.#waiting = [];
     this.#writer.write(this.#writing);
