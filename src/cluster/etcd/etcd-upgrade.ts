@@ -34,10 +34,12 @@ interface UpgradedNode {
   readonly server: number;
   readonly cluster: number | null;
   readonly installed: readonly string[] | undefined;
+  /** The full version of the running member. */
+  readonly running: string | null;
 }
 
-/** Earlier patches of 3.5 can leave a wrong member list in the database, which 3.6 then uses. */
-const safeStepVersion = "3.5.26";
+/** The oldest patches from which etcd supports the step to the next minor version. */
+const safeStepVersions = ["3.5.26", "3.6.11"];
 
 /** Long enough for a leader election and for DNS. */
 const contactMilliseconds = 15_000;
@@ -95,6 +97,7 @@ class Upgrade {
       const oldest = Math.min(...nodes.map(({ server }) => server));
       const node = nodes.find(({ server }) => server === oldest)?.name;
       if (node === undefined || oldest >= target) return;
+      for (const each of nodes) if (each.server === oldest) checkRunningPatch(each);
       nodes = await this.#retry(stepMilliseconds, () => this.#advance({ node, minor: oldest + 1 }));
       this.#options.onUpgraded(node, `3.${oldest + 1}`);
     }
@@ -127,7 +130,8 @@ class Upgrade {
       const version = await probeVersion(memberOf(this.#cluster, name).peer, { tls: client.settings.tls, clock });
       if (entry === undefined || version.kind !== "member") throw new Error(`${name} is not running`);
       if (version.isMigrating === true) throw new Error(`the etcd member of ${name} is migrating its data`);
-      return { ...version, name, installed: entry.etcdVersions };
+      const running = members.find(({ url }) => url === memberOf(this.#cluster, name).client)?.version ?? null;
+      return { ...version, name, running, installed: entry.etcdVersions };
     });
     return await Promise.all(nodes);
   }
@@ -141,14 +145,32 @@ class Upgrade {
   }
 }
 
+function oldestPatchOf(minor: number): string {
+  return safeStepVersions.find((version) => minorOf(version) === minor) ?? `3.${minor}`;
+}
+
+/** @throws AkasaError `usage` unless the running member may take the step to the next minor version */
+export function checkRunningPatch({ name, server, running }: Pick<UpgradedNode, "name" | "server" | "running">): void {
+  const needed = oldestPatchOf(server);
+  if (compareVersions(running ?? `3.${server}`, needed) >= 0) return;
+  const advice = `install ${needed} or a later patch as etcd-3.${server}, restart the node, and repeat the command`;
+  throw new AkasaError(
+    "usage",
+    `${name} runs etcd ${running ?? "of an unknown patch"}, which cannot be upgraded to 3.${server + 1}: ${advice}`,
+  );
+}
+
 /** @throws AkasaError `usage` unless the node has every version between its own and the target */
-function checkInstalled({ name, server, installed }: UpgradedNode, target: number): void {
+export function checkInstalled(
+  { name, server, installed }: Pick<UpgradedNode, "name" | "server" | "installed">,
+  target: number,
+): void {
   const refusal = (reason: string): AkasaError => new AkasaError("usage", `nothing was changed: ${name} ${reason}`);
   if (server > target) throw refusal(`runs etcd 3.${server}, and etcd cannot be downgraded`);
   if (server === target) return;
   if (installed === undefined) throw refusal("runs an earlier release; upgrade Akasa on all nodes first");
   for (let minor = server; minor <= target; minor++) {
-    const needed = minor === minorOf(safeStepVersion) ? safeStepVersion : `3.${minor}`;
+    const needed = minor < target ? oldestPatchOf(minor) : `3.${minor}`;
     if (installed.some((version) => minorOf(version) === minor && compareVersions(version, needed) >= 0)) continue;
     throw refusal(`lacks etcd ${needed} or a later patch; install it as etcd-3.${minor}, and restart the node`);
   }
