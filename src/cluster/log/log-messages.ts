@@ -104,6 +104,24 @@ export function readRange(answer: Buffer): LogEntries {
   return { entries: entries.toSorted((one, other) => one.revision - other.revision), revision };
 }
 
+/** `TxnRequest`: reads the changes of the `count` revisions that follow `after`. */
+export function history(keys: KeyRange, after: number, count: number): Pieces {
+  const read = (revision: number): Pieces => field(2, field(1, modified(keys, revision - 1, revision, "quorum")));
+  return Array.from({ length: count }, (_, index) => read(after + 1 + index)).flat();
+}
+
+/** Reads the response to {@link history}. */
+export function readHistory(answer: Buffer): LogEntries {
+  const entries: LogEntry[] = [];
+  let revision = 0;
+  for (const fields = new FieldReader(answer); fields.next();) {
+    if (fields.field === 1) revision = readHeader(fields.bytes).revision;
+    const range = fields.field === 3 ? inner(fields.bytes, 1) : null;
+    if (range !== null) entries.push(...readRange(range).entries);
+  }
+  return { entries, revision };
+}
+
 /** Keys with one prefix. */
 export interface KeyRange {
   readonly from: string;

@@ -69,7 +69,7 @@ const shrinkMilliseconds = 60_000;
  */
 export class LogRetention {
   /** The local replica; null while this node does not apply the log. Set by the owner. */
-  replica: Pick<ReplicatedWriter, "position" | "flushed" | "flush"> | null = null;
+  replica: Pick<ReplicatedWriter, "position" | "flushed" | "flush" | "statistics" | "state"> | null = null;
   /** True once this incarnation has started to register, and may report its progress. Set by the owner. */
   isJoined = false;
   /** The result of the latest check; null before the first one. */
@@ -80,6 +80,8 @@ export class LogRetention {
   #report = { time: -Infinity, usedBytes: 0, flushed: 0 };
   /** etcd logs a warning if the same compaction is requested twice. */
   #compactedTo = 0;
+  /** The size of the snapshot that the retained log saves a stopped node; see {@link budgetBytes}. */
+  #snapshotBytes = 0;
   /** Since when the log has been at its limit; null while there is room. */
   #fullSince: number | null = null;
   /** The failed attempts to clear the current alarm; null if there were none. */
@@ -165,7 +167,8 @@ export class LogRetention {
   #isReportDue(usage: EtcdUsage): boolean {
     const { usedBytes } = usage;
     this.#report.usedBytes = Math.min(this.#report.usedBytes, usedBytes);
-    const interval = usedBytes > budgetBytes(usage) ? reportMilliseconds.urgent : reportMilliseconds.normal;
+    const interval =
+      usedBytes > budgetBytes(usage, this.#snapshotBytes) ? reportMilliseconds.urgent : reportMilliseconds.normal;
     return this.#hasGrown(usage) || this.#options.clock.now() - this.#report.time >= interval;
   }
 
@@ -177,7 +180,7 @@ export class LogRetention {
   /** Reports this node's progress, and compacts the log as far as the reports of all nodes allow. */
   async #trim(usage: EtcdUsage): Promise<void> {
     const { membership, space, clients, clock, index } = this.#options;
-    const isOverBudget = usage.usedBytes > budgetBytes(usage);
+    const isOverBudget = usage.usedBytes > budgetBytes(usage, this.#snapshotBytes);
     if (isOverBudget) await space.deleteStaleParts();
     const before = await membership.read();
     const { replica } = this;
@@ -192,7 +195,10 @@ export class LogRetention {
     const state = await membership.read();
     const nodes = storageNodesIn(state);
     const replicas = nodes.map((node) => reportedBy(node, state));
-    await this.#compact(compactionRevision(replicas, usage), replicas);
+    // A longer log does not help a node that has already lost its part, and must not fill the disk.
+    const canReplay = replicas.some((each) => !each.isRunning && each.flushed >= this.#compactedTo);
+    this.#snapshotBytes = canReplay && replica.state === "open" ? replica.statistics.storeBytes : 0;
+    await this.#compact(compactionRevision(replicas, usage, this.#snapshotBytes), replicas);
     if (nodes.find((node) => state.nodes.has(node)) === index) await this.#shrinkIfDue(usage);
   }
 

@@ -9,11 +9,13 @@ import { fenceKind } from "./fence.ts";
 import { LogGaps } from "./log-gaps.ts";
 import {
   entryAt,
+  history,
   type LogEntry,
   newest,
   overwrite,
   putIf,
   readFirst,
+  readHistory,
   readOverwritten,
   readWatched,
   watch,
@@ -85,6 +87,15 @@ const distinctBytes = 64;
 /** Bytes of records that may be buffered for the follower before the watch is paused. */
 const waitingMax = 16 * 1024 * 1024;
 
+/**
+ * A follower that is further behind reads the log in pages. For each 1,000 revisions that a watch catches up, etcd
+ * loads all remaining revisions into memory and blocks writes meanwhile.
+ */
+const watchedRevisionsMax = 1000;
+
+/** Revisions per page. etcd allows 128 operations per transaction, and each revision has up to 512 KiB. */
+const pageRevisions = 32;
+
 const logKeys = { from: Prefix.log, to: prefixEnd(Prefix.log) };
 
 /** Timeout of an append. It can be shorter than other timeouts, because a retry detects a record that was committed. */
@@ -125,6 +136,8 @@ export class NodeLog {
   #delivering: Promise<void> = Promise.resolve();
   /** The log end that was last passed to {@link checkProgress}. */
   #seenEnd = 0;
+  /** The latest result of {@link end}. */
+  #knownEnd = 0;
   /** Checks since the late watch last delivered bytes, and the number of checks after which the watch is replaced. */
   #idleChecks = 0;
   #idleChecksAllowed = 1;
@@ -206,13 +219,14 @@ export class NodeLog {
 
   /** Returns the position of the latest record of any node. Retries until etcd responds; rejects once closed. */
   async end(): Promise<number> {
-    return readFirst(await this.#range(newest(logKeys)))?.revision ?? 0;
+    this.#knownEnd = readFirst(await this.#range(newest(logKeys)))?.revision ?? 0;
+    return this.#knownEnd;
   }
 
-  async #range(request: Pieces): Promise<Buffer> {
+  async #range(request: Pieces, method = "KV/Range"): Promise<Buffer> {
     while (!this.#closed) {
       const answer = await this.#attempt(
-        () => this.#options.client.callMethod("KV/Range", request),
+        () => this.#options.client.callMethod(method, request),
         () => {},
       );
       if (answer !== null) return answer;
@@ -284,6 +298,32 @@ export class NodeLog {
   #reopen: () => void = () => {};
 
   #open(follower: LogFollower): void {
+    if (this.#knownEnd - this.#receivedTo > watchedRevisionsMax) void this.#readPages(follower);
+    else this.#watch(follower);
+  }
+
+  async #readPages(follower: LogFollower): Promise<void> {
+    this.#stream = null;
+    try {
+      for (let end = this.#knownEnd; end - this.#receivedTo > watchedRevisionsMax;) {
+        const after = this.#receivedTo;
+        const { entries, revision } = readHistory(await this.#range(history(logKeys, after, pageRevisions), "KV/Txn"));
+        for (const entry of entries) {
+          // Unlike a watch, a page cannot skip a record.
+          this.skipTo(entry.revision - 1);
+          this.#arrived(entry, follower);
+        }
+        this.skipTo(after + pageRevisions);
+        end = revision;
+        if (this.#waiting > waitingMax) await this.#delivering;
+      }
+    } catch {
+      // The log is closed, or the revisions are compacted, which the watch handles.
+    }
+    if (!this.#closed) this.#watch(follower);
+  }
+
+  #watch(follower: LogFollower): void {
     const { client, clock } = this.#options;
     this.#reopen = () => this.#open(follower);
     const after = this.#receivedTo;

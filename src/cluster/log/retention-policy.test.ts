@@ -29,3 +29,13 @@ test("appends stop at half of the quota, and during the alarm", () => {
   assert.equal(roomBytes({ ...withinBudget, usedBytes: 400 }), 0);
   assert.equal(roomBytes({ ...withinBudget, hasAlarm: true }), 0);
 });
+
+test("the log is retained for a stopped node while it is smaller than the store and a quarter of the quota", () => {
+  const revisionAt = (usedBytes: number, storeBytes: number): number =>
+    compactionRevision(
+      [running(90), running(80), stopped(10)],
+      { ...withinBudget, quotaBytes: 8e9, usedBytes },
+      storeBytes,
+    );
+  assert.deepEqual([revisionAt(1e9, 2e9), revisionAt(1e9, 5e8), revisionAt(3e9, 9e9)], [10, 80, 80]);
+});

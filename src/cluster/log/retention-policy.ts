@@ -9,11 +9,15 @@ export interface ReplicaPosition {
 }
 
 /** etcd maps its database into memory, so the retained log counts towards a machine's memory use. */
-const budgetBytesMax = 128 * 1024 * 1024;
+const baseBudgetBytes = 128 * 1024 * 1024;
 
-/** Bytes of log that are retained for a stopped node. */
-export function budgetBytes({ quotaBytes }: Pick<EtcdUsage, "quotaBytes">): number {
-  return Math.min(budgetBytesMax, quotaBytes / 4);
+/**
+ * Bytes of log that are retained for a stopped node. The log is worth keeping while it is smaller than the snapshot
+ * that would replace it, so a node never copies more than it has missed, unless the quota forces it to.
+ * @param snapshotBytes the size of the store if a node needs the log; otherwise 0
+ */
+export function budgetBytes({ quotaBytes }: Pick<EtcdUsage, "quotaBytes">, snapshotBytes = 0): number {
+  return Math.min(Math.max(baseBudgetBytes, snapshotBytes), quotaBytes / 4);
 }
 
 /**
@@ -28,9 +32,9 @@ export function roomBytes({ quotaBytes, usedBytes, hasAlarm }: EtcdUsage): numbe
  * The revision up to which the log can be compacted. Within the budget, the log is retained for all storage nodes.
  * Beyond it, stopped nodes lose their part, but only as far as a majority has flushed: the log is the only other copy.
  */
-export function compactionRevision(replicas: readonly ReplicaPosition[], usage: EtcdUsage): number {
+export function compactionRevision(replicas: readonly ReplicaPosition[], usage: EtcdUsage, snapshotBytes = 0): number {
   const positions = replicas.map(({ flushed }) => flushed).toSorted((one, other) => other - one);
-  if (usage.usedBytes <= budgetBytes(usage)) return positions.at(-1) ?? 0;
+  if (usage.usedBytes <= budgetBytes(usage, snapshotBytes)) return positions.at(-1) ?? 0;
   const ofMajority = positions[Math.floor(positions.length / 2)] ?? 0;
   return Math.min(ofMajority, ...replicas.flatMap(({ flushed, isRunning }) => (isRunning ? [flushed] : [])));
 }
