@@ -4,7 +4,8 @@ import type { HookRunner } from "../hooks/mod.ts";
 import { localName, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import type { Topic, TopicRefusal } from "../router/mod.ts";
 import { DeniedAction, dropUnhandled, Limit, type Session } from "../session/mod.ts";
-import { publishAndAcknowledge, refusePublish } from "./acknowledge-publish.ts";
+import type { Publication } from "../store/mod.ts";
+import { publishAndAcknowledge, type PublishOrigin, refusePublish } from "./acknowledge-publish.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
 import { publishThroughHooks } from "./hooked-publish.ts";
@@ -159,12 +160,27 @@ function publish(connection: Connection, session: Session, frame: PublishFrame, 
     session.tenant.messagesReceived++;
     session.tenant.payloadBytesReceived += frame.payloadEnd - frame.payloadStart;
   }
-  const { hooks, dispatcher } = context.dependencies;
+  const { hooks, dispatcher, claims } = context.dependencies;
   if (dispatcher.recordsUserNames) live.userName = connection.identity.userName ?? "";
   if (frame.retain && context.settings.checksRetainedSource) live.author = context.retainedAuthors.of(connection);
   if (hooks.publishes && isHooked(hooks, topic)) return publishThroughHooks(connection, session, frame, topic);
+  const { qos, packetId } = frame;
+  const reachable = qos === 0 || claims === null ? null : claims.reachable(topic);
+  if (reachable !== null) return publishAfter(reachable, connection, session, { qos, packetId }, live.keep());
   publishAndAcknowledge(connection, session, frame, live, topic);
   return null;
+}
+
+function* publishAfter(
+  wait: Promise<void>,
+  connection: Connection,
+  session: Session,
+  origin: PublishOrigin,
+  publication: Publication,
+): PacketSteps {
+  yield wait;
+  const topic = connection.context.dependencies.router.topics.findName(publication.topic.name);
+  publishAndAcknowledge(connection, session, origin, publication, topic);
 }
 
 /** Returns whether any hook matches the topic. The result is cached in the topic. */

@@ -98,7 +98,8 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
     reasonCodes.push(code);
   }
   // Messages published on any shard after the SUBACK must reach the subscriber.
-  const propagated = claims === null ? null : claims.propagated();
+  const needsProof = session.persistent && reasonCodes.some((code) => code !== ReasonCode.success && !isFailure(code));
+  const propagated = (needsProof ? claims?.confirmed() : claims?.propagated()) ?? null;
   if (propagated !== null) yield propagated;
   const ofReason = reason === null ? noProperties : { reasonString: reason };
   const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };

@@ -74,15 +74,26 @@ function checkAndFinish(
   const needsCheck =
     connection.context.settings.checksRewrittenTopics && isPublished && message.routedTopic !== topic.name;
   const refusal = needsCheck ? authorizeTarget(connection, rightOf(message)) : null;
-  if (!(refusal instanceof Promise)) {
+  const reachable = isPublished && origin.qos > 0 ? reachableFor(connection, message, topic) : null;
+  if (!(refusal instanceof Promise) && reachable === null) {
     finish(connection, session, origin, message, topic, refusal ?? verdict);
     return null;
   }
   message.keep();
   // `origin` may be the shard's scratch frame, which the next packet overwrites.
   const { qos, packetId } = origin;
-  const check = { target: message.topic, refusal, verdict };
+  const check = {
+    target: message.topic,
+    refusal: Promise.all([refusal, reachable]).then(([result]) => result),
+    verdict,
+  };
   return finishAfterCheck(connection, session, { qos, packetId }, message, topic, check);
+}
+
+/** See `SessionClaims.reachable`. */
+function reachableFor({ context }: Connection, { routedTopic }: HookMessage, topic: Topic): Promise<void> | null {
+  const { claims, router } = context.dependencies;
+  return claims?.reachable(routedTopic === topic.name ? topic : router.topics.findName(routedTopic)) ?? null;
 }
 
 /** An asynchronous check of a rewritten topic, and the verdict that applies if the check passes. */

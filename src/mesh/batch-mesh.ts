@@ -17,6 +17,7 @@ import {
   isSharedJournal,
   type ForwardedMessage,
 } from "../store/mod.ts";
+import { Reachability } from "./routing/reachability.ts";
 import { Announcements } from "./routing/announcements.ts";
 import { BatchReader } from "./link/batch-reader.ts";
 import { Calls } from "./calls.ts";
@@ -92,6 +93,7 @@ export class BatchMesh implements Mesh {
   readonly forwarding: DurableForwarding | null;
   readonly limitUpdates: LimitUpdates;
   readonly #announcements: Announcements;
+  readonly #reachability: Reachability;
   readonly #backPressure: BackPressure;
   readonly #forwarder: Forwarder;
   readonly #receiver: MeshReceiver;
@@ -128,6 +130,7 @@ export class BatchMesh implements Mesh {
     this.#source = new MessageSource(carrier.shard);
     const announceGroups = (): void => this.#announceGroups();
     this.#announcements = new Announcements({ links: this.#links, clock: this.#clock, after, announceGroups });
+    this.#reachability = new Reachability({ ...dependencies, links: this.#links });
     this.limitUpdates = new LimitUpdates(this.#links);
     this.calls = new Calls({ links: this.#links, after });
     const onControl = (entry: ForwardedMessage): void => this.#claims.take(entry);
@@ -168,7 +171,12 @@ export class BatchMesh implements Mesh {
     const { forwarding } = this;
     const peers = new Peers({ shard: carrier.shard, links: this.#links, restored: this.#restored, forwarding });
     const ofLinks = { links: this.#links, journal: dependencies.journal, forwarding, shard: carrier.shard, loop };
-    this.#receipts = new Receipts({ ...ofLinks, restored: this.#restored, clock: this.#clock });
+    this.#receipts = new Receipts({
+      ...ofLinks,
+      restored: this.#restored,
+      clock: this.#clock,
+      reachability: this.#reachability,
+    });
     const ofClaims = { ...ofLinks, peers, receipts: this.#receipts, buffers };
     this.#confirmations = new RouteConfirmations(ofClaims);
     this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#announcements.roundTrip() });
@@ -176,6 +184,7 @@ export class BatchMesh implements Mesh {
       ...ofClaims,
       sessions: dependencies.sessions,
       announcements: this.#announcements,
+      reachability: this.#reachability,
       retained: this.#retained,
       pauses: this.#pauses,
     });
@@ -260,6 +269,12 @@ export class BatchMesh implements Mesh {
   drain(): boolean {
     return this.#claims.drain();
   }
+
+  confirmed(): Promise<void> | null {
+    return this.#announcements.confirmed();
+  }
+
+  readonly reachable: SessionClaims["reachable"] = (topic) => this.#reachability.reachable(topic);
 
   propagated(): Promise<void> | null {
     return this.#announcements.propagated();
@@ -411,6 +426,7 @@ export class BatchMesh implements Mesh {
     if (this.#lagging.size > 0) this.#catchUp();
     if (this.#carrier.isDistributed) {
       this.#pauses.onTick();
+      this.#reachability.onTick();
       this.#sendClock();
     }
     this.#retained.onTick();
@@ -462,6 +478,8 @@ export class BatchMesh implements Mesh {
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
     this.#receipts.gone(shard);
+    if (this.#reachability.isStalled(shard)) this.#announcements.evicted();
+    this.#reachability.gone(shard);
     this.#announcements.gone(shard);
     this.#backPressure.update();
     // The outcome of interrupted handoffs is recorded at the end of the turn.

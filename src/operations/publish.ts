@@ -41,7 +41,7 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
       if (journal.ticket > journal.committed) await shard.safe();
       return reports.get(outcome) ?? refused;
     });
-  return publication.qos === 0 ? run() : whenShardsReady(shard, refused, run);
+  return publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
 }
 
 /** A message that must not make the messages of other tenants wait. */
@@ -62,7 +62,7 @@ export function publishInOrder<Message extends OutgoingMessage>(
   onImpossible: (message: Message, reason: string) => void,
   mustTake: (message: Message) => boolean = () => false,
 ): Promise<number> {
-  const { router, dispatcher, turn, journal } = shard.context.dependencies;
+  const { router, dispatcher, turn, journal, claims } = shard.context.dependencies;
   const isTaken = (message: Message): boolean => {
     try {
       const topic = router.topics.findName(routedTopicOf(message));
@@ -71,6 +71,7 @@ export function publishInOrder<Message extends OutgoingMessage>(
       if (isBeingDeleted(shard, message)) throw new TypeError("the tenant is being deleted");
       const whenFull = mustTake(message) ? "take" : "refuse";
       const publication = publicationOf(message, topic, turn.now, dispatcher);
+      if (publication.qos > 0 && whenFull === "refuse" && (claims?.reachable(topic) ?? null) !== null) return false;
       const outcome = dispatcher.publish(publication, topic, whenFull);
       if (reports.has(outcome)) return true;
       const { onTenantLimit } = message as TenantLimited;
@@ -98,14 +99,18 @@ function isBeingDeleted({ context }: OperationShard, { tenant }: OutgoingMessage
   return context.dependencies.retained.lockedTenants.get(tenant ?? "") === "deleting";
 }
 
-/** Waits until all shards are ready, so that no session misses the message. Returns `otherwise` on timeout. */
+/**
+ * Waits until all shards are ready, and the subscribers of `topic` are reachable, so that no session misses the
+ * message. Returns `otherwise` on timeout.
+ */
 async function whenShardsReady<Result>(
   { context }: OperationShard,
   otherwise: Result,
   run: () => Promise<Result>,
+  topic?: Topic,
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
-  const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? null;
+  const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
   return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
 }
 

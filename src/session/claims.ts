@@ -1,3 +1,5 @@
+import type { Topic } from "../router/mod.ts";
+
 /** A client whose CONNECT waits for its session. */
 export interface ClaimingClient {
   readonly clientId: string;
@@ -38,6 +40,13 @@ export interface SessionClaims {
    * null if they already have. SUBACK waits for this, so that later messages from any shard reach the subscriber.
    */
   propagated(): Promise<void> | null;
+  /** Like {@link propagated}, without the timeout. For subscriptions that must get every acknowledged message. */
+  confirmed(): Promise<void> | null;
+  /**
+   * Resolves when no subscriber of the topic depends on a stalled link to another node, or when this node is cut off.
+   * Returns null if that is already the case. A QoS 1 or 2 message waits for this before it is routed.
+   */
+  reachable(topic: Topic): Promise<void> | null;
   /**
    * Resolves when every other shard's backlog is below its limit, or has made no progress for one second. Returns null
    * if no backlog is over the limit. A client waits for this after each PUBLISH (backpressure).

@@ -138,6 +138,8 @@ export class Statistics {
   messagesPublished = 0;
   /** The part of `messagesPublished` that the server has published under `$SYS/`. */
   systemMessagesPublished = 0;
+  /** Acknowledged messages that were in transit to another node, outside the store, when the link stalled. */
+  messagesAtRisk = 0;
   /** Copies handed to connections. */
   messagesDelivered = 0;
   /** Payload bytes of published and delivered messages. */

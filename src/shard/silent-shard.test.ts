@@ -66,6 +66,35 @@ test("a session moves without a silent shard, and gets what that shard still sen
   assert.equal(cluster.shards[0]?.router.subscriptionCount, 0);
 });
 
+for (const filter of ["a", "$share/g/a"]) {
+  test(`a persistent session gets the SUBACK for ${filter} only when a silent shard knows the subscription`, async () => {
+    using folder = testFolder();
+    await using cluster = await start(folder.path);
+    const stored = await connect(cluster, 0, persistent, 0);
+    const [clean, publisher] = [cluster.stream(0), cluster.stream(silent)];
+    clean.connect("clean");
+    publisher.connect("publisher");
+    await cluster.settled();
+    separate(cluster, "hold");
+    // The announcement of the clean session times out, and must not count for the persistent session.
+    clean.subscribe(filter);
+    await elapse(cluster, 1200);
+    assert.equal(clean.take().at(-1)?.type, "suback");
+    stored.subscribe(filter);
+    clean.disconnect();
+    await elapse(cluster, 3000);
+    assert.deepEqual(stored.words(), ["connack"]);
+    separate(cluster, "release");
+    await cluster.settled();
+    publisher.publish("a", "after", { qos: 1 });
+    await cluster.settled();
+    assert.deepEqual(
+      stored.take().map(({ type }) => type),
+      ["suback", "publish"],
+    );
+  });
+}
+
 test("Clean Start waits for a silent shard that owns the client's stored session", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);

@@ -51,14 +51,15 @@ describe("three nodes, of which one is frozen", () => {
 
     await using moved = await nodes.client(1, { clientId: "mover" });
     await using created = await nodes.client(0, { clientId: "created" });
-    await created.client.subscribeAsync("fresh", { qos: 1 });
+    // The SUBACK waits for the frozen node.
+    const subscribed = created.client.subscribeAsync("fresh", { qos: 1 });
     await using healthy = await nodes.client(0, clean);
     await healthy.client.publishAsync("data/a", "healthy", { qos: 2 });
     assert.deepEqual(await textsOf(moved, 1), ["healthy"]);
 
     const fresh = frozen.client.publishAsync("fresh", "fresh", { qos: 1 });
     nodes.node(2).process.signal("SIGCONT");
-    await Promise.all([early, fresh]);
+    await Promise.all([early, fresh, subscribed]);
     await frozen.client.publishAsync("data/a", "late", { qos: 2 });
     assert.deepEqual(await textsOf(moved, 2), ["early", "late"]);
     assert.deepEqual(await textsOf(created, 1), ["fresh"]);

@@ -79,7 +79,11 @@ class CableEnd extends EventEmitter {
 interface Channel {
   readonly send: (batch: Batch) => void;
   /** The other shard's node and the way to send it a bundle; null for a local shard. */
-  readonly remote: { readonly node: number; readonly sendBundle: (bundle: Batch) => void } | null;
+  readonly remote: {
+    readonly node: number;
+    readonly progress: () => number;
+    readonly sendBundle: (bundle: Batch) => void;
+  } | null;
   readonly incoming: Lane;
   held: Batch[] | null;
 }
@@ -140,6 +144,10 @@ export class SimulatedCarrier implements Carrier {
     this.#channels.get(to)?.send(batch.slice());
   }
 
+  progress(to: number): number {
+    return this.#channels.get(to)?.remote?.progress() ?? 0;
+  }
+
   takeArrived(): void {
     for (const { incoming } of this.#channels.values()) incoming.drain();
   }
@@ -174,6 +182,7 @@ interface Peer {
   readonly link: NodeLink;
   readonly shards: Set<number>;
   isListed: boolean;
+  progress: number;
   isLate: boolean;
   waiting: (() => void)[];
 }
@@ -276,8 +285,15 @@ export class SimulatedRelay implements FrameCounts {
 
   #meet(node: number, run: string): void {
     const onFrame = (kind: Frame, body: Buffer): void => this.#take(peer, kind, body);
-    const link = new NodeLink({ clock: this.#life, onFrame, hasRoom: () => true, protocol: this.#protocol });
-    const peer: Peer = { node, run, link, shards: new Set(), isListed: false, isLate: false, waiting: [] };
+    const onProgress = (): void => void peer.progress++;
+    const link = new NodeLink({
+      clock: this.#life,
+      onFrame,
+      onProgress,
+      hasRoom: () => true,
+      protocol: this.#protocol,
+    });
+    const peer: Peer = { node, run, link, shards: new Set(), isListed: false, progress: 0, isLate: false, waiting: [] };
     this.#peers.set(node, peer);
     for (const shard of this.#own.keys()) link.send(shardsFrame(Frame.joined, [shard]));
     link.send(shardsFrame(Frame.listed, []));
@@ -342,11 +358,12 @@ function attach(end: CableEnd, link: NodeLink, taken: number): void {
   link.attach(socket, taken);
 }
 
-function open({ node, link }: Peer, carrier: SimulatedCarrier, other: number): void {
+function open(peer: Peer, carrier: SimulatedCarrier, other: number): void {
+  const { node, link } = peer;
   const send = (batch: Batch): void => link.send(shardsFrame(Frame.batch, [carrier.shard, other], batch.length), batch);
   const sendBundle = (bundle: Batch): void =>
     link.send(shardsFrame(Frame.bundle, [carrier.shard, 0], bundle.length), bundle);
-  carrier.join(other, { remote: { node, sendBundle }, send });
+  carrier.join(other, { remote: { node, sendBundle, progress: () => peer.progress }, send });
 }
 
 function succeeds(shard: number, earlier: number): boolean {

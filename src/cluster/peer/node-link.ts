@@ -67,6 +67,8 @@ export class NodeLink {
   received = 0;
   /** When the latest bytes arrived. */
   heardAt = 0;
+  /** When the latest bytes arrived on a data connection. */
+  receivedAt = 0;
   /** The peer's clock offset. */
   readonly offset: ClockOffset;
   readonly #options: NodeLinkOptions;
@@ -172,6 +174,7 @@ export class NodeLink {
   takeBytes(socket: Socket, count: number): void {
     if (socket !== this.#data?.socket) return;
     this.heardAt = this.#options.clock.now();
+    this.receivedAt = this.heardAt;
     this.#receivedBytes = (this.#receivedBytes + count) % byteCountMax;
     // An earlier release reports no parts of frames, so its own traffic is the only sign of a working connection.
     if (this.#deliveredBytes === null) this.#progressed();
@@ -229,7 +232,9 @@ export class NodeLink {
   /** Forgets the first `count` frames, which the peer has acknowledged. */
   #release(count: number): void {
     const acked = this.#unacked.splice(0, Math.max(0, this.#unacked.length - (this.sent - count)));
-    if (acked.length > 0) this.#progressed();
+    if (acked.length === 0) return;
+    this.#progressed();
+    if (!this.#closed) this.#options.onProgress?.();
     for (const { head, onAcked } of acked) {
       this.#unackedBytes -= head.readUInt32BE(0);
       onAcked();

@@ -7,6 +7,7 @@ import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import type { RetainedReplication } from "../retained/retained-replication.ts";
 import type { Announcements } from "../routing/announcements.ts";
+import type { Reachability } from "../routing/reachability.ts";
 import { type DurableForwarding, ForwardedKind } from "../routing/durable-forwarding.ts";
 import type { Receipts } from "../routing/receipts.ts";
 import { beginEntry } from "./handoff-entry.ts";
@@ -23,6 +24,7 @@ export interface WillOrderDependencies {
   readonly journal: Journal;
   readonly forwarding: DurableForwarding | null;
   readonly announcements: Announcements;
+  readonly reachability: Reachability;
   readonly receipts: Receipts;
   readonly retained: RetainedReplication;
   readonly pauses: PauseGuard;
@@ -146,8 +148,13 @@ export class WillOrder implements WillPeers {
   }
 
   async #awaitObjections(callbacks: readonly (() => void)[]): Promise<void> {
-    const { announcements, pauses } = this.#dependencies;
+    const { announcements, reachability, pauses } = this.#dependencies;
     await announcements.roundTrip();
+    // The client may have reconnected behind a stalled link.
+    for (let wait = reachability.nextRecovery(); wait !== null; wait = reachability.nextRecovery()) {
+      await wait;
+      await announcements.roundTrip();
+    }
     // After a pause, the round trip may have timed out while the objections were waiting to be read.
     for (let wait = pauses.caughtUp(); wait !== null; wait = pauses.caughtUp()) await wait;
     for (const callback of callbacks) callback();

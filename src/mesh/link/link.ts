@@ -33,6 +33,10 @@ export class Link {
   readyAt: number = Infinity;
   /** The mesh clock timestamp of the latest batch from the shard. */
   heardUpTo = 0;
+  /** Bytes of all batches so far. */
+  sentBytes = 0;
+  /** QoS 1 and 2 messages since `Reachability` last reset the count. */
+  acknowledgedMessages = 0;
   /** The last of this shard's inbox entries for which the shard has sent a receipt. */
   confirmedUpTo = 0;
   /** Bytes of messages that were sent to follow an inbox entry, since their publishers were last paused. */
@@ -146,6 +150,7 @@ export class Link {
   }
 
   #finish(timestamp: number, now: number): void {
+    this.sentBytes += this.size;
     this.#begun = false;
     this.#isUrgent = false;
     this.#coalescing?.sent(now);

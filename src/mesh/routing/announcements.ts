@@ -15,6 +15,12 @@ export interface AnnouncementsDependencies {
 /** Timeout of an echo request. */
 const echoMilliseconds = 1000;
 
+/**
+ * A node that its peers have evicted, but that still reaches etcd, keeps acknowledging messages until it next reads the
+ * membership. It does so four times in this period.
+ */
+const evictionMilliseconds = 1000;
+
 /** A request for an echo, sent to all other shards. */
 interface EchoRequest {
   /** Identifies the request. */
@@ -37,6 +43,12 @@ export class Announcements {
   #open: EchoRequest[] = [];
   /** True if something was announced after the last request. */
   #changed = false;
+  /** The timestamp of the latest request, and the shards that have not echoed it. Timeouts do not change this. */
+  #latest = { timestamp: 0, waiting: new Set<number>() };
+  /** The requests that callers of {@link confirmed} wait for, by timestamp. */
+  readonly #proofs = new Map<number, Pick<EchoRequest, "waiting" | "promise" | "resolve">>();
+  /** Resolves when the shards of evicted nodes have stopped; null if there are none. */
+  #eviction: Promise<void> | null = null;
 
   constructor(dependencies: AnnouncementsDependencies) {
     this.#dependencies = dependencies;
@@ -47,11 +59,22 @@ export class Announcements {
     this.#changed = true;
   }
 
-  /** Resolves when all other shards know everything announced so far; null if they already do. */
+  /** Resolves when all other shards know everything announced so far, or after a timeout; null if they do. */
   propagated(): Promise<void> | null {
     if (this.#dependencies.links.size === 0) return null;
     if (this.#changed) this.ask();
     return this.#open.findLast(({ isUnbounded }) => !isUnbounded)?.promise ?? null;
+  }
+
+  /** Like {@link propagated}, but only an echo or the end of a shard counts. */
+  confirmed(): Promise<void> | null {
+    if (this.#changed && this.#dependencies.links.size > 0) this.ask();
+    const { timestamp, waiting } = this.#latest;
+    if (waiting.size === 0) return this.#eviction;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const known = this.#proofs.get(timestamp) ?? { waiting, promise, resolve };
+    this.#proofs.set(timestamp, known);
+    return known.promise;
   }
 
   /** Requests an echo from all other shards. */
@@ -78,6 +101,7 @@ export class Announcements {
     const { links, announceGroups } = this.#dependencies;
     announceGroups();
     const request = this.#begin(links.keys(), isUnbounded);
+    this.#latest = { timestamp: request.timestamp, waiting: new Set(links.keys()) };
     for (const link of links.values()) link.begin(Record.ask).number(request.timestamp);
     return request;
   }
@@ -92,13 +116,35 @@ export class Announcements {
 
   /** Handles a shard's echo to the request with this timestamp. */
   echoed(shard: number, timestamp: number): void {
+    this.#confirm(shard, timestamp);
     const request = this.#open.find((each) => each.timestamp === timestamp);
     if (request?.waiting.delete(shard) === true) this.#endIfComplete(request);
   }
 
   /** Stops waiting for a shard that has ended. */
   gone(shard: number): void {
+    for (const timestamp of [...this.#proofs.keys(), this.#latest.timestamp]) this.#confirm(shard, timestamp);
     for (const request of this.#open) if (request.waiting.delete(shard)) this.#endIfComplete(request);
+  }
+
+  /** Call before {@link gone} for a shard that was unreachable, and may therefore still be running. */
+  evicted(): void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#eviction = promise;
+    this.#dependencies.after(evictionMilliseconds, () => {
+      if (this.#eviction === promise) this.#eviction = null;
+      resolve();
+    });
+  }
+
+  #confirm(shard: number, timestamp: number): void {
+    if (timestamp === this.#latest.timestamp) this.#latest.waiting.delete(shard);
+    const proof = this.#proofs.get(timestamp);
+    proof?.waiting.delete(shard);
+    if (proof === undefined || proof.waiting.size > 0) return;
+    this.#proofs.delete(timestamp);
+    if (this.#eviction === null) proof.resolve();
+    else void this.#eviction.then(proof.resolve);
   }
 
   #endIfComplete(request: EchoRequest): void {

@@ -171,6 +171,7 @@ export class Forwarder {
 
   /** Makes the link's next record wait for the publisher's last inbox entry. Every mesh message passes through here. */
   #followInbox(link: Link, publication: Publication): void {
+    if (publication.qos > 0) link.acknowledgedMessages++;
     const { publisherId } = publication;
     const sequence = this.#dependencies.receipts.unconfirmed(link, publisherId);
     if (sequence === 0) return;

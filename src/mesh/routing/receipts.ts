@@ -5,6 +5,7 @@ import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import type { MeshClock } from "../mesh-clock.ts";
 import type { DurableForwarding } from "./durable-forwarding.ts";
+import type { Reachability } from "./reachability.ts";
 
 /** Dependencies of {@link Receipts}. */
 export interface ReceiptsDependencies {
@@ -14,6 +15,7 @@ export interface ReceiptsDependencies {
   readonly forwarding: DurableForwarding | null;
   readonly journal: Journal;
   readonly clock: MeshClock;
+  readonly reachability: Reachability;
   readonly loop: Loop;
 }
 
@@ -25,7 +27,7 @@ interface Request {
   readonly done: () => void;
 }
 
-/** A caller waits for a silent shard for two of these intervals, one of them after the commit of its messages. */
+/** A caller waits for a silent shard for two of these intervals, one of them after the commit and the transfer. */
 const silenceMilliseconds = 500;
 
 /** Writes a {@link Record.after}. */
@@ -94,12 +96,16 @@ export class Receipts {
 
   #collect(links: readonly Link[], publisherId: string | null): Promise<void> {
     if (links.length === 0) return Promise.resolve();
-    const { journal, loop } = this.#dependencies;
+    const { journal, reachability, loop } = this.#dependencies;
     const { promise, resolve } = Promise.withResolvers<void>();
     const ticket = links.some((link) => this.unconfirmed(link, publisherId) > 0) ? journal.pending : 0;
+    const transfers = links.map((link) => reachability.transferOf(link));
     const check = (): void => {
       const isCommitting = journal.committed < ticket && journal.admit("replace") === "admitted";
-      timer = loop.after(silenceMilliseconds, isCommitting ? check : resolve);
+      timer = loop.after(
+        silenceMilliseconds,
+        isCommitting || transfers.some((isMoving) => isMoving()) ? check : resolve,
+      );
     };
     let timer: Timer = loop.after(silenceMilliseconds, check);
     let missing = links.length;

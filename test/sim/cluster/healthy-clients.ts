@@ -64,10 +64,13 @@ export class HealthyClients {
     device.wire.publish(this.#status, "online", { qos: 1, retain: true });
     const first = await this.#connect(one, "mover", persistent);
     const topic = `$probe/${this.#name}/data`;
-    first.wire.subscribe(topic);
-    await this.#until(() => first.received.length > 1, 1500, "a subscription is confirmed");
+    const guest = this.#residents[1] as Probe;
+    for (const { wire } of [guest, first]) wire.subscribe(topic);
+    await this.#until(() => guest.received.length > 1, 1500, "a subscription is confirmed");
     await this.#connect(one, "mover", persistent, "connack present");
     const moved = await this.#connect(other, "mover", persistent, "connack present");
+    // A persistent session gets its SUBACK only when the failed node has responded or has been evicted.
+    moved.wire.subscribe(topic);
     // A paused node reads this message when it resumes, possibly before it learns of the subscription.
     const publisher = this.#publisher as Probe;
     publisher.wire.publish(topic, "late", { qos: 1 });
@@ -81,6 +84,8 @@ export class HealthyClients {
     } else if (publisher.received[1]?.endsWith("0x10") === true) {
       throw new Error("a resumed node has accepted a message without knowing its subscriber");
     }
+    const isConfirmed = (): boolean => moved.received.some((text) => text.startsWith("suback"));
+    await this.#until(isConfirmed, 5000, "the subscription of a persistent session is confirmed");
     await timeline.run(1000);
     this.#checkStatus(one);
     const all = [...this.#residents, device, moved];

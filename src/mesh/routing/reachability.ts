@@ -1,0 +1,126 @@
+import type { Loop } from "../../base/mod.ts";
+import type { Router, Topic } from "../../router/mod.ts";
+import type { Dispatcher, Statistics } from "../../session/mod.ts";
+import type { Journal } from "../../store/mod.ts";
+import type { Carrier } from "../link/carrier.ts";
+import type { Link } from "../link/link.ts";
+
+/** Dependencies of {@link Reachability}. */
+export interface ReachabilityDependencies {
+  readonly carrier: Carrier;
+  readonly links: ReadonlyMap<number, Link>;
+  readonly router: Router;
+  readonly dispatcher: Dispatcher;
+  readonly journal: Journal;
+  readonly statistics: Statistics;
+  readonly loop: Loop;
+}
+
+/** A link without progress for this long is stalled. Each tick sends a heartbeat, so no link is idle. */
+const stallMilliseconds = 300;
+
+/** The progress of the link to a shard on another machine. */
+interface Watched {
+  progress: number;
+  movedAt: number;
+  /** For each tick, its QoS 1 and 2 messages and the link's byte count after them, until those bytes have arrived. */
+  readonly inFlight: { readonly messages: number; readonly end: number }[];
+}
+
+/**
+ * Keeps this shard from acknowledging messages for subscribers that it knows it cannot reach. A message on the mesh
+ * exists only in the sender's memory, and is lost if the sender's node is evicted before its link recovers.
+ */
+export class Reachability {
+  readonly #dependencies: ReachabilityDependencies;
+  readonly #watched = new Map<number, Watched>();
+  readonly #stalled = new Set<number>();
+  /** Resolves when a message that waits may be able to continue. */
+  #change: PromiseWithResolvers<void> | null = null;
+
+  constructor(dependencies: ReachabilityDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** See `SessionClaims.reachable`. */
+  reachable(topic: Topic): Promise<void> | null {
+    return this.#stalled.size > 0 && this.#mustWait(topic) ? this.#wait(topic) : null;
+  }
+
+  /** Resolves when a stalled link has recovered or ended. Returns null if there is none, or this node is cut off. */
+  nextRecovery(): Promise<void> | null {
+    if (this.#stalled.size === 0 || this.#dependencies.journal.state === "cut_off") return null;
+    return (this.#change ??= Promise.withResolvers()).promise;
+  }
+
+  /** Returns a function that is true while the link's data so far is on its way to another machine, and moving. */
+  transferOf(link: Link): () => boolean {
+    const { shard } = link;
+    const end = link.sentBytes + link.size;
+    return () => this.#watched.has(shard) && !this.#stalled.has(shard) && this.#arrivedBytes(link) < end;
+  }
+
+  #arrivedBytes({ shard, sentBytes }: Link): number {
+    return sentBytes - this.#dependencies.carrier.waiting(shard);
+  }
+
+  isStalled(shard: number): boolean {
+    return this.#stalled.has(shard);
+  }
+
+  onTick(): void {
+    const { carrier, links, journal } = this.#dependencies;
+    for (const link of links.values()) {
+      if (carrier.progress !== undefined && carrier.isRemote(link.shard))
+        this.#check(link, carrier.progress(link.shard));
+    }
+    if (journal.state === "cut_off") this.#wake();
+  }
+
+  gone(shard: number): void {
+    this.#watched.delete(shard);
+    if (this.#stalled.delete(shard)) this.#wake();
+  }
+
+  #check(link: Link, progress: number): void {
+    const { statistics, loop } = this.#dependencies;
+    const watched = this.#watched.get(link.shard) ?? { progress, movedAt: loop.now(), inFlight: [] };
+    this.#watched.set(link.shard, watched);
+    const { inFlight } = watched;
+    if (link.acknowledgedMessages > 0)
+      inFlight.push({ messages: link.acknowledgedMessages, end: link.sentBytes + link.size });
+    link.acknowledgedMessages = 0;
+    const arrivedBytes = this.#arrivedBytes(link);
+    while ((inFlight[0]?.end ?? Infinity) <= arrivedBytes) inFlight.shift();
+    if (progress !== watched.progress) {
+      watched.progress = progress;
+      watched.movedAt = loop.now();
+      if (this.#stalled.delete(link.shard)) this.#wake();
+    } else if (loop.now() - watched.movedAt >= stallMilliseconds) {
+      this.#stalled.add(link.shard);
+      for (const { messages } of inFlight.splice(0)) statistics.messagesAtRisk += messages;
+    }
+  }
+
+  #mustWait({ name }: Topic): boolean {
+    const { router, dispatcher, journal } = this.#dependencies;
+    const topic = router.topics.findName(name);
+    const { remote } = router.route(topic);
+    // A node that is cut off refuses the message.
+    if (remote === null || this.#stalled.size === 0 || journal.state === "cut_off") return false;
+    const isDurable = dispatcher.levels.isDurable(topic);
+    if (!isDurable && remote.groups.length > 0) return true;
+    // The inbox needs no link.
+    return remote.shards.some((shard) => this.#stalled.has(shard) && !(isDurable && remote.persistent.includes(shard)));
+  }
+
+  async #wait(topic: Topic): Promise<void> {
+    do await this.nextRecovery();
+    while (this.#mustWait(topic));
+  }
+
+  #wake(): void {
+    this.#change?.resolve();
+    this.#change = null;
+  }
+}
