@@ -46,6 +46,11 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/sbin/nginx"),
   },
   {
+    debianPackage: "libnginx-mod-stream",
+    usedFor: "tests of a cluster behind nginx",
+    isInstalled: () => existsSync("/usr/lib/nginx/modules/ngx_stream_module.so"),
+  },
+  {
     debianPackage: "chromium-headless-shell",
     usedFor: "tests with a browser",
     isInstalled: () => existsSync("/usr/lib/chromium/chromium-headless-shell"),

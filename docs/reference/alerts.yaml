@@ -43,6 +43,15 @@ groups:
         annotations:
           summary: The cluster has no leader, so durable writes are rejected.
           description: Start a quorum of the etcd members. After a permanent loss, use `akasa cluster recover`.
+      - alert: AkasaNodePartitioned
+        expr: akasa_problems{problem="nodePartitioned"} > 0
+        for: 1m
+        labels:
+          severity: critical
+          problem: nodePartitioned
+        annotations:
+          summary: This node reaches no quorum, so it rejects durable writes.
+          description: Check the network between the nodes, and that a majority of the storage nodes is running.
       - alert: AkasaNodeGone
         expr: min by (node) (akasa_cluster_node_running) == 0
         for: 1m
@@ -204,6 +213,15 @@ groups:
         annotations:
           summary: A cluster node is unreachable from this node.
           description: Check the network and the firewall between the nodes.
+      - alert: AkasaLinkSlow
+        expr: akasa_problems{problem="linkSlow"} > 0
+        for: 1m
+        labels:
+          severity: warning
+          problem: linkSlow
+        annotations:
+          summary: The link to a cluster node is slow or stalled.
+          description: Check the bandwidth and the packet loss between the nodes, and the load of the other node.
       - alert: AkasaNodeDraining
         expr: akasa_problems{problem="nodeDraining"} > 0
         for: 60m

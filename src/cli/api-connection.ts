@@ -111,7 +111,7 @@ export function localBrokerOf(dataDir: string | undefined): LocalBroker {
   throw new CommandError(
     ExitCode.usage,
     `no running broker was found in ${localDirectories(dataDir).join(" or ")}; name its data directory with ` +
-      "--data-dir. A broker that is still starting or joining its cluster takes no commands; its log shows the progress. " +
+      "--data-dir. A broker that is still starting takes no commands; its log shows the progress. " +
       "For any other broker an API key is required: set AKASA_API_KEY or --key, or save one with akasa context",
   );
 }

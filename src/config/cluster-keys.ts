@@ -25,8 +25,16 @@ export const clusterKeys = {
     type: ["string", "null"],
     default: null,
     description: [
-      "The address of this node, as `host` or `host:port`. null: the entry of `nodes` that is a local address.",
-      "Required if several nodes run on one machine.",
+      "The advertised address of this node, as `host` or `host:port`. null: the entry of `nodes` that is a local",
+      "address. Required if several nodes run on one machine.",
+    ],
+  },
+  bind_address: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "The local IP address for the cluster ports, such as `0.0.0.0`. Set it behind NAT, where `node` is only the",
+      "advertised address. null: the address of `node`.",
     ],
   },
   etcd: {
@@ -92,6 +100,17 @@ export const clusterKeys = {
     description: [
       "Time after the loss of its lease from which a node refuses new MQTT clients and API requests, because it does not",
       "learn of removed users, bans and revoked keys. null: the node keeps accepting them.",
+    ],
+  },
+  drain_delay_seconds: {
+    type: "integer",
+    minimum: 0,
+    maximum: 3600,
+    default: 8,
+    unit: "seconds",
+    description: [
+      "Time between closing the listeners of a draining node and moving its clients, in which load balancers take the",
+      "node out of service. Before a shutdown, at most half of `drain_timeout_seconds`.",
     ],
   },
   drain_clients_per_second: {

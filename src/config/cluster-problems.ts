@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import { isLocal } from "./address.ts";
 import { memberPortsProblem, nodeName, parseNodeAddress } from "./cluster-addresses.ts";
 import type { Config } from "./config.ts";
@@ -17,6 +18,11 @@ export function clusterProblems({ cluster, durability }: Config): Problem[] {
   const invalid = nodes.find((name) => parseNodeAddress(name) === null);
   if (invalid !== undefined) refuse("nodes", `expected host or host:port in entry ${nodes.indexOf(invalid) + 1}`);
   if (node !== null && parseNodeAddress(node) === null) refuse("node", "expected host or host:port");
+  const { bind_address: bound } = cluster;
+  if (bound !== null && isIP(bound) === 0) refuse("bind_address", "expected an IP address without a port");
+  else if (bound !== null && tls === null && !isTrusted && !isLocal({ kind: "tcp", host: bound, port: 0 })) {
+    refuse("bind_address", "expected a loopback address, unless cluster.tls or cluster.trusted_network is set");
+  }
   if (cluster.server_reference !== null && parseNodeAddress(cluster.server_reference) === null) {
     refuse("server_reference", "expected host or host:port");
   }

@@ -1,9 +1,10 @@
 import type { Socket } from "node:net";
-import { existsSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { type LogFeed, packageVersion, systemClock } from "../base/mod.ts";
-import type { Broker } from "../broker/mod.ts";
+import type { Broker, ClusterStatus } from "../broker/mod.ts";
+import { type Config, nodeName } from "../config/mod.ts";
 import type { Admin, ConfigControl, LocalApi } from "../http/mod.ts";
-import { openControlChannel } from "./control-channel.ts";
+import { connectControlChannel, openControlChannel, readControlKey } from "./control-channel.ts";
 
 /** Dependencies of {@link serveLocalCommands}. */
 export interface LocalCommandDependencies {
@@ -52,4 +53,48 @@ export async function serveLocalCommands({
       await (await own?.catch(() => null))?.stop();
     },
   };
+}
+
+/** Lets commands on this machine see what a cluster node waits for while it joins. Returns null if that fails. */
+export async function serveJoiningStatus(
+  { data_dir, node_id: nodeId, cluster }: Config,
+  status: () => ClusterStatus,
+  logger: LogFeed,
+): Promise<{ stop(): Promise<void> } | null> {
+  let api: Promise<LocalApi> | null = null;
+  const start = async (): Promise<LocalApi> =>
+    (await import("../http/mod.ts")).startJoiningLocalApi({ status, logger, nodeId, version: packageVersion() });
+  const accept = async (socket: Socket): Promise<void> => (await (api ??= start())).serveLocal(socket);
+  try {
+    // A stateless node needs no data directory.
+    const storageNodes = cluster?.nodes.slice(0, cluster.storage_nodes).map(nodeName) ?? [];
+    if (storageNodes.includes(status().node)) mkdirSync(data_dir, { recursive: true, mode: 0o700 });
+    // This process has not locked the store yet, and must not replace the key of a running broker.
+    if (await hasRunningBroker(data_dir)) return null;
+    const channel = await openControlChannel(data_dir, { configFile: null, clock: systemClock, logger, accept });
+    const close = (): void => channel[Symbol.dispose]();
+    // A signal ends a joining node without a shutdown.
+    process.once("exit", close);
+    return {
+      async stop() {
+        process.off("exit", close);
+        close();
+        await (await api?.catch(() => null))?.stop();
+      },
+    };
+  } catch {
+    // Opening the store reports an unusable directory.
+    return null;
+  }
+}
+
+async function hasRunningBroker(dataDirectory: string): Promise<boolean> {
+  const key = readControlKey(dataDirectory);
+  if (key === null) return false;
+  try {
+    (await connectControlChannel(key, systemClock)).destroy();
+    return true;
+  } catch (error) {
+    return !["ECONNREFUSED", "ENOENT"].includes((error as NodeJS.ErrnoException).code ?? "");
+  }
 }

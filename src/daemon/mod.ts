@@ -12,4 +12,4 @@ export {
   openControlChannel,
   readControlKey,
 } from "./control-channel.ts";
-export { serveLocalCommands } from "./local-commands.ts";
+export { serveJoiningStatus, serveLocalCommands } from "./local-commands.ts";

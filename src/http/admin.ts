@@ -146,18 +146,7 @@ export async function startLocalApi(
     metrics,
     addApi: addRoutes,
   } = brokerRoutes({ ...options, listener }, read)({ listener: () => null, faults: () => [] });
-  const local = new LocalCommands();
-  const sessions = new BrowserSessions(clock, { secure: false, path: "/" });
-  const callers = {
-    logger,
-    clock,
-    sessions,
-    local,
-    isSafe: false,
-    isTrustedProxy: () => false,
-    users: null,
-    keys: () => noKeys,
-  };
+  const callers = localCallers(logger, clock);
   const extend = async (server: FastifyInstance): Promise<void> => {
     let ratesKnownAt = Infinity;
     // The rates of the first status need a second of history.
@@ -169,7 +158,33 @@ export async function startLocalApi(
     ratesKnownAt = clock.now() + 1000;
   };
   const app = await createHttpApp({ health, metrics, logger, clock, extend });
-  return { serveLocal: (socket) => local.serve(socket, app.server, headerBytesMax), stop: () => app.close() };
+  return { serveLocal: (socket) => callers.local.serve(socket, app.server, headerBytesMax), stop: () => app.close() };
+}
+
+/** Serves the cluster status to commands on this machine while the node joins its cluster. */
+export async function startJoiningLocalApi(options: Omit<JoiningAdminOptions, "listener">): Promise<LocalApi> {
+  const { logger = silentLogger, clock = systemClock } = options;
+  const { node, health } = joiningNode(options);
+  const callers = localCallers(logger, clock);
+  const extend = (server: FastifyInstance): Promise<void> => addJoiningApi(server, node, callers, async () => {});
+  const app = await createHttpApp({ health, metrics: null, logger, clock, extend });
+  return { serveLocal: (socket) => callers.local.serve(socket, app.server, headerBytesMax), stop: () => app.close() };
+}
+
+/** Admits only commands on this machine. */
+function localCallers(logger: Logger, clock: Clock): CallerDependencies & { readonly local: LocalCommands } {
+  const local = new LocalCommands();
+  const sessions = new BrowserSessions(clock, { secure: false, path: "/" });
+  return {
+    logger,
+    clock,
+    sessions,
+    local,
+    isSafe: false,
+    isTrustedProxy: () => false,
+    users: null,
+    keys: () => noKeys,
+  };
 }
 
 function brokerRoutes(options: AdminOptions, read: Admin["read"] = null): (own: OwnState) => Routes {
@@ -201,6 +216,22 @@ function brokerRoutes(options: AdminOptions, read: Admin["read"] = null): (own: 
  * @throws AkasaError as {@link startAdmin}
  */
 export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> {
+  const { status, clock = systemClock } = options;
+  const { node, health } = joiningNode(options);
+  // Password logins need the full API.
+  const listener = { ...options.listener, users_file: null };
+  return serve({ ...options, listener }, () => ({
+    health,
+    read: null,
+    metrics: null,
+    addApi: (server, callers, reloadKeys) =>
+      addJoiningApi(server, node, callers, currentKeysGate(status, reloadKeys, clock)),
+  }));
+}
+
+function joiningNode(
+  options: Omit<JoiningAdminOptions, "listener">,
+): Pick<Routes, "health"> & { node: Pick<Broker, "cluster"> } {
   const { status, version, nodeId, clock = systemClock } = options;
   const startedAt = clock.now();
   const node = {
@@ -218,15 +249,7 @@ export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> 
       uptime_seconds,
     });
   };
-  // Password logins need the full API.
-  const listener = { ...options.listener, users_file: null };
-  return serve({ ...options, listener }, () => ({
-    health,
-    read: null,
-    metrics: null,
-    addApi: (server, callers, reloadKeys) =>
-      addJoiningApi(server, node, callers, currentKeysGate(status, reloadKeys, clock)),
-  }));
+  return { node, health };
 }
 
 async function serve(

@@ -42,6 +42,11 @@ export interface ApiSchemas {
     /** @deprecated */
     readonly stores: boolean;
     readonly isReachable: boolean;
+    readonly link: {
+      readonly state: "ok" | "slow" | "stalled";
+      readonly delaySeconds: number;
+      readonly pendingBytes: number;
+    } | null;
     readonly ownedSlots: readonly string[];
     /** @deprecated */
     readonly sessionsOf: readonly string[];
@@ -857,7 +862,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "queueFull" | "noLeader" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "queueFull" | "noLeader" | "nodePartitioned" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;

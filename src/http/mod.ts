@@ -9,6 +9,7 @@ export {
   problemsInAccounts,
   startAdmin,
   startJoiningAdmin,
+  startJoiningLocalApi,
   startLocalApi,
 } from "./admin.ts";
 export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";

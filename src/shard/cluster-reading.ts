@@ -25,6 +25,8 @@ export interface NodeStatus {
   readonly stores: boolean;
   /** False if the reporting node has no connection to this node. */
   readonly isReachable: boolean;
+  /** Null or absent for the reporting node, and for a node that is down. */
+  readonly link?: LinkStatus | null;
   /** The nodes whose session slots this node owns. Normally only itself. */
   readonly sessionsOf: readonly string[];
   /** Number of shards that the node runs: one for each slot that it owns. */
@@ -122,6 +124,8 @@ export interface ClusterStatus {
   readonly hasOldFiles?: boolean;
   /** True once the node has been cut off for longer than `cluster.refuse_logins_after_seconds`. Default: false. */
   readonly refusesLogins?: boolean;
+  /** True while the node rejects durable writes because it reaches no quorum. Default: false. */
+  readonly isCutOff?: boolean;
 }
 
 /** A configuration file that differs between nodes, or that lacks a committed change. */

@@ -46,8 +46,12 @@ export class ListenerSet {
   /** The latest context of each listener, by {@link lineageOf}. */
   readonly #latest = new Map<string, ListenerContext>();
   /** Serializes configuration changes. */
-  #last: Promise<void> = Promise.resolve();
+  #last: Promise<unknown> = Promise.resolve();
+  /** The latest configuration; null before the start. */
+  #config: Config | null = null;
   #closed = false;
+  /** The listeners whose sockets {@link suspend} has closed; null unless suspended. */
+  #suspended: Set<OpenListener> | null = null;
 
   constructor(dependencies: ListenerSetDependencies) {
     this.#dependencies = dependencies;
@@ -55,6 +59,7 @@ export class ListenerSet {
 
   /** @throws AkasaError an address is unavailable, or a TLS file is invalid */
   async start(config: Config): Promise<void> {
+    this.#config = config;
     for (const client of clientListeners(config.listeners)) await this.#open(client, config);
   }
 
@@ -63,13 +68,47 @@ export class ListenerSet {
    * of them. A listener that fails to open is logged.
    */
   apply(config: Config): Promise<void> {
-    const applied = this.#last.then(() => this.#apply(config));
-    this.#last = applied.catch(() => {});
-    return applied;
+    return this.#serialize(() => this.#apply(config));
+  }
+
+  /**
+   * Closes the configured listeners' sockets until {@link resume}. A load balancer can retry a refused connection on
+   * another node, but not a connection that was accepted and then closed.
+   */
+  suspend(): Promise<void> {
+    return this.#serialize(() => this.#closeSockets((this.#suspended ??= new Set())));
+  }
+
+  /** Reopens the sockets on their previous ports. A listener that fails to open is logged. */
+  resume(): Promise<void> {
+    return this.#serialize(async () => {
+      const closed = [...this.#entries.values()].filter(({ open }) => this.#suspended?.has(open));
+      for (const entry of closed) await this.#remove(entry);
+      this.#suspended = null;
+      const config = this.#config;
+      if (config === null || this.#closed || closed.length === 0) return;
+      for (const { client, open } of closed) await this.#openOrReport(client, config, open.listener.port);
+      await this.#apply(config);
+    });
+  }
+
+  async #closeSockets(closed: Set<OpenListener>): Promise<void> {
+    for (const { client, open } of this.#entries.values()) {
+      if (this.#closed || closed.has(open) || this.#attached.has(client)) continue;
+      closed.add(open);
+      await open.listener.close();
+    }
+  }
+
+  #serialize<Result>(change: () => Promise<Result>): Promise<Result> {
+    const changed = this.#last.then(change);
+    this.#last = changed.catch(() => {});
+    return changed;
   }
 
   async #apply(config: Config): Promise<void> {
     if (this.#closed) return;
+    this.#config = config;
     const attached = [...this.#attached];
     const configured = clientListeners(config.listeners).filter(({ name }) => {
       if (attached.every((other) => other.name !== name)) return true;
@@ -85,6 +124,7 @@ export class ListenerSet {
     for (const { name, settings } of wanted) this.#gates.get(name)?.renew(config, settings.limits, shard.turn.now);
     renewClientLimits(shard.context);
     for (const client of configured) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
+    if (this.#suspended !== null) await this.#closeSockets(this.#suspended);
     const faults = clientListeners(config.listeners)
       .filter(({ name }) => !this.#entries.has(name) || attached.some((other) => other.name === name))
       .map(({ name }): Fault => ({ kind: "listenerDown", subject: name }));
@@ -95,12 +135,7 @@ export class ListenerSet {
 
   /** See `Broker.attachWebSocket`. */
   attach(server: UpgradeServer | null, settings: WebSocketSettings, config: Config): Promise<WebSocketAttachment> {
-    const attached = this.#last.then(() => this.#attach(server, settings, config));
-    this.#last = attached.then(
-      () => {},
-      () => {},
-    );
-    return attached;
+    return this.#serialize(() => this.#attach(server, settings, config));
   }
 
   async #attach(server: UpgradeServer | null, own: WebSocketSettings, config: Config): Promise<WebSocketAttachment> {
@@ -128,6 +163,7 @@ export class ListenerSet {
     this.#entries.delete(name);
     this.open.splice(this.open.indexOf(open), 1);
     this.#dependencies.shard.context.listeners.delete(name);
+    if (this.#suspended?.delete(open) === true) return;
     await open.listener.close();
     this.#dependencies.logger.info("listener closed", { listener: name });
   }
@@ -135,21 +171,26 @@ export class ListenerSet {
   async close(): Promise<void> {
     this.#closed = true;
     await this.#last;
-    await Promise.all(this.open.map(({ listener }) => listener.close()));
+    await Promise.all(
+      this.open.filter((open) => this.#suspended?.has(open) !== true).map(({ listener }) => listener.close()),
+    );
   }
 
-  async #openOrReport(client: ClientListener, config: Config): Promise<void> {
+  async #openOrReport(client: ClientListener, config: Config, port = 0): Promise<void> {
     const { logger } = this.#dependencies;
     try {
-      const { address } = (await this.#open(client, config)).listener;
+      const { address } = (await this.#open(client, config, port)).listener;
       logger.info("listening", { listener: client.name, address });
     } catch (error) {
       logger.error("listener failed to open", { listener: client.name, problem: String(error) });
     }
   }
 
-  #open(client: ClientListener, config: Config): Promise<OpenListener> {
-    return this.#openWith(client, config, (dependencies) => openListener(client, dependencies));
+  /** @param port replaces a configured port of 0 */
+  #open(client: ClientListener, config: Config, port = 0): Promise<OpenListener> {
+    const addr = port === 0 ? client.settings.addr : client.settings.addr.replace(/:0$/, `:${port}`);
+    const pinned = { ...client, settings: { ...client.settings, addr } } as ClientListener;
+    return this.#openWith(client, config, (dependencies) => openListener(pinned, dependencies));
   }
 
   async #openWith<Open extends OpenListener>(

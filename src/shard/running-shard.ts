@@ -11,6 +11,7 @@ import { noCluster } from "./cluster-reading.ts";
 import type { HookSet } from "./hook-set.ts";
 import type { OperatorBans } from "./kept-bans.ts";
 import type { BrokerState, Lifetime } from "./lifetime.ts";
+import type { ListenerSet } from "./listener-set.ts";
 import type { OpenListener } from "./open-listeners.ts";
 import type { StreamsLoader } from "./open-streams.ts";
 import { countQueued, noneQueued } from "./queued-totals.ts";
@@ -24,6 +25,7 @@ export interface RunningShardDependencies {
   readonly lifetime: Lifetime;
   readonly sources: ShardDependencies;
   readonly listeners: readonly OpenListener[];
+  readonly listenerSet: Pick<ListenerSet, "suspend" | "resume">;
   readonly choice: TransportChoice;
   readonly hooks: HookRunner;
   readonly hookSet: HookSet;
@@ -68,8 +70,12 @@ export class RunningShard extends BrokerMethods implements OneShard {
     return this.#dependencies.sources.shard.mesh?.drain() ?? true;
   }
 
-  readonly moveClients: OneShard["moveClients"] = async (step) =>
-    (await import("./drain-shard.ts")).drainShard(this.#dependencies.sources.shard, step);
+  readonly moveClients: OneShard["moveClients"] = async (step) => {
+    const { sources, listenerSet } = this.#dependencies;
+    const { drainShard } = await import("./drain-shard.ts");
+    if (step?.isRebalance !== true) await (step === null ? listenerSet.resume() : listenerSet.suspend());
+    return drainShard(sources.shard, step);
+  };
 
   async setClusterBans(text: string): Promise<void> {
     await this.#dependencies.bans?.setOfCluster(text);

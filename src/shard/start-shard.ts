@@ -351,7 +351,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     const users = authenticators.reload().then(() => void rechecks.lookUpAll());
     return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
-  const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans, streams };
+  const parts = { actions, lifetime, sources, listeners, listenerSet, choice, hooks, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
   return new RunningShard({ ...parts, certificates, applyConfig, reloadFiles, attachWebSocket });
 }

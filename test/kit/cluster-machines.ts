@@ -44,6 +44,8 @@ export interface ClusterMachinesOptions {
   readonly stores?: number;
   /** Further settings of each node. */
   readonly settings?: ConfigSettings;
+  /** Further keys of `cluster`, for the nodes of this checkout. */
+  readonly clusterSettings?: { readonly drain_delay_seconds?: number; readonly bind_address?: string };
   /** Settings that differ between machines. They take precedence over `settings`. */
   readonly settingsOf?: (machine: number) => ConfigSettings;
   /** Runs the nodes as a user's command does, for measurements; otherwise as is quickest to start. */
@@ -240,6 +242,7 @@ export class ClusterMachines implements AsyncDisposable {
         stores,
         lease_seconds: leaseSeconds,
         trusted_network: true,
+        ...(main === undefined ? { drain_delay_seconds: 0, ...this.#options.clusterSettings } : {}),
       },
       ...transportUnderTest(),
       ...settings,

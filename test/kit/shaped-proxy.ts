@@ -5,10 +5,11 @@ import { type Clock, pause } from "../../src/base/mod.ts";
 /** The slice in which connections take turns. */
 const sliceBytes = 16 * 1024;
 
-/** A TCP proxy on loopback that limits the bandwidth of each direction, and can stall without losing data. */
+/** A TCP proxy on loopback with a bandwidth and a delay in each direction. It can stall without losing data. */
 export class ShapedProxy implements AsyncDisposable {
   /** For all connections together. */
-  bytesPerSecond = Infinity;
+  bytesPerSecond: number = Infinity;
+  delayMilliseconds = 0;
   /** Bytes that were passed on to the target. */
   forwardedBytes = 0;
   readonly #clock: Clock;
@@ -22,10 +23,14 @@ export class ShapedProxy implements AsyncDisposable {
   }
 
   /** The bandwidth is measured on `clock`. @param port default: a free port */
-  static async start(clock: Clock, targetPort: number, port = 0): Promise<ShapedProxy> {
+  static async start(
+    clock: Clock,
+    target: { readonly host: string; readonly port: number },
+    port = 0,
+  ): Promise<ShapedProxy> {
     const proxy = new ShapedProxy(clock);
     proxy.#server.on("connection", (socket) => {
-      const onward = connect({ port: targetPort, host: "127.0.0.1", noDelay: true });
+      const onward = connect({ ...target, noDelay: true });
       void proxy.#pass(socket, onward, "forward");
       void proxy.#pass(onward, socket, "back");
     });
@@ -54,6 +59,7 @@ export class ShapedProxy implements AsyncDisposable {
 
   async #pass(from: Socket, to: Socket, direction: "forward" | "back"): Promise<void> {
     this.#sockets.add(from.on("error", () => to.destroy()));
+    let written = Promise.resolve();
     try {
       for await (const chunk of from as AsyncIterable<Buffer>) {
         for (let at = 0; at < chunk.length && !to.destroyed; at += sliceBytes) {
@@ -65,13 +71,15 @@ export class ShapedProxy implements AsyncDisposable {
           if (wait >= 1) await pause(this.#clock, wait);
           await this.#stall?.promise;
           if (direction === "forward") this.forwardedBytes += slice.length;
-          to.write(slice);
+          const delay = this.delayMilliseconds > 0 ? pause(this.#clock, this.delayMilliseconds) : null;
+          written = Promise.all([written, delay]).then(() => void to.write(slice));
         }
       }
     } catch {
       // The other end sees the connection close.
     }
     this.#sockets.delete(from);
+    await written;
     to.destroySoon();
   }
 }

@@ -41,6 +41,7 @@ test("a node that is cut off acknowledges nothing, sends lasting sessions away, 
     split.connect(2, false);
     await cluster.node(2).process.line(/cannot reach etcd to renew the lease/);
     await isTold(split, /"not_ready".*cannot reach etcd.* 503$/);
+    await isTold(split, /^(?!.*full or failing).*partitioned from all other nodes.*nodePartitioned/);
     safe.endInput("lost\n");
     await safe.line(/RC:131/);
     loose.endInput("goes-on\n");

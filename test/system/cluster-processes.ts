@@ -101,6 +101,7 @@ export class TestCluster implements AsyncDisposable {
           etcd: [`http://${site.etcd}`],
           lease_seconds: leaseSeconds,
           trusted_network: true,
+          ...(site.main === undefined ? { drain_delay_seconds: 0 } : {}),
         },
         ...transportUnderTest(),
       };

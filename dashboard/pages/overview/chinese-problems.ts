@@ -32,6 +32,11 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "集群没有领导者，持久化写入会被拒绝。",
     "请启动多数 etcd 成员。若已永久丢失，请使用 `akasa cluster recover`。",
   ],
+  nodePartitioned: [
+    "本节点无法连接多数节点，因此拒绝持久化写入。",
+    "请检查节点之间的网络，并确认多数存储节点正在运行。",
+  ],
+  linkSlow: ["到某个集群节点的链路缓慢或停滞。", "请检查节点之间的带宽和丢包情况，以及对方节点的负载。"],
   nodeUnreachable: ["本节点无法连接某个集群节点。", "请检查节点之间的网络和防火墙。"],
   nodeDown: ["集群节点已停止。", "请启动该节点并查看其日志，或用 `akasa cluster leave` 将其移除。"],
   nodeNotReady: ["本节点尚未就绪。", "请排除 `akasa cluster status` 显示的原因。"],

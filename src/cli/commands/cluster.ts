@@ -108,7 +108,9 @@ async function showStatus(options: ApiOptions): Promise<void> {
   const rows = response.nodes.map((node) => {
     const { name, state, stores, isReachable, sessionsOf, behind, clients, version, shards } = node;
     const activity = node.isDraining && state === "running" ? "draining" : state;
-    const shown = state === "gone" || isReachable ? activity : `${activity}, no connection`;
+    const linkState = node.link?.state ?? "ok";
+    const connected = linkState === "ok" ? activity : `${activity}, ${linkState} link`;
+    const shown = state === "gone" || isReachable ? connected : `${activity}, no connection`;
     return [
       name,
       shown,
@@ -200,6 +202,11 @@ function adviceFor(node: ClusterResponse["nodes"][number], cluster: ClusterRespo
   }
   const advice = state === "joining" ? ["it is catching up; see its log if this takes long"] : [];
   if (!isReachable) advice.push("check that it is running, and the network and the firewall between the nodes");
+  else if (node.link && node.link.state !== "ok") {
+    advice.push(
+      `check its network and its load: data for it has been waiting for ${formatDuration(node.link.delaySeconds)}`,
+    );
+  }
   if (behind > lagEntriesMax) advice.push("its disk or CPU cannot keep up with replication");
   const skewSeconds = clockAheadSeconds ?? 0;
   if (Math.abs(skewSeconds) > clockSecondsMax) {

@@ -22,6 +22,7 @@ import {
   openLog,
   type ReadConfig,
   readConfigInThread,
+  serveJoiningStatus,
   serveLocalCommands,
   serveSignals,
   ServiceManager,
@@ -144,16 +145,17 @@ async function startAll(
   const { config } = loaded;
   // A node that is evicted during startup joins again, and then reports through another function.
   let status: (() => ClusterStatus) | null = null;
-  const joining: { admin: Admin | null } = { admin: null };
+  const joining: { admin: Admin | null; commands: { stop(): Promise<void> } | null } = { admin: null, commands: null };
   const onJoining = async (current: () => ClusterStatus): Promise<void> => {
     status = current;
+    joining.commands ??= await serveJoiningStatus(config, () => (status ?? current)(), logger);
     joining.admin ??= await startJoiningAdmin(config, () => (status ?? current)(), logger);
   };
   try {
     const broker = await startBroker(loaded, {
       logger,
       onLeft,
-      ...(config.listeners.http === null ? {} : { onJoining }),
+      onJoining,
     });
     onBroker(broker);
     let admin: Admin | null = null;
@@ -163,6 +165,7 @@ async function startAll(
     return { broker, admin, reload };
   } finally {
     await joining.admin?.stop();
+    await joining.commands?.stop();
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Agent } from "node:http";
 import type { Clock, Timer } from "../../base/mod.ts";
 import { keepAliveAgent, sendHttpRequest } from "../../runtime/mod.ts";
+import { type DirectRoute, routeTo } from "./direct-route.ts";
 import type { EtcdHeader } from "./etcd-keys.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
 import type { Pieces } from "./protocol-buffers.ts";
@@ -18,6 +19,8 @@ export interface EtcdOptions {
   readonly login?: { readonly name: string; readonly password: string } | null;
   /** A token that another client has obtained for `login`. Default: none. */
   readonly token?: string;
+  /** The route to the member on this machine. Default: its advertised URL. */
+  readonly direct?: DirectRoute | null;
 }
 
 /** The options with which another thread can create a client for the same cluster. */
@@ -113,22 +116,32 @@ export class EtcdClient {
   /** The login in progress, or a login that was just rejected. */
   #login: Promise<void> | null = null;
   #isClosed = false;
+  /** See {@link EtcdOptions.direct}. A change applies to new connections. */
+  direct: DirectRoute | null;
 
   constructor(options: EtcdOptions) {
     this.#options = options;
-    const { tls, urls, pinned = null } = options;
+    const { urls, pinned = null } = options;
     this.#cluster = pinned ?? "";
     this.#token = options.token ?? "";
     this.#isPinned = pinned !== null;
     const isSecure = urls.some((url) => url.startsWith("https:"));
     this.#agent = keepAliveAgent(isSecure ? "https:" : "http:", {});
+    this.direct = options.direct ?? null;
     this.#urls = urls;
-    this.#connections = urls.map((url) => new GrpcConnection(url, tls));
+    this.#connections = urls.map((url) => this.#connect(url));
   }
 
   get settings(): EtcdSettings {
     const { tls, login = null } = this.#options;
-    return { urls: this.#urls, tls, login, token: this.#token, pinned: this.#isPinned ? this.#cluster : null };
+    return {
+      urls: this.#urls,
+      tls,
+      login,
+      direct: this.direct,
+      token: this.#token,
+      pinned: this.#isPinned ? this.#cluster : null,
+    };
   }
 
   get isClosed(): boolean {
@@ -145,7 +158,7 @@ export class EtcdClient {
     if (urls.join() === this.#urls.join()) return;
     const before = new Map(this.#urls.map((url, member) => [url, this.#connections[member] as GrpcConnection]));
     for (const [url, connection] of before) if (!urls.includes(url)) connection.close();
-    this.#connections = urls.map((url) => before.get(url) ?? new GrpcConnection(url, this.#options.tls));
+    this.#connections = urls.map((url) => before.get(url) ?? this.#connect(url));
     this.#urls = urls;
     this.#member = 0;
   }
@@ -187,11 +200,19 @@ export class EtcdClient {
   /** Returns the Prometheus metrics of the current member. */
   async readMetrics(): Promise<string> {
     const { body } = await sendHttpRequest({
-      url: new URL("/metrics", this.#urls[this.#member]),
-      connection: { ...this.#options.tls, agent: this.#agent },
+      ...this.#httpTarget(this.#member, "/metrics"),
       timeout: { clock: this.#options.clock, milliseconds: callMilliseconds },
     });
     return body.toString();
+  }
+
+  #connect(url: string): GrpcConnection {
+    return new GrpcConnection(url, this.#options.tls, () => this.direct);
+  }
+
+  #httpTarget(member: number, path: string): Pick<Parameters<typeof sendHttpRequest>[0], "url" | "connection"> {
+    const { url, identity } = routeTo(this.#urls[member] as string, this.direct);
+    return { url: new URL(path, url), connection: { ...this.#options.tls, ...identity, agent: this.#agent } };
   }
 
   /** Logs in and repeats the request if etcd has rejected it for its token. */
@@ -247,7 +268,7 @@ export class EtcdClient {
   /** Opens a server stream to one member, on a dedicated connection. */
   stream(method: string, message: Pieces, { onAnswer, onProgress, onEnd }: StreamEvents): Stream {
     const member = this.#member;
-    const connection = new GrpcConnection(this.#urls[member] as string, this.#options.tls);
+    const connection = this.#connect(this.#urls[member] as string);
     let open = true;
     const onMessage = (answer: Buffer<ArrayBuffer>): void => {
       if (open) onAnswer(answer);
@@ -320,11 +341,10 @@ export class EtcdClient {
   async #ask(member: number, path: string, body: object, timeoutMilliseconds: number): Promise<unknown> {
     const hasToken = this.#token !== "" && path !== loginPath;
     const { status, body: response } = await sendHttpRequest({
-      url: new URL(path, this.#urls[member]),
+      ...this.#httpTarget(member, path),
       method: "POST",
       headers: { "content-type": "application/json", ...(hasToken ? { authorization: this.#token } : {}) },
       body: JSON.stringify(body),
-      connection: { ...this.#options.tls, agent: this.#agent },
       timeout: { clock: this.#options.clock, milliseconds: timeoutMilliseconds },
     });
     const answer = parseResponse(status, response.toString());

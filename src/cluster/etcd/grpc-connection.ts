@@ -1,4 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
+import { type DirectRoute, routeTo } from "./direct-route.ts";
 import type { Pieces } from "./protocol-buffers.ts";
 import { headBytes, readBodies } from "../peer/read-bodies.ts";
 
@@ -34,12 +35,16 @@ type SessionKind = "control" | "bulk";
  * HTTP/2 session of their own, so that small requests do not wait behind them on a slow link.
  */
 export class GrpcConnection {
-  readonly #url: string;
+  readonly #route: () => ReturnType<typeof routeTo>;
   readonly #tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
   readonly #sessions = new Map<SessionKind, ClientHttp2Session>();
 
-  constructor(url: string, tls: { readonly ca: string; readonly cert: string; readonly key: string } | null) {
-    this.#url = url;
+  constructor(
+    url: string,
+    tls: { readonly ca: string; readonly cert: string; readonly key: string } | null,
+    direct?: () => DirectRoute | null,
+  ) {
+    this.#route = () => routeTo(url, direct?.());
     this.#tls = tls;
   }
 
@@ -90,7 +95,8 @@ export class GrpcConnection {
     const open = this.#sessions.get(kind);
     if (open !== undefined && !open.closed && !open.destroyed) return open;
     const settings = { enablePush: false, initialWindowSize: windowBytes };
-    const session = connect(this.#url, { ...this.#tls, settings });
+    const { url, identity } = this.#route();
+    const session = connect(url, { ...this.#tls, ...identity, settings });
     session.on("connect", (_, socket) => {
       // A timeout may have closed the session in the same turn.
       if (session.destroyed) return;

@@ -47,7 +47,7 @@ export async function prepareMemberConfig(
   clock: Clock,
 ): Promise<MemberConfig> {
   const { client, peer } = memberOf(config.cluster, name);
-  const { host } = addressOf(name);
+  const host = config.cluster.bind_address ?? addressOf(name).host;
   const { address } = await lookup(host).catch((error: NodeJS.ErrnoException) => {
     throw cannotListen(error.code ?? error.message, host, { key: "cluster.nodes", cause: error });
   });

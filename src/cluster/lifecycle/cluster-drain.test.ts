@@ -19,8 +19,14 @@ function nodeWith(...clients: number[]) {
       return Promise.resolve({ moved, remaining: before - moved, heldWills: 0 });
     };
   };
+  const settings = {
+    drain_delay_seconds: 0,
+    drain_clients_per_second: 10,
+    drain_timeout_seconds: 20,
+    drain_will_delay_seconds: 10,
+  };
   const drain = new ClusterDrain({
-    settings: { drain_clients_per_second: 10, drain_timeout_seconds: 20, drain_will_delay_seconds: 10 },
+    settings,
     shards: () => new Map(clients.map((_, shard) => [shard, shardOf(shard)])),
     targets: () => targets,
     onChanged: () => {},
@@ -40,7 +46,7 @@ function nodeWith(...clients: number[]) {
     void drain.change({ kind: "shutdown" }).then(() => (result.hasEnded = true));
     return result;
   };
-  return { drain, clients, targets, advance, shutDown };
+  return { settings, drain, clients, targets, advance, shutDown };
 }
 
 test("the rate of a drain applies to all shards together", async () => {
@@ -48,6 +54,27 @@ test("the rate of a drain applies to all shards together", async () => {
   await drain.change({ kind: "start", clientsPerSecond: 5 });
   await advance(2000);
   assert.deepEqual(clients, [0, 94]);
+});
+
+test("a drain moves no client until the delay has passed, and a shutdown does not restart the delay", async () => {
+  const { settings, drain, clients, advance, shutDown } = nodeWith(100);
+  settings.drain_delay_seconds = 8;
+  await drain.change({ kind: "start" });
+  await advance(8000);
+  assert.deepEqual([drain.isDraining, clients], [true, [100]]);
+  shutDown();
+  await advance(1000);
+  assert.deepEqual(clients, [90]);
+});
+
+test("a long delay leaves half of a shutdown's timeout for moving the clients", async () => {
+  const { settings, clients, advance, shutDown } = nodeWith(50);
+  settings.drain_delay_seconds = 3600;
+  shutDown();
+  await advance(10_000);
+  assert.deepEqual(clients, [50]);
+  await advance(5000);
+  assert.deepEqual(clients, [0]);
 });
 
 test("a cancelled drain disconnects no more clients", async () => {

@@ -1,4 +1,4 @@
-// Moves the clients of this node to other nodes at a limited rate.
+// Closes the listeners of this node, waits for load balancers to notice, and moves the clients at a limited rate.
 import { AkasaError, type Clock, type Logger, pause } from "../../base/mod.ts";
 import type { ClusterConfig } from "../../config/mod.ts";
 import type { DrainChange, DrainProgress, DrainStatus, DrainStep } from "../../shard/mod.ts";
@@ -11,7 +11,7 @@ export type DrainableShard = (step: DrainStep | null) => Promise<DrainProgress>;
 export interface ClusterDrainOptions {
   readonly settings: Pick<
     ClusterConfig,
-    "drain_clients_per_second" | "drain_timeout_seconds" | "drain_will_delay_seconds"
+    "drain_delay_seconds" | "drain_clients_per_second" | "drain_timeout_seconds" | "drain_will_delay_seconds"
   >;
   /** Returns the running shards by their numbers. */
   readonly shards: () => ReadonlyMap<number, DrainableShard>;
@@ -67,6 +67,8 @@ export class ClusterDrain {
   /** Clients that the rate allows to disconnect, including a fraction that is carried over to the next step. */
   #credit = 0;
   #steppedAt = 0;
+  /** No client is disconnected before this time, because a load balancer would send it back to this node. */
+  #movesAt = 0;
   #movedAt = -Infinity;
   /** Resolves when the steps have ended. */
   #loop: Promise<void> | null = null;
@@ -138,6 +140,9 @@ export class ClusterDrain {
 
   /** Resolves when the shards have applied the new state. */
   async #enter(state: DrainState): Promise<void> {
+    const { clock, settings } = this.#options;
+    if (!this.isDraining) this.#movesAt = clock.now() + settings.drain_delay_seconds * 1000;
+    if (state.kind === "stopping") this.#movesAt = Math.min(this.#movesAt, (clock.now() + state.deadline) / 2);
     this.#state = state;
     this.#options.onChanged();
     await this.#callShards(() => 0);
@@ -178,7 +183,7 @@ export class ClusterDrain {
     const remaining = this.#total("remaining");
     const timeLeft = state.kind === "stopping" ? Math.max(state.deadline - now, 0) : Infinity;
     const needed = (remaining * elapsed) / (timeLeft + elapsed || 1);
-    if (remaining === 0 || targets().length === 0) this.#credit = 0;
+    if (now <= this.#movesAt || remaining === 0 || targets().length === 0) this.#credit = 0;
     else this.#credit += Math.max((state.clientsPerSecond * elapsed) / 1000, needed);
     let budget = Math.floor(this.#credit);
     this.#credit -= budget;

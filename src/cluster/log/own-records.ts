@@ -13,6 +13,8 @@ export interface FrameCounts {
   sent(): readonly SentFrames[];
   /** Resolves when all frames that `node` sent before this record have arrived. Returns null if they already have. */
   arrived(node: number, record: RecordHead): Promise<void> | null;
+  /** When a long wait in {@link arrived} last made progress. */
+  readonly progressAt?: number;
 }
 
 /** Options of {@link OwnRecords}. */
@@ -82,7 +84,10 @@ export class OwnRecords {
     this.#pending = number;
     let reason = "no response";
     const checkProgress = (): void => {
-      const left = (log.busyUntil ?? -Infinity) + commitTimeoutMilliseconds - clock.now();
+      // A record that is in the log is applied after the earlier records, which may be waiting for their frames.
+      const framesAt = this.isLogged ? frames.progressAt : undefined;
+      const left =
+        Math.max(log.busyUntil ?? -Infinity, framesAt ?? -Infinity) + commitTimeoutMilliseconds - clock.now();
       if (left >= 1) this.#commitTimer = clock.after(left, checkProgress);
       else this.#setQuorumLost(true, reason);
     };

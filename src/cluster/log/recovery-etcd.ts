@@ -95,6 +95,7 @@ export class RecoveryEtcd {
     this.#process = new EtcdProcess({ ...settings, program: this.#program }, { clock, logger });
     const life: { reason: string | null } = { reason: null };
     void this.#process.ended.then((reason) => (life.reason = reason));
+    client.direct = { url: settings.client, address: settings.address };
     client.setUrls([settings.client]);
     for (const until = clock.now() + startMilliseconds; !(await hasQuorum(client));) {
       if (life.reason !== null || clock.now() > until) {

@@ -41,11 +41,14 @@ function checkAllLocal(hidden: string, [address]: readonly string[], all: readon
  * @throws AkasaError `config_invalid` if no entry or several entries match this machine, or if other machines could not
  * reach its address
  */
-export async function ownName({ nodes, node }: ClusterConfig, find: typeof addressesOf = addressesOf): Promise<string> {
+export async function ownName(
+  { nodes, node, bind_address: bound }: ClusterConfig,
+  find: typeof addressesOf = addressesOf,
+): Promise<string> {
   const findAll = (): Promise<(readonly string[])[]> => Promise.all(nodes.map((name) => find(addressOf(name).host)));
   if (node !== null) {
     const addresses = await find(addressOf(node).host);
-    if (resolvesToLoopback(node, addresses)) checkAllLocal(node, addresses, await findAll());
+    if (bound === null && resolvesToLoopback(node, addresses)) checkAllLocal(node, addresses, await findAll());
     return nodeName(node);
   }
   const found = await findAll();

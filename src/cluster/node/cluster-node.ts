@@ -195,6 +195,7 @@ export class ClusterNode implements ClusterPeers {
       obstacle: obstacle?.message ?? null,
       obstacleCause: obstacle?.cause ?? null,
       ...(this.#refusesLogins ? { refusesLogins: true } : {}),
+      ...(this.#current?.run.lacksQuorum === true && obstacle?.cause !== "full" ? { isCutOff: true } : {}),
       leader: this.#status.leader,
       etcdRestarts: this.#etcd?.restarts ?? 0,
       etcd: this.#etcd?.status ?? null,

@@ -11,7 +11,7 @@ export function refusalsIn(state: ClusterState | null): readonly RefusedNode[] {
 export function readNodes(
   state: ClusterState,
   index: number,
-  relay: Pick<Relay, "connected" | "clockAhead"> | null,
+  relay: Pick<Relay, "connected" | "clockAhead" | "linkTo"> | null,
 ): readonly NodeStatus[] {
   return state.list.flatMap(({ name, hasLeft, servesOnly }, node): NodeStatus[] => {
     const entry = state.nodes.get(node);
@@ -26,6 +26,7 @@ export function readNodes(
         isDraining: entry?.isDraining === true,
         stores: servesOnly !== true,
         isReachable: node === index || relay?.connected.includes(node) === true,
+        link: relay?.linkTo(node) ?? null,
         sessionsOf: [...new Set(slots.flatMap(([slot]) => state.list[state.homes[slot] ?? -1]?.name ?? []))],
         shards: slots.length,
         behind: progress?.behind ?? 0,

@@ -160,7 +160,8 @@ export class Incarnation {
       protocol,
       index,
       run,
-      host,
+      host: config.cluster.bind_address ?? host,
+      advertisedHost: host,
       port,
       tls,
       slots: slotsMax,
@@ -221,6 +222,12 @@ export class Incarnation {
   /** Milliseconds since the lease expired; 0 while it is valid. */
   get cutOffMilliseconds(): number {
     return this.#lease.overMilliseconds;
+  }
+
+  /** True while the lease has expired, or commits time out although etcd has space. */
+  get lacksQuorum(): boolean {
+    const { data, log } = this;
+    return this.#lease.isOver || (data.kind === "storing" && data.writer.state === "cut_off" && !log.isFull);
   }
 
   /** Updates the relay and the store with the running nodes, and connects to new peers. */
@@ -334,6 +341,8 @@ export class Incarnation {
       message: "this node is catching up with the replicated log",
     });
     this.retention.replica = writer;
+    // The distance to the end decides how the log is read.
+    await this.log.end();
     await writer.follow((reason) => this.#lost(reason));
   }
 

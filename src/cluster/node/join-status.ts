@@ -65,7 +65,9 @@ export class JoinStatus implements Disposable {
         const [state, leader] = await Promise.all([readClusterState(client), leaderOf(client)]);
         // The node has no peer connections to judge reachability by.
         const nodes =
-          state === null ? [] : readNodes(state, -1, { connected: [...state.nodes.keys()], clockAhead: () => null });
+          state === null
+            ? []
+            : readNodes(state, -1, { connected: [...state.nodes.keys()], clockAhead: () => null, linkTo: () => null });
         this.#seen = { leader, nodes, refused: refusalsIn(state) };
       } catch {
         // The current step reports that etcd is unavailable.

@@ -1,5 +1,5 @@
 import { AkasaError, type Clock, type Logger } from "../../base/mod.ts";
-import { etcdUrls } from "../../config/mod.ts";
+import { etcdUrls, memberOf } from "../../config/mod.ts";
 import type { ClusterStatus } from "../../shard/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { ManagedEtcd } from "../etcd/managed-etcd.ts";
@@ -48,7 +48,9 @@ export async function connectNode<Node>(
   const tls = readClusterTls(cluster);
   const name = await ownName(cluster);
   const about = { ...localNodeInfo(clock), clientAddresses: clientAddresses(config, name) };
-  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), clock, tls });
+  const { bind_address: address } = cluster;
+  const direct = address === null || cluster.etcd.length > 0 ? null : { url: memberOf(cluster, name).client, address };
+  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), direct, clock, tls });
   const steps = new JoinSteps();
   const onWait = (step: Obstacle): Disposable => steps.begin(step);
   const common = { name, about, client, clock, logger, onWait, isStopping: () => false };

@@ -14,6 +14,8 @@ const unreadyMessages = {
   noQuorum: "this node cannot reach etcd's leader: there is no quorum, or this node is partitioned from it",
 } as const;
 
+const aloneMessage = "it is partitioned from all other nodes, or they are down";
+
 function obstacleOf(cause: keyof typeof unreadyMessages): Obstacle {
   return { cause, message: unreadyMessages[cause] };
 }
@@ -29,8 +31,12 @@ export function rejoinObstacle(cause: EndCause, step: Obstacle | null): Obstacle
 }
 
 /** Why a running node must not get new clients; null if it is ready. */
-export function runningObstacle({ isCutOff, data, retention }: Incarnation): Obstacle | null {
-  if (isCutOff) return obstacleOf(retention.usage?.isLeaderless === true ? "noQuorum" : "cutOff");
+export function runningObstacle({ isCutOff, data, retention, relay }: Incarnation): Obstacle | null {
+  if (isCutOff) {
+    const { cause, message } = obstacleOf(retention.usage?.isLeaderless === true ? "noQuorum" : "cutOff");
+    const isAlone = relay.audible.length === 0 && relay.silent(0).length > 0;
+    return { cause, message: isAlone ? `${message}; ${aloneMessage}` : message };
+  }
   if (retention.problem !== null) return { cause: "noSpace", message: spaceMessages[retention.problem] };
   return data.kind === "serving" && data.store.replica === null ? obstacleOf("noData") : null;
 }

@@ -124,7 +124,7 @@ async function shapedPair(clock: Clock) {
   const stack = new AsyncDisposableStack();
   const one = stack.use(await OneShard.start(0, { clock, waitingBytesMax: 1e9 }));
   const other = stack.use(await OneShard.start(1, { clock, waitingBytesMax: 1e9 }));
-  const proxy = stack.use(await ShapedProxy.start(clock, other.relay.port));
+  const proxy = stack.use(await ShapedProxy.start(clock, { host: "127.0.0.1", port: other.relay.port }));
   other.relay.setPeers([peerOf(0, one.relay.port)]);
   one.relay.setPeers([peerOf(1, proxy.port)]);
   const ports = await Promise.all([one.port, other.port]);
@@ -139,6 +139,14 @@ test("large batches cross a slow link once, in both directions at the same time"
   pair.other.send(0, new Uint8Array(1_000_000));
   await Promise.all(pair.ports.map((port) => once(port, "message")));
   assert.ok(pair.proxy.forwardedBytes < 1_100_000, `${pair.proxy.forwardedBytes}`);
+});
+
+test("a log record waits for the earlier frames of its node for as long as they keep arriving", async () => {
+  await using pair = await shapedPair(systemClock);
+  pair.proxy.bytesPerSecond = 1_000_000;
+  pair.one.send(1, new Uint8Array(1_200_000));
+  await pair.other.relay.arrived(0, { run: "run-0", sent: pair.one.relay.sent() });
+  assert.ok(pair.proxy.forwardedBytes > 1_200_000);
 });
 
 test("a request for statistics does not wait behind a large batch", async () => {

@@ -11,6 +11,7 @@ import type { LinkStatus } from "../../shard/mod.ts";
 import type { StoreEntries } from "../../store/mod.ts";
 import { askFlushed, type FlushedRequest, greetingFrame } from "./ask-flushed.ts";
 import type { FlushedReport } from "../log/log-retention.ts";
+import { identityOf, localHostOf } from "../etcd/direct-route.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink, readLink } from "./node-link.ts";
 import { type Channel, receiveBatch, receiveBundle, sendToPeer } from "./shard-channel.ts";
@@ -48,6 +49,8 @@ export interface RelayOptions {
   /** The address to listen on. */
   readonly host: string;
   readonly port: number;
+  /** The host that peers connect to. Default: `host`. */
+  readonly advertisedHost?: string;
   readonly tls: NodeTls | null;
   /** Default: the oldest supported versions. */
   readonly protocol?: Protocol;
@@ -107,9 +110,7 @@ const dialMilliseconds = 100;
 /** Handshake timeout, for both incoming and outgoing connections. */
 const handshakeMilliseconds = 5000;
 
-/**
- * How long a log record waits for the frames sent before it. Less than the time after which a shard counts as stuck.
- */
+/** How long a log record waits for the frames sent before it, while no byte of them arrives. */
 const lateMilliseconds = 900;
 
 /**
@@ -127,6 +128,7 @@ export class Relay implements FrameCounts {
   onFromReplica: (message: FromReplica) => void = () => {};
   /** Handles requests for the flushed position, and returns null to reject one. Set by the owner. */
   onFlushed: (request: FlushedRequest) => FlushedReport | null = () => null;
+  progressAt: number = -Infinity;
   readonly #options: RelayOptions;
   readonly #server: Server;
   /** Sockets to close with the relay: incoming connections, snapshot connections and the certificate self-test. */
@@ -177,8 +179,8 @@ export class Relay implements FrameCounts {
    * Connects to this relay itself, so that a certificate which peers would reject is also reported in the local log.
    */
   #tryCertificate(): void {
-    const { host, logger } = this.#options;
-    const socket = this.#connect({ host, port: this.port });
+    const { host, advertisedHost = host, tls, logger } = this.#options;
+    const socket = connectTls({ host: localHostOf(host), port: this.port, ...tls, ...identityOf(advertisedHost) });
     // Track the socket. Otherwise, closing the relay right away would be reported as a certificate error.
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
@@ -333,10 +335,15 @@ export class Relay implements FrameCounts {
     // Wait only once per stall of the connection.
     if (connected.isLate) return null;
     return new Promise((resolve) => {
-      const late = this.#options.clock.after(lateMilliseconds, () => {
-        connected.isLate = true;
-        resolve();
-      });
+      const { clock } = this.#options;
+      const checkProgress = (): void => {
+        this.progressAt = connected.link.receivedAt;
+        const left = this.progressAt + lateMilliseconds - clock.now();
+        connected.isLate = left < 1;
+        if (connected.isLate) resolve();
+        else late = clock.after(left, checkProgress);
+      };
+      let late = clock.after(lateMilliseconds, checkProgress);
       const check = (): void => {
         if (connected.link.received < frames && this.#links.get(index) === connected) {
           connected.waiting.push(check);

@@ -6,6 +6,14 @@ import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
 
 const versionRange = Type.Object({ min: Type.Integer(), max: Type.Integer() });
 
+const link = Type.Object({
+  state: oneOf(["ok", "slow", "stalled"], {
+    description: "slow: data takes more than a second to arrive. stalled: no data has arrived for a second.",
+  }),
+  delaySeconds: Type.Number({ description: "Age of the oldest unacknowledged data." }),
+  pendingBytes: Type.Integer({ description: "Unacknowledged data." }),
+});
+
 const ClusterNode = Type.Object(
   {
     name: Type.String({ description: "The address on which the node accepts peer connections." }),
@@ -18,6 +26,9 @@ const ClusterNode = Type.Object(
     }),
     stores: deprecatedField(Type.Boolean(), "role"),
     isReachable: Type.Boolean({ description: "False if the responding node is not connected to this node." }),
+    link: orNull(link, {
+      description: "The link from the responding node. Null for that node, and if the node is down.",
+    }),
     ownedSlots: Type.Array(Type.String(), {
       description: "The home nodes of the session slots that the node owns. Normally only the node itself.",
     }),
@@ -169,6 +180,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
         ...node,
         isDraining: node.isDraining === true,
         supportedVersions: node.supportedVersions ?? null,
+        link: node.link ?? null,
         role: node.stores ? "storage" : "stateless",
         ownedSlots: node.sessionsOf,
         lag: node.behind,

@@ -27,6 +27,8 @@ type Name =
   | "noFaultTolerance"
   | "noLeader"
   | "nodeUnreachable"
+  | "nodePartitioned"
+  | "linkSlow"
   | "nodeDown"
   | "nodeNotReady"
   | "nodeDraining"
@@ -74,6 +76,25 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
     find: nodesWhere(
       ({ state, isReachable }) => state !== "gone" && !isReachable,
       () => "is unreachable from this node",
+    ),
+  },
+  nodePartitioned: {
+    severity: "critical",
+    summary: "This node reaches no quorum, so it rejects durable writes.",
+    remedy: "Check the network between the nodes, and that a majority of the storage nodes is running.",
+    alert: { forMinutes: 1 },
+    find: inCluster(({ isCutOff }) =>
+      when(isCutOff, { warning: "cluster: this node is partitioned from the quorum; durable writes are rejected" }),
+    ),
+  },
+  linkSlow: {
+    severity: "warning",
+    summary: "The link to a cluster node is slow or stalled.",
+    remedy: "Check the bandwidth and the packet loss between the nodes, and the load of the other node.",
+    alert: { forMinutes: 1 },
+    find: nodesWhere(
+      ({ isReachable, link }) => isReachable && (link?.state ?? "ok") !== "ok",
+      ({ link }) => `is behind a ${link?.state} link`,
     ),
   },
   nodeDown: {

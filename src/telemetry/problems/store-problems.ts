@@ -27,7 +27,10 @@ export const storeProblems: ProblemRows<Name> = {
     severity: "critical",
     summary: "The store is full or failing, so durable writes are rejected.",
     remedy: "Delete messages, free up space in `data_dir` or raise `max_store_bytes`. The log shows disk errors.",
-    find: ({ gauges }) => when(gauges.storeRefuses, { warning: "store: full or failing; durable writes are rejected" }),
+    find: ({ gauges, cluster }) =>
+      when(gauges.storeRefuses && cluster?.isCutOff !== true, {
+        warning: "store: full or failing; durable writes are rejected",
+      }),
   },
   storeAlmostFull: {
     severity: "warning",

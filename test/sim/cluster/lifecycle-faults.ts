@@ -55,7 +55,12 @@ function drainOf({ nodes, note }: World, run: NodeRun): ClusterDrain {
     );
   };
   return new ClusterDrain({
-    settings: { drain_clients_per_second: 10, drain_timeout_seconds: 1, drain_will_delay_seconds: 2 },
+    settings: {
+      drain_delay_seconds: 0,
+      drain_clients_per_second: 10,
+      drain_timeout_seconds: 1,
+      drain_will_delay_seconds: 2,
+    },
     shards,
     targets: () => nodes.flatMap((other) => (other.run !== run && (other.run?.listeners.length ?? 0) > 0 ? [{}] : [])),
     onChanged: () => {},

@@ -231,6 +231,8 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
   const states: readonly (readonly [ProblemName, Partial<ClusterStatus>])[] = [
     ["nodeDown", peer({ state: "gone" })],
     ["nodeUnreachable", peer({ isReachable: false })],
+    ["linkSlow", peer({ link: { state: "slow", delaySeconds: 2, pendingBytes: 1 } })],
+    ["nodePartitioned", { isCutOff: true }],
     ["nodeDraining", peer({ isDraining: true })],
     ["nodeBehind", peer({ behind: 20_000 })],
     ["nodeClock", peer({ clockAheadSeconds: -2 })],
