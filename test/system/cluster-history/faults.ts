@@ -3,12 +3,15 @@ import { join } from "node:path";
 import type { Random } from "../../../src/base/mod.ts";
 import { type ClusterMachines, leadingMachine, type MachineProgram } from "../../kit/cluster-machines.ts";
 import type { Release } from "../../kit/next-release.ts";
+import type { ShapedLinks } from "../../kit/shaped-links.ts";
 import { fillDisk } from "../../kit/small-disk.ts";
 import type { SplitNetwork } from "../split-network.ts";
 import { certificateFaults, type NodeCertificate } from "./certificate-faults.ts";
 import { etcdFaults } from "./etcd-faults.ts";
 import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
+import { linkFaults } from "./link-faults.ts";
+import type { Endpoint } from "./clients.ts";
 
 /** Where faults strike. */
 export interface World {
@@ -16,6 +19,12 @@ export interface World {
   /** Null where all machines share one network, and one disk. */
   readonly network: SplitNetwork | null;
   readonly random: Random;
+  /** Default: the nodes connect to each other directly. */
+  readonly links?: ShapedLinks | undefined;
+  /** The load balancer of the clients that move. Default: they choose their nodes. */
+  readonly balancer?: Endpoint | undefined;
+  /** Purges a part of a stream through a storage node. Set by the history. */
+  purge?: (machine: number) => Promise<void>;
   /** Default: the nodes use no TLS. */
   readonly certificate?: NodeCertificate | undefined;
   /** Seconds that anything may take. */
@@ -48,6 +57,8 @@ export interface Fault {
   readonly isSingleNode?: true;
   /** True if the machine must have an etcd member. */
   readonly needsMember?: true;
+  /** True if a large message is published during the fault. */
+  readonly hasLargeMessage?: true;
   /** Default: always. */
   readonly isPossible?: (world: World) => boolean;
   /** Begins it; the answer puts it right. */
@@ -191,6 +202,16 @@ export const faults: Readonly<Record<string, Fault>> = {
     },
   },
   ...lifecycleFaults(startNode),
+  ...linkFaults,
+  "purge-then-kill": {
+    what: "the node of machine N is killed just after it has purged a stream",
+    needsMember: true,
+    async strike(world, machine) {
+      await world.purge?.(machine);
+      await world.machines.end(machine, "node");
+      return () => startNode(world, machine);
+    },
+  },
   ...etcdFaults,
   ...handoffFaults(startNode),
   ...certificateFaults(startNode),

@@ -9,6 +9,7 @@ import type { Fault, World } from "./faults.ts";
 import { OrderedWrites } from "./retained-order.ts";
 import { HealthyClients } from "./healthy-clients.ts";
 import { Judge } from "./judge.ts";
+import { LateSubscription } from "./late-subscription.ts";
 import { faultsOnDisks } from "./replicas.ts";
 import { StreamCheck } from "./streams.ts";
 
@@ -58,7 +59,9 @@ export class History {
     this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
     this.#streams = new StreamCheck(endpoints, this.#changes);
-    const client = (name: string): MqttClient => wanderer(shuffled(endpoints, world.random), name);
+    world.purge = (machine) => this.#streams.purge(world.machines.dataOf(machine));
+    const entries = world.balancer === undefined ? endpoints : [world.balancer];
+    const client = (name: string): MqttClient => wanderer(shuffled(entries, world.random), name);
     this.#receivers = ["one", "two"].map((name) => ({ client: client(name), judge: new Judge(name) }));
     this.#members = ["member-1", "member-2"].map(client);
     this.#publishers = [
@@ -102,13 +105,15 @@ export class History {
     const { machines } = this.#world;
     const mourned = await this.#connectWithWill(machine);
     const twin = await this.#visit({ clientId: "twin" }, [machine]);
-    const connect = (options: IClientOptions, at: readonly number[]): Promise<Visit> => this.#visit(options, at);
+    const connect = (options: IClientOptions, at?: readonly number[]): Promise<Visit> => this.#visit(options, at);
     const writes = await OrderedWrites.begin({ round, machine, machines: machines.numbers }, connect, this.#changes);
     const status = new DeviceStatus({ round, machine, machines: machines.numbers }, connect, this.#changes);
     await status.begin();
     const healthy = await this.#healthyClients(fault, machine);
+    const late = await LateSubscription.prepare(round, [(machine + 1) % machines.numbers.length, machine], connect);
     const putRight = await fault.strike(this.#world, machine);
     this.#endPhase("strike");
+    void late.run(fault.hasLargeMessage === true ? "large" : "small", this.#changes);
     await healthy?.connect();
     if (fault.goesOn !== false) {
       await status.reconnect();
@@ -130,6 +135,7 @@ export class History {
       () => "the connection of a client that is elsewhere ends",
     );
     await this.#settle();
+    await late.check(connect, this.#changes);
     this.#endPhase("delivery");
     await this.#streams.check(this.#publishers);
     this.#endPhase("streams");

@@ -7,8 +7,10 @@ import { parseArgs } from "node:util";
 import { SeededRandom } from "../../../src/base/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineSite } from "../../kit/cluster-machines.ts";
 import { needEtcd } from "../../kit/etcd.ts";
+import { bindAddress, ShapedLinks } from "../../kit/shaped-links.ts";
 import { SkipTest } from "../../kit/skip-test.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
+import { startLoadBalancer } from "../load-balancers.ts";
 import { SplitNetwork } from "../split-network.ts";
 import { faultsWithTls, NodeCertificate } from "./certificate-faults.ts";
 import { configurationSettings } from "./configuration.ts";
@@ -29,6 +31,8 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --shards N       shards on each node (default 1)
   --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
   --tls            --own-etcd with mutual TLS, and by default the faults ${faultsWithTls}
+  --shaped-links   --own-etcd on loopback behind proxies, for the faults with delay, bandwidth and stalls
+  --haproxy        the clients that move connect through HAProxy
   --lease N        seconds after which a silent node counts as dead (default 3); stalls of etcd outlast them
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
   --overloaded     does not check the clients of healthy nodes, because any node may lose its lease
@@ -46,6 +50,8 @@ interface Words {
   readonly shards: number;
   readonly ownEtcd: boolean;
   readonly hasTls: boolean;
+  readonly hasShapedLinks: boolean;
+  readonly hasBalancer: boolean;
   readonly lease: number;
   readonly patience: number;
   readonly isOverloaded: boolean;
@@ -61,6 +67,8 @@ function readWords(): Words | null {
       seed: { type: "string", default: `${Date.now() % 1_000_000}` },
       faults: { type: "string" },
       tls: { type: "boolean", default: false },
+      "shaped-links": { type: "boolean", default: false },
+      haproxy: { type: "boolean", default: false },
       serving: { type: "string", default: "0" },
       shards: { type: "string", default: "1" },
       "own-etcd": { type: "boolean", default: false },
@@ -84,7 +92,9 @@ function readWords(): Words | null {
     names,
     serving,
     shards: Number(values.shards),
-    ownEtcd: values["own-etcd"] || values.tls,
+    ownEtcd: values["own-etcd"] || values.tls || values["shaped-links"],
+    hasShapedLinks: values["shaped-links"],
+    hasBalancer: values.haproxy,
     hasTls: values.tls,
     lease,
     patience,
@@ -165,6 +175,7 @@ async function run(words: Words): Promise<number> {
   const site = separate?.site ?? (await loopbackMachines(stores + serving));
   if (names.includes("node-long-down")) process.env["ETCD_QUOTA_BACKEND_BYTES"] = `${smallQuotaBytes}`;
   const certificate = words.hasTls ? new NodeCertificate(site) : undefined;
+  await using links = words.hasShapedLinks ? await ShapedLinks.start(site) : undefined;
   await using machines = await ClusterMachines.start(site, {
     folder,
     logs: logFolder,
@@ -173,11 +184,15 @@ async function run(words: Words): Promise<number> {
     leaseSeconds: lease,
     startSeconds: patience,
     settingsOf: configurationSettings(logFolder, site.machines.length),
-    settings: { shards, ...streamSettings },
+    settings: { shards, max_packet_size_server: 16_000_000, ...streamSettings },
+    clusterSettings: links === undefined ? {} : { bind_address: bindAddress },
   });
+  await using balancer = words.hasBalancer ? await startLoadBalancer("haproxy", site) : undefined;
   const world: World = {
     machines,
     network: separate?.network ?? null,
+    links,
+    balancer,
     random,
     patienceSeconds: patience,
     leaseSeconds: lease,
@@ -225,7 +240,7 @@ async function main(): Promise<number> {
   }
   if (words.inside === undefined) fillCompileCache();
   if (words.inside !== undefined) process.stdin.resume().on("end", () => process.exit(1));
-  else if (mayHaveOwnWorld()) return runInside(words, temporaryFolder("history"));
+  else if (!words.hasShapedLinks && mayHaveOwnWorld()) return runInside(words, temporaryFolder("history"));
   return run(words);
 }
 

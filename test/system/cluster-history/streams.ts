@@ -1,10 +1,12 @@
 // The checks "streams have everything, in one order" and "each job is completed, by one worker at a time".
 import { systemClock, type Timer } from "../../../src/base/mod.ts";
 import type { ConfigSettings } from "../../../src/config/mod.ts";
+import { akasaMain } from "../../kit/akasa-main.ts";
+import { run } from "../../kit/mod.ts";
 import type { Changes } from "./changes.ts";
 import type { Endpoint, Publisher } from "./clients.ts";
 import { Judge } from "./judge.ts";
-import { keyedSettings, KeyedWorkload } from "./keyed-workload.ts";
+import { keyedPurge, keyedSettings, KeyedWorkload } from "./keyed-workload.ts";
 import { type Consumer, QueueWorker, StreamReader } from "./stream-clients.ts";
 import { QueueJudge, StreamJudge } from "./stream-judge.ts";
 
@@ -73,6 +75,22 @@ export class StreamCheck {
     await this.#checkJobs(published.get(jobTopic) ?? 0);
     const faults = [...this.#stream.faults, ...this.#contents.faults, ...(await this.#checkKeys())];
     if (faults.length > 0) throw new Error(faults.slice(0, 10).join("\n"));
+  }
+
+  /** Purges one key of the keyed stream, through the node with this data directory. */
+  async purge(dataDirectory: string): Promise<void> {
+    const keyed = this.#keyed;
+    keyed.drain();
+    await this.#changes.until(
+      () => keyed.isDrained,
+      () => `each key is finished before a purge (${keyed.progress})`,
+    );
+    const argv = [akasaMain, "streams", "purge", keyedPurge.name, "--filter", keyedPurge.filter, "--yes"];
+    const attempt = async (): Promise<true | null> =>
+      (await run(process.execPath, [...argv, "--data-dir", dataDirectory]).finished).exitCode === 0 || null;
+    await this.#changes.attempts(attempt, () => "a purge succeeds");
+    keyed.purged();
+    keyed.resume();
   }
 
   end(): void {
