@@ -2,7 +2,7 @@ import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { EventLog, Journal, KeptMessage, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
 import type { BacklogEntry } from "./backlog.ts";
-import type { Outbox } from "./outbox.ts";
+import { type Outbox, OutState } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
 
@@ -57,6 +57,8 @@ export class DurableQueue {
   messages = 0;
   /** Total bytes of the messages that are only in the store. */
   bytes = 0;
+  /** The part of {@link messages} and {@link bytes} that has been sent, as far as is known; null if there is none. */
+  sent: { messages: number; bytes: number } | null = null;
   /** Handle of the event that created the session on this shard; 0 if the session was already stored. */
   begunAt = 0;
   /** The recorded Session Expiry Interval. */
@@ -230,12 +232,20 @@ export class DurableQueue {
   evict(outbox: Outbox, kept: number): void {
     this.stopReading();
     this.revision++;
+    const { sentBytes } = outbox;
+    const sentMessages = sentCountOf(outbox);
     const { count, bytes } = outbox.evict(kept);
+    this.#countSent(sentMessages - sentCountOf(outbox), sentBytes - outbox.sentBytes);
     if (count === 0) return;
     this.messages += count;
     this.bytes += bytes;
     this.loadedTo = outbox.lastSequence;
     this.#unsettled = true;
+  }
+
+  #countSent(moreMessages: number, moreBytes: number): void {
+    const messages = (this.sent?.messages ?? 0) + moreMessages;
+    this.sent = messages > 0 ? { messages, bytes: Math.max(0, (this.sent?.bytes ?? 0) + moreBytes) } : null;
   }
 
   /** Passes the next messages to the consumer, immediately or after reading them. */
@@ -299,6 +309,7 @@ export class DurableQueue {
 
   /** Deletes a store-only message that was redelivered to another session or is a duplicate. */
   handedOver(message: RecordedEntry): void {
+    if (message.sequence <= Math.max(this.sentTo, this.unsureTo)) this.#countSent(-1, -message.storedBytes);
     this.revision++;
     this.messages--;
     this.bytes -= message.storedBytes;
@@ -365,6 +376,8 @@ export class DurableQueue {
 
   /** Accounts for a message moved to the outbox. Returns true if it may have been sent before and must be resent. */
   taken(message: StoredMessage): boolean {
+    // The messages that have been sent come first.
+    if (this.sent !== null) this.#countSent(-1, -message.storedBytes);
     // A corrupt message may not have been counted.
     this.messages = Math.max(0, this.messages - 1);
     this.bytes -= message.storedBytes;
@@ -382,6 +395,14 @@ export class DurableQueue {
     }
     return message.publication === null || message.sequence <= this.sentTo;
   }
+}
+
+function sentCountOf(outbox: Outbox): number {
+  let count = 0;
+  outbox.forEach((position) => {
+    if (outbox.state(position) !== OutState.queued) count++;
+  });
+  return count;
 }
 
 /** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */

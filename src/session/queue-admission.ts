@@ -26,16 +26,21 @@ export const dropReasonOf: Readonly<Record<QueueLimit, DropReason>> = {
 
 /** What may arrive before a sweep has read the store, or before other shards know of a full queue. */
 const burst = { messages: 65_536, bytes: 64 * 1024 * 1024 } as const;
-const noBurst = { messages: 0, bytes: 0 } as const;
+const nothing = { messages: 0, bytes: 0 } as const;
 
 /** Returns the limit that a queue would exceed after this change of its size, or null. */
 export function exceededLimit(session: Session, moreMessages: number, moreBytes: number): QueueLimit | null {
-  if (session.queued + moreMessages > session.queuedMessagesMax) return "messages";
+  if (session.queued - sentPartOf(session).messages + moreMessages > session.queuedMessagesMax) return "messages";
   return exceededByteLimit(session, moreBytes);
 }
 
+/** Messages in flight take no room in the queue, even on disk: no policy could free that room. */
+function sentPartOf({ durable, qosMin }: Session): { readonly messages: number; readonly bytes: number } {
+  return (qosMin === 0 ? durable?.sent : null) ?? nothing;
+}
+
 function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | null {
-  if (!session.hasRoomFor(moreBytes)) return "bytes";
+  if (!session.hasRoomFor(moreBytes - sentPartOf(session).bytes)) return "bytes";
   const { usage } = session.queue;
   if (!usage.fitsQuota(moreBytes)) return "quota";
   // A stored session keeps the message on disk instead.
@@ -63,7 +68,7 @@ export function admit(session: Session, context: SessionContext, bytes: number, 
   const { whenQueueFull } = context.settings;
   const couldFit = bytes <= session.queueLimits.queuedBytesMax;
   const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
-  if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, noBurst)) return "provisional";
+  if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, nothing)) return "provisional";
   if (whenQueueFull === undefined || !isBelowCeiling(session, context, bytes, burst)) return limit;
   if (whenQueueFull === "refuse") return "overdraft";
   // At a shared limit, a queue can only make room with its own messages.
@@ -82,12 +87,13 @@ function isBelowCeiling(
   session: Session,
   { settings, statistics }: SessionContext,
   bytes: number,
-  extra: typeof burst | typeof noBurst,
+  extra: typeof burst | typeof nothing,
 ): boolean {
   const { tenant } = session;
+  const sent = sentPartOf(session);
   const more = bytes - extra.bytes;
-  if (session.queued >= 2 * session.queuedMessagesMax + extra.messages) return false;
-  if (session.queuedBytes + more > 2 * session.queueLimits.queuedBytesMax) return false;
+  if (session.queued - sent.messages >= 2 * session.queuedMessagesMax + extra.messages) return false;
+  if (session.queuedBytes - sent.bytes + more > 2 * session.queueLimits.queuedBytesMax) return false;
   const memoryBytes = statistics.queuedBytes + statistics.otherShards.queuedBytes;
   if (session.durable === null && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
   if (tenant === null) return true;

@@ -105,14 +105,14 @@ export class StoredBacklog extends MemoryBacklog {
   override read(range: BacklogRange): BacklogPage | DeferredRead {
     const { messages, loadedTo, sentTo } = this.#durable;
     if (messages === 0) return super.read(range);
-    const last = Math.min(range.last, Math.max(loadedTo, sentTo));
+    const last = Math.min(range.last, Math.max(loadedTo, this.#unsureEnd === null ? 0 : sentTo));
     return range.after < last ? super.read({ ...range, last }) : (take) => this.#readStore(range, take);
   }
 
   async #readStore({ after, last, count }: BacklogRange, take: (page: BacklogPage | null) => void): Promise<void> {
     const durable = this.#durable;
     if (durable.redeliveries > 0) return take(null);
-    const unsureEnd = (this.#unsureEnd ??= await this.#findUnsureEnd());
+    const unsureEnd = (this.#unsureEnd ??= await this.#readSent());
     if (after < unsureEnd) return take({ messages: [], end: Math.min(last, unsureEnd) });
     const { revision } = durable;
     const changed = (this.#changed = new Map<number, BacklogEntry | null>());
@@ -132,16 +132,29 @@ export class StoredBacklog extends MemoryBacklog {
     return take({ messages, end: Math.min(last, stored.at(-1)?.sequence ?? last) });
   }
 
-  /** The store records only how many messages at the head of the queue were in flight at most. */
-  async #findUnsureEnd(): Promise<number> {
+  /**
+   * Counts the stored messages that may have been sent, and returns the last one's sequence number. After a crash, the
+   * store knows only how many messages at the head of the queue were in flight at most.
+   */
+  async #readSent(): Promise<number> {
     const durable = this.#durable;
-    if (durable.unsureCount === 0) return 0;
-    let end = durable.loadedTo;
-    for (let left = durable.unsureCount; left > 0 && end < durable.unsureTo;) {
-      const messages = await durable.readMessages(end, left, pageBytes);
-      left -= messages.length;
-      end = messages.at(-1)?.sequence ?? durable.unsureTo;
+    const { loadedTo, sentTo, unsureCount, unsureTo, revision } = durable;
+    const sent = { messages: 0, bytes: 0 };
+    const mayBeSent = (sequence: number): boolean =>
+      sequence <= sentTo || (sent.messages < unsureCount && sequence <= unsureTo);
+    let end = loadedTo;
+    for (let after = loadedTo; mayBeSent(after + 1);) {
+      const messages = await durable.readMessages(after, 1 + 4 * sent.messages, pageBytes);
+      for (const { sequence, storedBytes } of messages) {
+        if (!mayBeSent(sequence)) break;
+        sent.messages++;
+        sent.bytes += storedBytes;
+        end = sequence;
+      }
+      after = messages.at(-1)?.sequence ?? Infinity;
     }
-    return Math.min(end, durable.unsureTo);
+    if (sent.messages === 0) return 0;
+    if (durable.revision === revision && durable.loadedTo === loadedTo) durable.sent = sent;
+    return end;
   }
 }

@@ -220,6 +220,18 @@ for (const kind of kinds) {
       assert.deepEqual([broker.dropped, await broker.drain()], [{ expired: 1 }, ["a"]]);
     });
 
+    for (const how of ["running", "restart"] as const) {
+      it(`does not count the messages that an offline client left in flight (${how})`, async () => {
+        await using broker = await start(limit(2));
+        const client = await broker.connect("c", { filter: "s/#" });
+        await broker.publish(["a", "b"], expiring(2));
+        await broker.leave(client);
+        await broker.pass(3, how);
+        await broker.publish(["c", "d", "e"]);
+        assert.deepEqual([await broker.drain(), broker.dropped], [["a", "b", "c", "d"], { queue_full: 1 }]);
+      });
+    }
+
     it("applies the shorter of message_expiry and the publisher's interval, also to retained messages", async () => {
       const rules = [
         { filter: "s/k", seconds: null },
