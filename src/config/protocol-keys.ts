@@ -156,6 +156,16 @@ export const protocolKeys = {
       "3.1.1 clients never do.",
     ],
   },
+  max_inflight_shared: {
+    type: "integer",
+    minimum: 1,
+    maximum: 65535,
+    default: 128,
+    description: [
+      "How many unacknowledged messages of shared subscriptions a client may have, even with a higher Receive Maximum.",
+      "Further messages wait for any member of the group. Not used by the modes HashClientId, HashTopicName and sticky.",
+    ],
+  },
   max_packet_size_server: {
     type: "integer",
     minimum: 16,

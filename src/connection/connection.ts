@@ -11,7 +11,7 @@ import {
   type PartialFrame,
   resume,
 } from "../codec/mod.ts";
-import { PacketType, type ProtocolVersion, ReasonCode } from "../protocol/mod.ts";
+import { PacketType, type ProtocolVersion, type Qos, ReasonCode } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription, Topic } from "../router/mod.ts";
 import {
   DropReason,
@@ -497,6 +497,12 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.consumers = null;
     this.channel.resume();
     this.pumpLater();
+  }
+
+  canSend(publication: Publication, { identifiers }: DeliveryOptions, qos: Qos): boolean {
+    const { namespace } = this;
+    if (namespace !== null && namespace.isMounted && !namespace.contains(publication.topic.name)) return false;
+    return this.context.publishWriter.fits(this, publication, identifiers, qos);
   }
 
   sendPublish(publication: Publication, options: DeliveryOptions, flags: number, packetId: number): SendResult {

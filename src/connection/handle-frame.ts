@@ -166,4 +166,5 @@ function handleAck(
   // [MQTT-3.3.4-9] The client can be sent more messages now.
   if (session.queued > 0 || connection.pendingRetained !== null) connection.pump();
   else if (connection.consumers !== null) connection.consumers.pump();
+  connection.context.dependencies.sessions.groups.backlogs.onRoom(session);
 }

@@ -88,6 +88,7 @@ export function unsubscribe(connection: Connection, session: Session, filter: st
   session.subscriptions.delete(subscription);
   connection.consumers?.unsubscribe(subscription);
   session.recordUnsubscription(filterText(routed));
+  connection.context.dependencies.sessions.groups.returns.unsubscribed(session, subscription.group);
   cancelPendingRetained(connection, subscription);
   connection.context.events?.unsubscribed(connection, filter);
   return ReasonCode.success;

@@ -1,7 +1,7 @@
 import { randomToken } from "../base/mod.ts";
 import { encodeForwardedProperties } from "../codec/mod.ts";
 import { type ConnectPacket, isQualified, isTopicName, ProtocolError, ReasonCode, type Will } from "../protocol/mod.ts";
-import { type ArmedWill, isReservedClientId, neverExpires } from "../session/mod.ts";
+import { type ArmedWill, isBacklogId, isReservedClientId, neverExpires } from "../session/mod.ts";
 import { Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import type { ClientIdRules } from "./listener-context.ts";
@@ -118,7 +118,7 @@ export function checkClientId(
     if (version === 3) refuse("3.1 of MQTT 3.1", "an empty client identifier");
     if (version === 4 && !cleanStart) refuse("MQTT-3.1.3-8", "an empty client identifier without clean session");
   }
-  if (isReservedClientId(clientId) || isQualified(clientId))
+  if (isReservedClientId(clientId) || isBacklogId(clientId) || isQualified(clientId))
     refuse("MQTT-3.1.3-8", "a client identifier that is reserved for the server");
   // [MQTT-1.5.4-2] Only a hook can set such an identifier; the codec rejects it in a CONNECT.
   if (clientId.includes("\0")) refuse("MQTT-1.5.4-2", "a client identifier that contains U+0000");

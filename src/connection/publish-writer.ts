@@ -1,6 +1,6 @@
 import { SpareBuffers } from "../base/mod.ts";
 import { encodePublish, encodePublishHead, type PublishFrame, PublishHead, publishSize } from "../codec/mod.ts";
-import { PacketType, type ProtocolVersion } from "../protocol/mod.ts";
+import { PacketType, type ProtocolVersion, type Qos } from "../protocol/mod.ts";
 import { type MessageTap, SendResult, type Statistics } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import { type Channel, chunkBytes, type Turn } from "../transport/mod.ts";
@@ -42,6 +42,16 @@ class Encoded {
   /** True if {@link memory} is the receive buffer, which the reader owns. */
   isReceived = false;
 }
+
+/** The properties of a connection that determine whether a PUBLISH fits. */
+interface SizeLimitedClient {
+  readonly version: ProtocolVersion;
+  readonly clientPacketSizeMax: number;
+  readonly namespace: { readonly prefixBytes: number } | null;
+}
+
+/** An upper bound for the bytes of a PUBLISH beyond its topic, forwarded properties and payload. */
+const framingBytesMax = 32;
 
 const noTopic = Buffer.alloc(0);
 
@@ -87,6 +97,21 @@ export class PublishWriter {
     if (encoded.owned !== null) this.#sendOwned(channel, encoded, encoded.owned);
     else this.#turn.append(channel, encoded.offset, encoded.size, patchOf(encoded, target.packetId));
     return SendResult.sent;
+  }
+
+  /** Returns true if the packet, without a topic alias, is within the client's Maximum Packet Size. */
+  fits(client: SizeLimitedClient, publication: Publication, identifiers: readonly number[] | null, qos: Qos): boolean {
+    const { topic, propertiesStart, propertiesEnd, payloadStart, payloadEnd } = publication;
+    const contentBytes = topic.bytes.length + propertiesEnd - propertiesStart + payloadEnd - payloadStart;
+    if (identifiers === null && contentBytes + framingBytesMax <= client.clientPacketSizeMax) return true;
+    const { target } = this;
+    target.version = client.version;
+    target.flags = qos << 1;
+    target.topicAlias = 0;
+    target.aliasKnown = false;
+    target.prefixBytes = client.namespace?.prefixBytes ?? 0;
+    target.identifiers = client.version === 5 ? identifiers : null;
+    return publishSize(this.#headOf(publication), publication) <= client.clientPacketSizeMax;
   }
 
   #count(size: number): void {

@@ -14,10 +14,12 @@ export function pump(connection: Connection): void {
     unfinished = sendPendingRetained(connection, session, connection.pendingRetained) || unfinished;
   if (live !== null && releaseLive(connection, session, live)) unfinished = true;
   connection.consumers?.pump();
+  const hasBacklog = connection.context.dependencies.sessions.groups.backlogs.onRoom(session);
   // The rest waits for an acknowledgement or a drain event, or for the next turn if neither will occur.
   const stuck = connection.overfull && connection.channel.waitingBytes <= drainReportedAbove;
   const waiting =
     session.queued > 0 ||
+    hasBacklog ||
     connection.live !== null ||
     connection.consumers !== null ||
     (connection.pendingRetained !== null && !connection.subackWaits);

@@ -19,6 +19,7 @@ import {
 } from "../store/mod.ts";
 import { Reachability } from "./routing/reachability.ts";
 import { Announcements } from "./routing/announcements.ts";
+import { BacklogRecords } from "./backlog-records.ts";
 import { BatchReader } from "./link/batch-reader.ts";
 import { Calls } from "./calls.ts";
 import { ClaimClock } from "./handoff/claim-clock.ts";
@@ -88,6 +89,7 @@ export class BatchMesh implements Mesh {
   readonly #unswitched = new UnswitchedSources();
   readonly #pauses: PauseGuard;
   readonly #wills: WillOrder;
+  readonly #backlogs: BacklogRecords;
   readonly calls: Calls;
   /** Sends messages through the shared store; null if the shards do not share one. */
   readonly forwarding: DurableForwarding | null;
@@ -126,7 +128,11 @@ export class BatchMesh implements Mesh {
     this.#clock = new MeshClock(carrier.shard);
     this.#claimClock = new ClaimClock(carrier.shard, loop.wallTime);
     this.#messages = new MessageReader(router.topics);
-    this.#interest = new RemoteInterest(this, (filter) => router.bump(filter));
+    this.#interest = new RemoteInterest(
+      this,
+      (filter) => router.bump(filter),
+      (group) => router.onGroupChanged?.(group, "remote"),
+    );
     this.#source = new MessageSource(carrier.shard);
     const announceGroups = (): void => this.#announceGroups();
     this.#announcements = new Announcements({ links: this.#links, clock: this.#clock, after, announceGroups });
@@ -231,6 +237,8 @@ export class BatchMesh implements Mesh {
     });
     router.remote = this.#interest;
     dispatcher.extend(this);
+    this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
+    dependencies.sessions.groups.backlogs.extend(this, this.#backlogs);
     dependencies.sessions.wills.extend(this.#wills);
     for (const shard of carrier.others) this.#joined(shard);
     carrier.onBatch = (from, batch) => this.#receive(from, batch);
@@ -449,6 +457,7 @@ export class BatchMesh implements Mesh {
     this.#links.set(shard, link);
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
+    this.#backlogs.joined(link);
     for (const filter of this.#announced) link.filter(Record.announce, filter);
     for (const filter of this.#persistent) link.filter(Record.persistent, filter);
     for (const group of this.#interest.groups()) if (group.hasOwn) link.group(group);
@@ -475,6 +484,7 @@ export class BatchMesh implements Mesh {
     this.#pauses.gone(shard);
     this.#wills.gone(shard);
     this.#claims.gone(shard);
+    this.#backlogs.gone(shard);
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
     this.#receipts.gone(shard);
@@ -568,6 +578,10 @@ export class BatchMesh implements Mesh {
         return this.#interest.withdrawn(link.shard, reader.text() as TopicFilter);
       case Record.group:
         return this.#placed(link.shard, reader);
+      case Record.backlogSupport:
+      case Record.backlogStatus:
+      case Record.backlogRequest:
+        return this.#backlogs.receive(record, link.shard, reader);
       case Record.forward:
         return this.#receiver.forwarded(link.shard, reader, after);
       case Record.handOn:

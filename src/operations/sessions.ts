@@ -125,6 +125,7 @@ export function unsubscribeOffline(
     router.unsubscribe(subscription);
     session.subscriptions.delete(subscription);
     session.recordUnsubscription(filterText(routed));
+    sessions.groups.returns.unsubscribed(session, subscription.group);
     if (journal.ticket > journal.committed) await shard.safe();
     return true;
   });

@@ -1,5 +1,6 @@
 import type { TopicFilter } from "../protocol/mod.ts";
-import { hashText, type MemberKind, type SharedChoice, type SharedGroup, type SharedMessage } from "./shared-group.ts";
+import { GroupName } from "./group-name.ts";
+import { hashText, type SharedChoice, type SharedGroup, type SharedMessage } from "./shared-group.ts";
 
 /** A shard's members of a shared group, as it announces them. */
 export interface GroupMembers {
@@ -17,10 +18,22 @@ export interface ShardMembers extends GroupMembers {
   readonly shard: number;
 }
 
+/** Another shard's backlog of a group, as that shard last reported it. */
+export interface RemoteBacklog {
+  readonly shard: number;
+  /** The number that the shard has given to the group. */
+  group: number;
+  state: "empty" | "available" | "requested";
+  /** Messages reported as moved here, minus those that have arrived. Either may come first. */
+  inTransit: number;
+  /** Monotonic milliseconds of the last request, status or message. */
+  activeAt: number;
+}
+
 /** The chosen shard, and the member there. Reused, so it is valid only until the next choice. */
 export class CrossShardChoice {
   shard = -1;
-  /** Index of the member among those of its kind on that shard; -1 lets the shard choose. */
+  /** Index of the member among the connected members of that shard; -1 lets the shard choose. */
   position = -1;
 }
 
@@ -44,9 +57,7 @@ export interface OwnShard {
  * The member counts of other shards come from their latest announcements. If a count is stale, the chosen shard
  * forwards the message.
  */
-export class CrossShardGroup {
-  readonly filter: TopicFilter;
-  readonly shareName: string;
+export class CrossShardGroup extends GroupName {
   /** The number of the group in messages between this shard and others. */
   readonly id: number;
   /** The members on this shard; null if there are none. */
@@ -55,14 +66,15 @@ export class CrossShardGroup {
   leaving = 0;
   /** Other shards with members, by number. */
   places: ShardMembers[] = [];
+  /** The backlogs of other shards. A shard can have a backlog without having members. */
+  backlogs: RemoteBacklog[] = [];
   readonly #own: OwnShard;
   readonly #choice = new CrossShardChoice();
   #since = 0;
   #cursor = 0;
 
   constructor(target: { filter: TopicFilter; shareName: string }, id: number, own: OwnShard) {
-    this.filter = target.filter;
-    this.shareName = target.shareName;
+    super(target.shareName, target.filter);
     this.id = id;
     this.#own = own;
   }
@@ -80,6 +92,31 @@ export class CrossShardGroup {
   get hasOnlineOnOtherShards(): boolean {
     for (const place of this.places) if (place.online > 0) return true;
     return false;
+  }
+
+  /** Returns true if this other shard has a member whose client is connected. */
+  hasOnlineAt(shard: number): boolean {
+    for (const place of this.places) if (place.shard === shard) return place.online > 0;
+    return false;
+  }
+
+  /** Connected members on all shards. */
+  get onlineCount(): number {
+    let count = this.#ownCount();
+    for (const place of this.places) count += place.online;
+    return count;
+  }
+
+  /** Members on other shards, or on their way there. */
+  get remoteCount(): number {
+    return this.places.reduce((count, { online, offline }) => count + online + offline, this.leaving);
+  }
+
+  /** The shard that queues messages while no member is connected: a shard with a backlog, or the first with members. */
+  get home(): number {
+    for (const { shard, state } of this.backlogs) if (state !== "empty") return shard;
+    const first = this.places[0]?.shard ?? this.#own.shard;
+    return this.local === null ? first : Math.min(first, this.#own.shard);
   }
 
   /** The local membership that this shard announces to other shards. */
@@ -117,25 +154,19 @@ export class CrossShardGroup {
     });
   }
 
-  /** The number that another shard has given to the group; -1 if it has no members. */
+  /** The number that another shard has given to the group; -1 if it has neither members nor a backlog. */
   idAt(shard: number): number {
-    return this.places.find((place) => place.shard === shard)?.group ?? -1;
+    for (const place of this.places) if (place.shard === shard) return place.group;
+    for (const backlog of this.backlogs) if (backlog.shard === shard) return backlog.group;
+    return -1;
   }
 
-  /**
-   * Chooses the shard and member that get a message; null if no shard except the `tried` ones has a member of this
-   * kind.
-   */
-  choose(
-    kind: MemberKind,
-    choice: SharedChoice,
-    message: SharedMessage,
-    tried: readonly number[],
-  ): CrossShardChoice | null {
-    const total = this.#total(kind, tried);
+  /** Chooses the shard and member that get a message; null if only the `tried` shards have connected members. */
+  choose(choice: SharedChoice, message: SharedMessage, tried: readonly number[]): CrossShardChoice | null {
+    const total = this.#total(tried);
     if (total === 0) return null;
-    if (choice.strategy === "sticky") return this.#oldest(kind, tried);
-    const chosen = this.#at(kind, tried, this.#start(choice, message) % total);
+    if (choice.strategy === "sticky") return this.#oldest(tried);
+    const chosen = this.#at(tried, this.#start(choice, message) % total);
     // Loads are not announced. The list of members determines the shard, which then chooses its least loaded member.
     if (choice.strategy === "least_inflight") chosen.position = -1;
     return chosen;
@@ -154,19 +185,18 @@ export class CrossShardGroup {
     }
   }
 
-  #total(kind: MemberKind, tried: readonly number[]): number {
-    let total = tried.includes(this.#own.shard) ? 0 : this.#ownCount(kind);
-    for (const place of this.places) if (!tried.includes(place.shard)) total += place[kind];
+  #total(tried: readonly number[]): number {
+    let total = tried.includes(this.#own.shard) ? 0 : this.#ownCount();
+    for (const place of this.places) if (!tried.includes(place.shard)) total += place.online;
     return total;
   }
 
-  #ownCount(kind: MemberKind): number {
-    if (this.local === null) return 0;
-    return kind === "online" ? this.local.onlineCount : this.local.offlineCount;
+  #ownCount(): number {
+    return this.local?.onlineCount ?? 0;
   }
 
   /** The member at `position` in the list. */
-  #at(kind: MemberKind, tried: readonly number[], position: number): CrossShardChoice {
+  #at(tried: readonly number[], position: number): CrossShardChoice {
     const chosen = this.#choice;
     const own = this.#own.shard;
     let left = position;
@@ -174,23 +204,23 @@ export class CrossShardGroup {
     for (const place of this.places) {
       if (ownIsNext && own < place.shard) {
         ownIsNext = false;
-        const count = this.#ownCount(kind);
+        const count = this.#ownCount();
         if (left < count) return take(chosen, own, left);
         left -= count;
       }
       if (tried.includes(place.shard)) continue;
-      if (left < place[kind]) return take(chosen, place.shard, left);
-      left -= place[kind];
+      if (left < place.online) return take(chosen, place.shard, left);
+      left -= place.online;
     }
     return take(chosen, own, left);
   }
 
   /** For `sticky`: the shard that has had a member for the longest time, so that all shards choose the same one. */
-  #oldest(kind: MemberKind, tried: readonly number[]): CrossShardChoice {
-    let shard = tried.includes(this.#own.shard) || this.#ownCount(kind) === 0 ? -1 : this.#own.shard;
+  #oldest(tried: readonly number[]): CrossShardChoice {
+    let shard = tried.includes(this.#own.shard) || this.#ownCount() === 0 ? -1 : this.#own.shard;
     let since = shard < 0 ? Infinity : this.#since;
     for (const place of this.places) {
-      if (place[kind] === 0 || tried.includes(place.shard)) continue;
+      if (place.online === 0 || tried.includes(place.shard)) continue;
       if (place.since > since || (place.since === since && place.shard > shard)) continue;
       shard = place.shard;
       since = place.since;

@@ -4,14 +4,9 @@ export { type OwnInterest, RemoteInterest } from "./remote-interest.ts";
 export type { MatchingFilters } from "./matching-filters.ts";
 export { emptyRoute, type RemoteRoute, type Route } from "./route.ts";
 export { Router, type RouterOptions } from "./router.ts";
-export {
-  type MemberKind,
-  type SharedChoice,
-  SharedGroup,
-  type SharedMessage,
-  type SharedStrategy,
-} from "./shared-group.ts";
-export { type GroupMembers, type ShardMembers, CrossShardGroup } from "./cross-shard-group.ts";
+export { type SharedChoice, SharedGroup, type SharedMessage, type SharedStrategy } from "./shared-group.ts";
+export { GroupName } from "./group-name.ts";
+export { type GroupMembers, type RemoteBacklog, type ShardMembers, CrossShardGroup } from "./cross-shard-group.ts";
 export {
   type DeliveryOptions,
   type FilterNode,

@@ -38,6 +38,7 @@ export class RemoteInterest {
   /** Announces the subscriptions of this shard. */
   readonly own: OwnInterest;
   readonly #bump: (filter: TopicFilter) => void;
+  readonly #onGroupChanged: (group: CrossShardGroup) => void;
   readonly #trie = new FilterTrie<RemoteNode>(makeRemoteNode, isUnwanted);
   readonly #matched: RemoteNode[] = [];
   /** Shared groups by the number that this shard has given them. */
@@ -48,8 +49,12 @@ export class RemoteInterest {
   /** Filter levels that the last {@link match} has visited. */
   visited = 0;
 
-  /** @param bump invalidates the router's cached routes that depend on a filter */
-  constructor(own: OwnInterest, bump: (filter: TopicFilter) => void) {
+  /**
+   * @param bump invalidates the router's cached routes that depend on a filter
+   * @param onGroupChanged called after the members of a shared group have changed on another shard
+   */
+  constructor(own: OwnInterest, bump: (filter: TopicFilter) => void, onGroupChanged: (group: CrossShardGroup) => void) {
+    this.#onGroupChanged = onGroupChanged;
     this.own = own;
     this.#bump = bump;
   }
@@ -88,6 +93,7 @@ export class RemoteInterest {
     const group = this.#obtain(target);
     if (group.place(shard, members)) this.#bump(target.filter);
     this.#release(group);
+    this.#onGroupChanged(group);
   }
 
   /** A shard is gone, with all of its subscriptions. */
@@ -97,6 +103,7 @@ export class RemoteInterest {
     for (const group of this.#groups.values()) {
       if (group.place(shard, null)) this.#bump(group.filter);
       this.#release(group);
+      this.#onGroupChanged(group);
     }
   }
 
@@ -111,7 +118,10 @@ export class RemoteInterest {
       this.#trie.release(node);
       if (!isPersistent) this.withdrawn(shard, filter);
     }
-    for (const group of this.#groups.values()) group.pause(shard);
+    for (const group of this.#groups.values()) {
+      group.pause(shard);
+      this.#onGroupChanged(group);
+    }
   }
 
   /** The shared group with this name; null if no shard has members. */
@@ -150,6 +160,7 @@ export class RemoteInterest {
     group.leaving--;
     group.ownChanged();
     this.#release(group);
+    this.#onGroupChanged(group);
   }
 
   /** The part of a topic's route that involves other shards; null if there is none. */

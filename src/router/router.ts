@@ -7,6 +7,7 @@ import {
   type TopicName,
 } from "../protocol/mod.ts";
 import { FilterTrie } from "./filter-trie.ts";
+import type { GroupName } from "./group-name.ts";
 import {
   addDirect,
   directOf,
@@ -62,6 +63,8 @@ export class Router {
    * callers limit the length of a turn without reading the clock after each message.
    */
   effort = 0;
+  /** Called after a member of a shared group has joined, left, connected or disconnected, on this or another shard. */
+  onGroupChanged: ((group: GroupName, where: "local" | "remote") => void) | null = null;
   readonly #trie = new FilterTrie<LocalNode>(makeLocalNode, isUnwanted);
   readonly #stamps = new RouteStamps();
   readonly #options: RouterOptions;
@@ -124,7 +127,15 @@ export class Router {
     }
     this.#count(subscription, 1);
     this.#stamps.bump(node.filter);
+    if (group !== null) this.onGroupChanged?.(group, "local");
     return subscription;
+  }
+
+  /** Call for each shared subscription of a client that has connected or disconnected. */
+  refresh(member: Subscription): void {
+    if (member.group === null) return;
+    member.group.refresh(member);
+    this.onGroupChanged?.(member.group, "local");
   }
 
   /** Gives a subscription new options [MQTT-3.8.4-3]. */
@@ -153,6 +164,7 @@ export class Router {
     this.#count(subscription, -1);
     this.#trie.release(node);
     this.#stamps.bump(node.filter);
+    if (group !== null) this.onGroupChanged?.(group, "local");
   }
 
   /** The members of a shared group on this shard; null if there are none. */

@@ -5,7 +5,7 @@ import { type Qos, topicName } from "../protocol/mod.ts";
 import { subscribe, TestSubscriber } from "./fuzz/test-subscriber.ts";
 import { Router } from "./router.ts";
 import type { SharedGroup, SharedMessage, SharedStrategy } from "./shared-group.ts";
-import type { Subscription } from "./subscription.ts";
+import { Readiness, type Subscription } from "./subscription.ts";
 
 const strategies: readonly SharedStrategy[] = [
   "Random",
@@ -38,7 +38,10 @@ function messageOf(publisherId: string, topic: string, qos: Qos = 1): SharedMess
 function dispatch(crew: Crew, strategy: SharedStrategy, count: number, publisher = "p", topic = "a"): string[] {
   const choice = { strategy, random: new SeededRandom(1) };
   const message = messageOf(publisher, topic);
-  return Array.from({ length: count }, () => crew.group.choose(choice, message, null)?.subscriber.clientId ?? "nobody");
+  return Array.from(
+    { length: count },
+    () => crew.group.choose(choice, message, -1, Readiness.ready)?.subscriber.clientId ?? "nobody",
+  );
 }
 
 function setOnline({ group, members, clients }: Crew, index: number, online: boolean): void {
@@ -113,47 +116,25 @@ test("least_inflight takes the member with the least to do, and equals by turns"
   assert.equal(new Set(dispatch(crew, "least_inflight", 3)).size, 3);
 });
 
+test("a message waits only for an offline member that could queue it", () => {
+  const crew = crewOf(1);
+  const choice = { strategy: "Random", random: new SeededRandom(3) } as const;
+  const waits = (qos: Qos): boolean => crew.group.hasOfflineFor(choice, messageOf("p", "t", qos));
+  setOnline(crew, 0, false);
+  assert.deepEqual([waits(0), waits(1)], [false, true]);
+  (crew.members[0] as Subscription).qos = 0;
+  assert.equal(waits(1), false);
+});
+
 for (const strategy of strategies) {
-  test(`${strategy}: members that are online come first`, () => {
+  test(`${strategy}: only members that are online are chosen`, () => {
     const crew = crewOf(5);
     for (const index of [0, 1, 3, 4]) setOnline(crew, index, false);
     for (let publisher = 0; publisher < 20; publisher++) {
       assert.deepEqual(dispatch(crew, strategy, 1, `p${publisher}`, `t${publisher}`), ["m2"]);
     }
     setOnline(crew, 2, false);
-    assert.notEqual(dispatch(crew, strategy, 1)[0], "nobody", "a session that waits for its client is left");
-  });
-
-  test(`${strategy}: what one member left goes to another`, () => {
-    const crew = crewOf(3);
-    const choice = { strategy, random: new SeededRandom(3) };
-    const [leaver] = crew.clients;
-    assert.ok(leaver !== undefined);
-    for (let message = 0; message < 30; message++) {
-      const chosen = crew.group.choose(choice, messageOf(`p${message}`, `t${message}`), leaver);
-      assert.ok(chosen !== null && chosen.subscriber !== leaver);
-    }
-  });
-
-  test(`${strategy}: among offline members, only one that can queue the message is chosen`, () => {
-    const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 10, copyPer: "session" });
-    const members = [0, 1, 0, 0].map((qos, index) => {
-      const client = new TestSubscriber(`m${index}`);
-      client.online = false;
-      return subscribe(router, client, "$share/g/a", { qos: qos as Qos });
-    });
-    const group = members[0]?.group ?? assert.fail();
-    const choice = { strategy, random: new SeededRandom(3) };
-    for (let message = 0; message < 20; message++) {
-      assert.equal(group.choose(choice, messageOf(`p${message}`, `t${message}`, 1), null), members[1]);
-      assert.equal(group.choose(choice, messageOf(`p${message}`, `t${message}`, 0), null), null);
-    }
-  });
-
-  test(`${strategy}: a message that the only member returns is not redelivered`, () => {
-    const crew = crewOf(1);
-    const choice = { strategy, random: new SeededRandom(3) };
-    assert.equal(crew.group.choose(choice, messageOf("p", "t"), crew.clients[0] ?? null), null);
+    assert.deepEqual(dispatch(crew, strategy, 1), ["nobody"]);
   });
 
   test(`${strategy}: members that come and go are never mixed up`, () => {
@@ -177,10 +158,9 @@ for (const strategy of strategies) {
       assert.equal(crew.group.size, subscribed.size);
       const online = [...subscribed].filter((each) => crew.clients[each]?.online);
       assert.equal(crew.group.hasOnline, online.length > 0);
-      const chosen = crew.group.choose({ strategy, random }, messageOf(`p${step}`, "t"), null);
-      const allowed = online.length > 0 ? online : [...subscribed];
+      const chosen = crew.group.choose({ strategy, random }, messageOf(`p${step}`, "t"), -1, Readiness.ready);
       assert.ok(
-        allowed.some((each) => members[each] === chosen),
+        online.length === 0 ? chosen === null : online.some((each) => members[each] === chosen),
         `step ${step}`,
       );
     }

@@ -1,7 +1,8 @@
 import type { Random } from "../base/mod.ts";
-import type { Qos, TopicFilter, TopicName } from "../protocol/mod.ts";
+import type { Qos, TopicName } from "../protocol/mod.ts";
 import type { CrossShardGroup } from "./cross-shard-group.ts";
-import { Readiness, type Subscriber, type Subscription } from "./subscription.ts";
+import { GroupName } from "./group-name.ts";
+import { Readiness, type Subscription } from "./subscription.ts";
 
 /** How a shared group chooses the member that gets a message. The first three come from the Rust implementation. */
 export type SharedStrategy = "Random" | "HashClientId" | "HashTopicName" | "round_robin" | "sticky" | "least_inflight";
@@ -13,19 +14,6 @@ export interface SharedMessage {
   /** Set if a `deliver` hook has changed the topic for a member that left. Access rules apply to this topic. */
   readonly publishedTopic?: TopicName | null;
   readonly qos: Qos;
-}
-
-/** Whether a member's client is connected. */
-export type MemberKind = "online" | "offline";
-
-/** Where the search for a member starts, and which subscriber it skips. */
-export interface MemberPick {
-  /** Index of the first member to try; -1 lets the strategy decide. */
-  readonly position: number;
-  /** A subscriber that must not get the message. */
-  readonly except: Subscriber | null;
-  /** The worst acceptable readiness. Default: any. */
-  readonly worst?: Readiness;
 }
 
 /** How to choose a member. */
@@ -45,20 +33,15 @@ export function hasAffinity(strategy: SharedStrategy): boolean {
  * The members of a shared subscription (MQTT 5.0 section 4.8.2) on this shard. Connected and offline members are in
  * separate lists, so that choosing a connected one is O(1).
  */
-export class SharedGroup {
-  readonly shareName: string;
-  readonly filter: TopicFilter;
+export class SharedGroup extends GroupName {
   /** The same group over all shards; null if there is only one shard. */
   crossShard: CrossShardGroup | null = null;
   readonly #online: Subscription[] = [];
   readonly #offline: Subscription[] = [];
   #cursor = 0;
   #sticky: Subscription | null = null;
-
-  constructor(shareName: string, filter: TopicFilter) {
-    this.shareName = shareName;
-    this.filter = filter;
-  }
+  /** Offline members whose sessions may still hold messages of the group; null if there are none. */
+  #departed: Set<Subscription> | null = null;
 
   get size(): number {
     return this.#online.length + this.#offline.length;
@@ -104,68 +87,81 @@ export class SharedGroup {
     const list = member.subscriber.online ? this.#online : this.#offline;
     member.index = list.length;
     list.push(member);
+    if (list === this.#offline) (this.#departed ??= new Set()).add(member);
   }
 
   #remove(member: Subscription): void {
     if (this.#sticky === member) this.#sticky = null;
     if (!takeOut(this.#online, member)) takeOut(this.#offline, member);
     member.index = -1;
+    if (this.#departed?.delete(member) === true && this.#departed.size === 0) this.#departed = null;
   }
 
-  /**
-   * Chooses the member that gets a message; null if there is none apart from `except` and those without permission.
-   * Connected members are preferred. A member that would drop the message is chosen only if all members would.
-   */
-  choose(choice: SharedChoice, publication: SharedMessage, except: Subscriber | null): Subscription | null {
-    return (
-      this.#chooseUpTo(Readiness.stalled, choice, publication, except) ??
-      this.#chooseUpTo(Readiness.full, choice, publication, except)
+  /** True if {@link takeDeparted} would return a member. */
+  get hasDeparted(): boolean {
+    return this.#departed !== null;
+  }
+
+  /** Returns the members that have gone offline since the last call. */
+  takeDeparted(): Iterable<Subscription> {
+    const departed = this.#departed ?? [];
+    this.#departed = null;
+    return departed;
+  }
+
+  /** The number of messages that the connected members on this shard can send now. */
+  get room(): number {
+    let room = 0;
+    for (const { subscriber } of this.#online) room += subscriber.sharedRoom ?? 1;
+    return room;
+  }
+
+  /** Like {@link choose}, but ignores the strategy and does not change its state. */
+  find(message: SharedMessage, worst: Readiness): Subscription | null {
+    for (const member of this.#online) {
+      if (mayReceive(member, message) && readinessOf(member, message) <= worst) return member;
+    }
+    return null;
+  }
+
+  /** Returns true if the message may be queued for an offline member on this shard. */
+  hasOfflineFor({ queuesQos0 = false }: SharedChoice, message: SharedMessage): boolean {
+    return this.#offline.some(
+      (member) => (queuesQos0 || (member.qos > 0 && message.qos > 0)) && mayReceive(member, message),
     );
   }
 
-  #chooseUpTo(
-    worst: Readiness,
-    choice: SharedChoice,
-    publication: SharedMessage,
-    except: Subscriber | null,
-  ): Subscription | null {
-    const online = this.#best(this.#online, choice, publication, -1, except, worst);
-    if (online !== null || (publication.qos === 0 && choice.queuesQos0 !== true)) return online;
-    return this.#best(this.#offline, choice, publication, -1, except, worst);
+  /** Returns true if a connected member has room, but cannot receive this message. */
+  isBlockedBy(message: SharedMessage): boolean {
+    return this.#online.some((member) => member.subscriber.sharedRoom !== 0 && !canReceive(member, message));
   }
 
-  /** Chooses among connected or offline members only, optionally starting with a given one. */
-  chooseAmong(
-    kind: MemberKind,
-    choice: SharedChoice,
-    publication: SharedMessage,
-    { position, except, worst = Readiness.full }: MemberPick,
-  ): Subscription | null {
-    return this.#best(kind === "online" ? this.#online : this.#offline, choice, publication, position, except, worst);
+  /** Returns a hash of the set of connected members that can receive the message. */
+  audienceOf(message: SharedMessage): number {
+    let hash = 0;
+    for (const member of this.#online) if (canReceive(member, message)) hash += hashText(member.subscriber.clientId);
+    return hash;
   }
 
-  /** Returns the first member that is good enough for the strategy, or else the least loaded of the best members. */
-  #best(
-    members: readonly Subscription[],
-    choice: SharedChoice,
-    publication: SharedMessage,
-    position: number,
-    except: Subscriber | null,
-    worst: Readiness,
-  ): Subscription | null {
+  /**
+   * Chooses the connected member that gets a message: the first member that is good enough for the strategy, or else
+   * the least loaded of the best members. Returns null if no member with permission has at least the `worst` readiness.
+   * @param position index of the first member to try; -1 lets the strategy decide
+   */
+  choose(choice: SharedChoice, publication: SharedMessage, position: number, worst: Readiness): Subscription | null {
+    const members = this.#online;
     if (members.length === 0) return null;
     const start = (position < 0 ? this.#startAt(members, choice, publication) : position) % members.length;
-    const enough = hasAffinity(choice.strategy) ? Readiness.stalled : Readiness.ready;
+    const enough = hasAffinity(choice.strategy) ? Readiness.busy : Readiness.ready;
     let best: Subscription | null = null;
     let bestReadiness = worst;
     for (let step = 0; step < members.length; step++) {
       const member = members[(start + step) % members.length] as Subscription;
       const { subscriber } = member;
-      if (subscriber === except || (member.qos === 0 && !subscriber.online && choice.queuesQos0 !== true)) continue;
-      const readiness = subscriber.readinessFor?.(publication, member) ?? Readiness.ready;
+      const readiness = readinessOf(member, publication);
       if (readiness > bestReadiness) continue;
       if (best !== null && readiness === bestReadiness && subscriber.load >= best.subscriber.load) continue;
-      if (!subscriber.mayReceive(publication.publishedTopic ?? publication.topic.name)) continue;
+      if (!mayReceive(member, publication)) continue;
       best = member;
       bestReadiness = readiness;
       if (readiness <= enough) break;
@@ -202,6 +198,18 @@ export class SharedGroup {
     }
     return best;
   }
+}
+
+function readinessOf(member: Subscription, message: SharedMessage): Readiness {
+  return member.subscriber.readinessFor?.(message, member) ?? Readiness.ready;
+}
+
+function mayReceive({ subscriber }: Subscription, message: SharedMessage): boolean {
+  return subscriber.mayReceive(message.publishedTopic ?? message.topic.name);
+}
+
+function canReceive(member: Subscription, message: SharedMessage): boolean {
+  return mayReceive(member, message) && readinessOf(member, message) !== Readiness.unable;
 }
 
 function takeOut(list: Subscription[], member: Subscription): boolean {

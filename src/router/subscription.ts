@@ -4,14 +4,14 @@ import type { SharedGroup, SharedMessage } from "./shared-group.ts";
 
 /** How well a member of a shared group can take a message, from best to worst. */
 export const Readiness = {
-  /** The message is sent now, or queued for an offline member. */
+  /** The message is sent now. */
   ready: 0,
   /** The message has to wait for earlier messages. */
   busy: 1,
-  /** The message has to wait, and the client does not seem to read. */
-  stalled: 2,
-  /** The message would be dropped. */
-  full: 3,
+  /** The member's own queue would drop the message. */
+  full: 2,
+  /** The member cannot receive the message on this connection, for example because of its Maximum Packet Size. */
+  unable: 3,
 } as const;
 
 /** One of {@link Readiness}'s values. */
@@ -32,8 +32,8 @@ export interface Subscriber {
   readonly persistent?: boolean;
   /** True if its client may receive messages of this topic. */
   mayReceive(topic: TopicName): boolean;
-  /** The readiness for a message that fits into the subscriber's queue. Default: ready. */
-  readonly readiness?: Readiness;
+  /** The number of further QoS 1 and 2 messages of shared groups that it can send now. Default: 1. */
+  readonly sharedRoom?: number;
   /** The readiness for this message. Default: ready. */
   readinessFor?(message: SharedMessage, subscription: Subscription): Readiness;
   /** Used by the router while it merges overlapping subscriptions. */

@@ -1,3 +1,4 @@
+import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
 
@@ -23,6 +24,8 @@ export interface ClientWriter {
   readonly congested: boolean;
   /** While congested: true if {@link sendLater} would drop a message. Default: false. */
   readonly dropsQos0?: boolean;
+  /** Returns false if {@link sendPublish} would not send the message. Default: true. */
+  canSend?(publication: Publication, options: DeliveryOptions, qos: Qos): boolean;
   /**
    * Sends a PUBLISH.
    * @param flags the low four bits of the fixed header: {@link PublishFlag}

@@ -102,5 +102,6 @@ test("QoS 0 for a group without connected members is dropped, not queued", () =>
   broker.publish("a", "zero", 0);
   broker.publish("a", "one", 1);
   const { writer } = broker.open("1", { cleanStart: false, expirySeconds: 100 });
+  broker.workStep();
   assert.deepEqual(writer.take(), ["one qos1 #1"]);
 });

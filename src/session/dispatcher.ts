@@ -15,7 +15,6 @@ import type { Journal, Publication, RetainedStore } from "../store/mod.ts";
 import { isQualified, isReservedTopic, isStateTopic, localName } from "../protocol/mod.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
-import type { ExtractedMessage } from "./outbox.ts";
 import { dropMessage } from "./drop-message.ts";
 import { FullQueues } from "./full-queues.ts";
 import { type ExpiryRule, limitExpiry } from "./message-expiry.ts";
@@ -24,7 +23,7 @@ import type { Receiver } from "./receiver.ts";
 import { Session } from "./session.ts";
 import { hasQueueRoom } from "./session-context.ts";
 import type { SessionSettings } from "./settings.ts";
-import { GroupDelivery } from "./group-delivery.ts";
+import type { GroupDelivery } from "./groups/group-delivery.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
 import { StoreAdmission, type WhenFull } from "./store-admission.ts";
 import { isAtFlowQuota, quotasOf, type Tenant } from "./tenants.ts";
@@ -75,10 +74,12 @@ export class Dispatcher {
   readonly #retained: RetainedStore;
   readonly #statistics: Statistics;
   readonly #dependencies: DispatcherDependencies;
-  readonly #choice: SharedChoice;
+  /** How shared groups choose a member. */
+  readonly choice: SharedChoice;
   /** Null with a single shard. */
   #otherShards: RemoteShards | null = null;
-  #crossShard: GroupDelivery | null = null;
+  /** Null until the session registry exists. */
+  groups: GroupDelivery | null = null;
   readonly #journal: Journal;
   /** Determines which topics are durable. */
   readonly levels: DurabilityLevels;
@@ -107,13 +108,12 @@ export class Dispatcher {
     this.#expiryRules = dependencies.settings.expiryRules ?? null;
     this.#dependencies = dependencies;
     const { sharedStrategy: strategy, queuesQos0 = false } = dependencies.settings;
-    this.#choice = { strategy, random: dependencies.random, queuesQos0 };
+    this.choice = { strategy, random: dependencies.random, queuesQos0 };
   }
 
   /** Enables delivery to other shards. */
   extend(otherShards: RemoteShards): void {
     this.#otherShards = otherShards;
-    this.#crossShard = new GroupDelivery(otherShards, this.#choice);
   }
 
   /** Publishes a message synchronously. `topic` must be a topic table entry. */
@@ -183,7 +183,7 @@ export class Dispatcher {
     let matched = this.#deliver(publication, route.direct);
     const shared = route.shared;
     for (let index = 0; index < shared.length; index++) {
-      if (this.#share(shared[index] as SharedGroup, publication, null)) matched++;
+      if ((this.groups as GroupDelivery).publishLocal(shared[index] as SharedGroup, publication)) matched++;
     }
     if (route.remote !== null) matched += this.#forward(publication, route.remote, retains ? "retained" : "live");
     return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;
@@ -224,18 +224,14 @@ export class Dispatcher {
 
   /** After a restart, delivers a message that was in transit to a shared group to one member on this shard. */
   deliverLateShared(publication: Publication, group: SharedGroup | null): void {
-    if (group === null || !this.#share(group, publication, null))
+    if (group === null || this.groups?.publishLocal(group, publication) !== true)
       this.#drop(DropReason.sessionEnded, null, publication);
   }
 
   /** Delivers a message from another shard to a shared group member. Drops the message if no member is available. */
   deliverHandedOn(publication: Publication, group: CrossShardGroup | null, progress: GroupProgress): void {
-    if (!this.takeHandedOn(publication, group, progress)) this.#drop(DropReason.sessionEnded, null, publication);
-  }
-
-  /** Like {@link deliverHandedOn}, but returns false instead of dropping the message. */
-  takeHandedOn(publication: Publication, group: CrossShardGroup | null, progress: GroupProgress): boolean {
-    return group !== null && this.#crossShard?.take(group, publication, progress) === true;
+    if (group === null) this.#drop(DropReason.sessionEnded, null, publication);
+    else this.groups?.take(group, publication, progress);
   }
 
   /** Returns the number of receivers. */
@@ -266,36 +262,9 @@ export class Dispatcher {
     if (shards.length > 0 && kind === "live") (this.#otherShards as RemoteShards).forward(publication, remote);
     for (let index = 0; index < groups.length; index++) {
       const group = groups[index] as CrossShardGroup;
-      if ((this.#crossShard as GroupDelivery).begin(group, publication, null)) matched++;
+      if ((this.groups as GroupDelivery).publish(group, publication)) matched++;
     }
     return matched;
-  }
-
-  /** Redelivers a departed shared group member's messages to other members. Drops and counts the undeliverable ones. */
-  redispatch(messages: readonly ExtractedMessage[], from: Subscriber): void {
-    for (const { publication, subscription } of messages) {
-      const group = subscription.group as SharedGroup;
-      // [MQTT-3.3.2-5] The message may have expired in the departed member's queue.
-      const expired = publication.secondsLeft(this.#now()) === 0;
-      if (!expired && this.#share(group, publication, from)) continue;
-      this.#drop(expired ? DropReason.expired : DropReason.sessionEnded, from.clientId, publication);
-    }
-  }
-
-  /** Offers a stalled member's unsent messages to its whole group again. The member keeps those that no other takes. */
-  rebalance(messages: readonly ExtractedMessage[], from: Subscriber): void {
-    for (const { publication, subscription } of messages) {
-      const group = subscription.group as SharedGroup;
-      if (publication.secondsLeft(this.#now()) === 0) {
-        this.#drop(DropReason.expired, from.clientId, publication);
-        continue;
-      }
-      const isTaken =
-        group.crossShard === null
-          ? this.#share(group, publication, null)
-          : (this.#crossShard as GroupDelivery).begin(group.crossShard, publication, null, "queue");
-      if (!isTaken) this.#drop(DropReason.denied, from.clientId, publication);
-    }
   }
 
   /** Returns false if no queue can refuse the message, which saves the route lookup. */
@@ -314,6 +283,7 @@ export class Dispatcher {
   }
 
   #isFullFor(topic: Topic, publication: Publication): boolean {
+    if (this.groups?.refuses(this.#router.route(topic), publication) === true) return true;
     if (this.fullQueues.isFullElsewhere(topic.name)) return true;
     const { direct } = this.#router.route(topic);
     for (let index = 0; index < direct.length; index++) {
@@ -331,6 +301,7 @@ export class Dispatcher {
     if (outcome === PublishOutcome.retainRefused) return !this.#hasRetainedRoom(tenant, publication);
     if (outcome !== PublishOutcome.queueRefused) return false;
     if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
+    if (this.groups?.refuses(this.#router.route(topic), publication) === true) return true;
     if (this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
     for (const entry of this.#router.route(topic).direct) {
       const { subscriber } = entry;
@@ -338,15 +309,6 @@ export class Dispatcher {
         return true;
     }
     return this.appender?.wants(topic) === true && this.appender.refusalOf(publication, topic) === outcome;
-  }
-
-  #share(group: SharedGroup, publication: Publication, except: Subscriber | null): boolean {
-    if (group.crossShard !== null)
-      return (this.#crossShard as GroupDelivery).begin(group.crossShard, publication, except);
-    const member = group.choose(this.#choice, publication, except);
-    if (member === null) return false;
-    (member.subscriber as Receiver).deliver(publication, member, publication.retain && member.retainAsPublished);
-    return true;
   }
 
   /** Returns false if retaining the message would exceed a limit. */

@@ -62,10 +62,7 @@ export class FullSessions {
   report(send: (clientId: string, filters: readonly TopicFilter[]) => void): void {
     if (this.#changed.size === 0) return;
     for (const clientId of this.#changed) {
-      const subscriptions = [...(this.#own.get(clientId)?.subscriptions ?? [])];
-      const filters = subscriptions
-        .filter(({ qos, group }) => qos > 0 && group === null)
-        .map(({ node }) => node.filter);
+      const filters = this.#own.get(clientId)?.queuedFilters ?? [];
       const text = filters.join("\0");
       if (text !== (this.#reported.get(clientId) ?? "")) send(clientId, filters);
       if (text === "") this.#reported.delete(clientId);

@@ -71,6 +71,7 @@ export class Outbox {
   #nextPacketId = 1;
   #inflight = 0;
   #waiting = 0;
+  #shared = 0;
   #queuedBytes = 0;
   #sentBytes = 0;
   /** Positions by identifier; null while identifiers have no gaps. */
@@ -90,6 +91,11 @@ export class Outbox {
   /** Number of messages sent on this connection whose exchange is not complete. */
   get inflight(): number {
     return this.#inflight;
+  }
+
+  /** Number of messages of shared groups, sent or not. */
+  get shared(): number {
+    return this.#shared;
   }
 
   /** Number of messages still to be sent, for the first time or again. */
@@ -362,6 +368,7 @@ export class Outbox {
         kept.push(position);
         continue;
       }
+      if (this.subscription(position).group !== null) this.#shared--;
       taken.push({ publication: message.keep(), subscription: this.subscription(position) });
       if (state === OutState.queued) this.#queuedBytes -= this.#bytesAt(position & this.#mask);
       else this.#sentBytes -= message.keptBytes;
@@ -443,6 +450,7 @@ export class Outbox {
     if (this.#tail - this.#head > this.#mask) this.#makeRoom();
     const slot = this.#tail & this.#mask;
     this.#tail++;
+    if (options.group !== null) this.#shared++;
     this.#publications[slot] = publication;
     this.#options[slot] = options;
     this.#words[slot] = wordOf(0, OutState.done, qos, retain);
@@ -504,6 +512,7 @@ export class Outbox {
   }
 
   #free(slot: number): void {
+    if ((this.#options[slot]?.group ?? null) !== null) this.#shared--;
     this.#setState(slot, OutState.done);
     this.#publications[slot] = null;
     this.#options[slot] = null;

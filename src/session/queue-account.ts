@@ -1,5 +1,4 @@
 // Charges a session's queue to the limits that many sessions share: its tenant's quota, and the memory for all queues.
-import { Readiness } from "../router/mod.ts";
 import { messageMemoryBytes } from "../store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { QueueLimits } from "./settings.ts";
@@ -20,7 +19,7 @@ interface AccountedSession {
   readonly tenant: Tenant | null;
   readonly online: boolean;
   readonly queuedBytes: number;
-  readonly readiness: Readiness;
+  readonly isReady: boolean;
   readonly queueLimits: QueueLimits;
 }
 
@@ -103,7 +102,7 @@ export class QueueAccount {
     const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
     if (tenant.queuedBytes + tenant.otherShards.queuedBytes + moreBytes <= queuedBytesMax) return true;
     // The message waits only for a commit. It is as good as in flight, and messages in flight do not count.
-    if (online && this.#session.readiness === Readiness.ready) return true;
+    if (online && this.#session.isReady) return true;
     return this.#isWithinShare(tenant, queuedBytesMax, this.#tenantBytes, moreBytes);
   }
 

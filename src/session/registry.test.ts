@@ -149,6 +149,7 @@ test("what a member of a shared group did not acknowledge goes to another when i
   broker.subscribe(two.session, "$share/g/a");
   one.session.puback(1);
   broker.registry.leave(one.session);
+  broker.workStep();
   assert.deepEqual(
     two.writer.take().map((line) => line.slice(0, 2)),
     ["m2", "m3", "m4"],
@@ -177,6 +178,7 @@ test("if no other member is connected, a member keeps its messages and gets them
   broker.registry.leave(one.session);
   broker.publish("a", "offline");
   const back = broker.open("1", { cleanStart: false, expirySeconds: 100 });
+  broker.workStep();
   assert.deepEqual(back.writer.take(), ["m qos1 #1 dup", "offline qos1 #2"]);
 });
 

@@ -1,12 +1,14 @@
 import { assert, type Loop, StripedMap, type StripedPage } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
-import { hasAffinity, type Router, type Subscription } from "../router/mod.ts";
+import type { Router, Subscription } from "../router/mod.ts";
 import { decodeLastConnection, isDeleteOnly, type Journal } from "../store/mod.ts";
 import { clientFields, localName } from "../protocol/mod.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
 import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
+import { BacklogQueue, isBacklogId } from "./groups/backlog-queue.ts";
+import { createSharedGroups, type SharedGroups } from "./groups/shared-groups.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
 import type { LocalRequest, OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
@@ -14,8 +16,6 @@ import { Session } from "./session.ts";
 import type { SessionContext } from "./session-context.ts";
 import { recordExpiry, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
 import { sessionUser } from "./session-user.ts";
-import { StalledMembers } from "./stalled-members.ts";
-import { handOverStored } from "./stored-handover.ts";
 import { neverExpires, type SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
 import { restoreSession } from "./move-session.ts";
@@ -78,12 +78,11 @@ export class SessionRegistry {
   #held = new Set<Session>();
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
   readonly #ending = new Map<string, number>();
-  readonly #stalledMembers: StalledMembers;
+  readonly groups: SharedGroups;
   /** When a full store is next searched for expired messages. */
   #expirySearchAt = 0;
 
   constructor(dependencies: RegistryDependencies) {
-    this.#stalledMembers = new StalledMembers(dependencies);
     this.#dependencies = dependencies;
     this.wills = new WillPublisher(dependencies);
     this.#context = {
@@ -101,14 +100,19 @@ export class SessionRegistry {
       onUnreadable: dependencies.onUnreadable,
       noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
       onTimer: (session) => this.#onTimer(session),
-      onMemberBehind: (session) => {
-        if (!hasAffinity(dependencies.settings.sharedStrategy))
-          this.#stalledMembers.watch(session, dependencies.loop.now());
-      },
       sweeps: new SweepScheduler(dependencies.loop),
       fullSessions: dependencies.dispatcher.fullQueues.sessions,
       storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
     };
+    this.groups = createSharedGroups({
+      ...dependencies,
+      context: this.#context,
+      choice: dependencies.dispatcher.choice,
+      levels: dependencies.dispatcher.levels,
+      sessionOf: (clientId) => this.get(clientId),
+      isStopping: () => this.#stopping,
+    });
+    dependencies.dispatcher.groups = this.groups.delivery;
     this.awaited = new AwaitedClients({
       wheel: dependencies.loop.wheel,
       journal: dependencies.journal,
@@ -159,12 +163,18 @@ export class SessionRegistry {
     this.#stopping = true;
     this.wills.stop();
     this.#context.sweeps.stop();
-    this.#stalledMembers.stop();
+    this.groups.backlogs.stop();
   }
 
   /** Iterates over the sessions of network clients. */
   *clients(): Generator<Session> {
     for (const session of this.#sessions.values()) if (!(session instanceof LocalSession)) yield session;
+  }
+
+  /** Iterates over the queues for network clients: their sessions, and the backlogs of shared groups. */
+  *queues(): Generator<Session> {
+    yield* this.clients();
+    yield* this.groups.backlogs.queues();
   }
 
   /** Returns a page of matching sessions, including in-process sessions; see `StripedMap.after`. */
@@ -205,7 +215,7 @@ export class SessionRegistry {
     const promises = recordOpen(session, present, journal, request) || discards;
     if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
     this.#countClient(session, 1);
-    for (const subscription of session.subscriptions.shared) subscription.group?.refresh(subscription);
+    for (const subscription of session.subscriptions.shared) this.#dependencies.router.refresh(subscription);
     const point = present ? hooks.sessionResumed : hooks.sessionCreated;
     if (point !== null) hooks.observe(point, clientFields(clientId));
     return { session, present, promises };
@@ -268,9 +278,11 @@ export class SessionRegistry {
   restore(clientId: string, session: number, expirySeconds: number): Session {
     const { log } = this.#dependencies.journal;
     assert(log !== null, "restoring a session requires a store");
-    const restored = new (isReservedClientId(clientId) ? LocalSession : Session)(clientId, this.#context);
+    const kind = isBacklogId(clientId) ? BacklogQueue : isReservedClientId(clientId) ? LocalSession : Session;
+    const restored = new kind(clientId, this.#context);
     restored.expirySeconds = expirySeconds;
     restored.durable = new DurableQueue(session, this.#dependencies.journal, log, expirySeconds);
+    if (restored instanceof BacklogQueue) return restored;
     const older = this.get(clientId);
     // A client has two stored sessions if one had ended and the process stopped before redelivering its shared
     // subscription messages.
@@ -286,6 +298,7 @@ export class SessionRegistry {
    */
   resume(session: Session, offlineSince: number): void {
     if (session.queued > 0) session.queue.restored();
+    if (session instanceof BacklogQueue) return this.groups.backlogs.restore(session);
     // End it immediately, so that no shared group chooses it. A will must wait for the other shards' subscriptions.
     if (session.expirySeconds === 0 && session.will === null) this.end(session);
     else this.#startTimers(session, offlineSince);
@@ -295,14 +308,13 @@ export class SessionRegistry {
   onTick(now: number): void {
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
-    this.#stalledMembers.onTick(now);
     if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
     this.#context.sweeps.onTick();
   }
 
   #indexQueues(now: number): void {
     this.#expirySearchAt = now + expiryPauseMilliseconds;
-    for (const session of this.clients()) if (session.queued > 0) session.queue.indexSoon();
+    for (const session of this.queues()) if (session.queued > 0) session.queue.indexSoon();
   }
 
   /** Resumes the sessions that were waiting for a commit. */
@@ -459,7 +471,7 @@ export class SessionRegistry {
     // Stop deliveries, so that the session receives neither its own will nor the messages that it redistributes.
     session.expirySeconds = 0;
     const { durable } = session;
-    const kept = durable !== null && session.subscriptions.hasShared ? durable.messages : 0;
+    const kept = this.groups.returns.unread(session);
     if (durable !== null && durable.log.shardIndex !== null) this.#ending.set(session.clientId, durable.log.nextHandle);
     if (kept === 0) durable?.log.ended(durable.session);
     // Keep the record with expiry 0 until the shared messages are redelivered. After a crash, the session then ends
@@ -467,13 +479,9 @@ export class SessionRegistry {
     else durable?.log.session(durable.session, session.clientId, 0);
     this.#unsubscribeAll(session);
     this.wills.publish(session);
-    this.#dependencies.dispatcher.redispatch(
-      session.takeShared(() => true),
-      session,
-    );
+    this.groups.returns.ended(session);
     dropQueued(this.#dependencies, session.clientId, session.queued - kept);
     session.clear();
-    if (durable !== null && kept > 0) void this.#endAfterHandover(session, durable);
   }
 
   #notifyDiscarded(clientId: string, cause: "cleanStart" | "disconnected"): void {
@@ -517,7 +525,6 @@ export class SessionRegistry {
    */
   #detach(session: Session, then: "wait" | "resume" | "end"): void {
     session.writer = null;
-    session.stalledAt = 0;
     session.accountQueuedBytes();
     this.#countClient(session, -1);
     this.wills.disconnected(session);
@@ -526,15 +533,15 @@ export class SessionRegistry {
       this.end(session);
       return;
     }
-    for (const subscription of session.subscriptions.shared) subscription.group?.refresh(subscription);
+    for (const subscription of session.subscriptions.shared) this.#dependencies.router.refresh(subscription);
     const will = session.will;
     // MQTT 5.0 section 3.1.3.2.2. A takeover counts as the end of the connection.
     if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.wills.publish(session);
     if (then !== "wait") return;
-    this.#handOverShared(session);
+    this.groups.returns.offline(session);
     recordLeave(session);
     session.evict();
-    this.#handOverStored(session);
+    session.durable?.leave();
     this.#startTimers(session, this.#dependencies.loop.now());
   }
 
@@ -543,42 +550,6 @@ export class SessionRegistry {
     const endsAt = expirySeconds === neverExpires ? Infinity : offlineSince + expirySeconds * 1000;
     session.waitFor(endsAt, will === null ? Infinity : offlineSince + will.delaySeconds * 1000);
     session.schedule(this.#dependencies.loop.wheel);
-  }
-
-  /** Redelivers unacknowledged shared subscription messages to other group members, if any are online. */
-  #handOverShared(session: Session): void {
-    if (!session.subscriptions.hasShared) return;
-    this.#dependencies.dispatcher.redispatch(
-      session.takeShared((group) => group.hasOnline),
-      session,
-    );
-  }
-
-  /** Redelivers the stored shared subscription messages of a session whose client has disconnected. */
-  #handOverStored(session: Session): void {
-    const { durable } = session;
-    if (this.#stopping || durable === null) return;
-    const absence = durable.leave();
-    if (durable.messages === 0 || !session.subscriptions.hasShared) return;
-    // Two concurrent runs would release the same messages twice, deleting bodies that other queues still reference.
-    const shouldContinue = (): boolean => !this.#stopping && session.writer === null && durable.absences === absence;
-    handOverStored(session, durable, { ...this.#dependencies, shouldContinue })
-      .finally(() => session.accountQueuedBytes())
-      .catch((error: unknown) => {
-        if (!this.#stopping) this.#dependencies.onUnreadable(session, error);
-      });
-  }
-
-  /** Deletes an ended session from the store after redelivering its shared subscription messages. */
-  async #endAfterHandover(session: Session, durable: DurableQueue): Promise<void> {
-    try {
-      await handOverStored(session, durable, { ...this.#dependencies, shouldContinue: () => true });
-    } catch (error) {
-      this.#dependencies.onUnreadable(session, error);
-    }
-    durable.log.ended(durable.session);
-    dropQueued(this.#dependencies, session.clientId, durable.messages);
-    this.#dependencies.journal.commit();
   }
 
   #onTimer(session: Session): void {

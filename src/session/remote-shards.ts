@@ -1,16 +1,21 @@
-import type { MemberKind, RemoteRoute, Route, CrossShardGroup } from "../router/mod.ts";
+import type { RemoteRoute, Route, CrossShardGroup } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
 
 /** The routing state of a shared subscription message that is forwarded between shards. */
 export interface GroupProgress {
-  /** The kind of member being tried. Online members come first. */
-  kind: MemberKind;
-  /** Index of the chosen member among those of its kind on the target shard; -1 lets that shard choose. */
+  /**
+   * * `online`: for a connected member.
+   * * `offline`: for the receiver's backlog, because no member is connected.
+   * * `moved`: from the backlog of the shard {@link from}.
+   */
+  kind: "online" | "offline" | "moved";
+  /** Index of the chosen member among the connected members of the target shard; -1 lets that shard choose. */
   position: number;
-  /** Shards that had no eligible member of this kind. */
+  /** Shards whose connected members could not take the message. */
   tried: number[];
-  /** Number of completed rounds over all shards. */
+  /** At QoS 0, the completed rounds over all shards. Otherwise the shards that had no connected member. */
   rounds: number;
+  readonly from?: number;
   /** True on the shard where the message is being published, before it is stored. */
   readonly isNew?: boolean;
 }

@@ -147,7 +147,6 @@ export class SendQueue {
         ? this.backlog.add(publication, subscription, retain)
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return session.drop(DropReason.storeRefused, publication);
-    if (subscription.group !== null && session.writer !== null) this.#context.onMemberBehind?.(session);
     return this.account();
   }
 

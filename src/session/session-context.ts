@@ -24,8 +24,6 @@ export interface SessionContext {
   readonly onUnreadable: (session: Session, error: unknown) => void;
   /** Called when an in-process client's queue becomes full (true) or has space again (false). */
   readonly noteFull: (isFull: boolean) => void;
-  /** Called when a message of a shared subscription is queued for a connected member. */
-  readonly onMemberBehind?: (session: Session) => void;
   readonly sweeps: SweepScheduler;
   readonly fullSessions: FullSessions;
   /** Receives the store's keys for a message that enters no outbox. */

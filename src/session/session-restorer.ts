@@ -19,6 +19,7 @@ import {
 import type { DelayedMessages } from "./delayed-messages.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { DurableQueue } from "./durable-queue.ts";
+import { BacklogQueue } from "./groups/backlog-queue.ts";
 import { LocalSession } from "./local-session.ts";
 import type { SessionRegistry } from "./registry.ts";
 import { Session } from "./session.ts";
@@ -251,6 +252,10 @@ export class SessionRestorer implements StoreVisitor {
     }
     if (target === null || restored.subscriptions.get(target) !== null) {
       this.refused++;
+      return;
+    }
+    if (restored instanceof BacklogQueue) {
+      restored.belongTo(target);
       return;
     }
     const { router } = this.#dependencies;

@@ -1,15 +1,15 @@
 import type { Permissions, ReceiveGate } from "../auth/mod.ts";
 import type { TimerWheel } from "../base/mod.ts";
-import { type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
-import { Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
+import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../protocol/mod.ts";
+import { type Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { dropMessage } from "./drop-message.ts";
+import { memberReadiness } from "./groups/member-readiness.ts";
 import { admitted } from "./hooked-delivery.ts";
 import type { ExtractedMessage, Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { exceededLimit } from "./queue-admission.ts";
 import type { Receiver } from "./receiver.ts";
 import { ReceivedIds } from "./received-ids.ts";
 import type { QueueLimits } from "./settings.ts";
@@ -54,8 +54,6 @@ export class Session implements Receiver {
   #timer: SessionTimer | null = null;
   routeMark = 0;
   routeIndex = 0;
-  /** The value of {@link progress} when the client was found to take no messages; 0 if that has not happened. */
-  stalledAt = 0;
   /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
   lastConnection = "";
   /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
@@ -146,29 +144,25 @@ export class Session implements Receiver {
     return this.queued + this.inflight;
   }
 
-  /** A positive number that changes whenever a QoS 1 or 2 message is sent for the first time. */
-  get progress(): number {
-    return this.#queue?.outbox?.nextPacketId ?? 1;
+  /** True if the client is connected, and has room for another QoS 1 or 2 message. */
+  get isReady(): boolean {
+    const { writer } = this;
+    return writer !== null && !writer.congested && this.load < writer.sendQuota && this.#queue?.isWindowFull() !== true;
   }
 
-  get readiness(): Readiness {
-    const { writer } = this;
-    if (writer === null) return Readiness.ready;
-    if (!writer.congested && this.load < writer.sendQuota && this.#queue?.isWindowFull() !== true)
-      return Readiness.ready;
-    return this.stalledAt === this.progress ? Readiness.stalled : Readiness.busy;
+  get sharedRoom(): number {
+    if (!this.isReady) return 0;
+    const windowRoom = this.#context.settings.sharedInflightMax - (this.outbox?.shared ?? 0);
+    return Math.max(0, Math.min(windowRoom, (this.writer as ClientWriter).sendQuota - this.load));
   }
 
-  readinessFor(publication: Publication, { qos, identifiers }: Subscription): Readiness {
-    const { writer } = this;
-    if (writer !== null && deliveryQos(publication.qos, qos, this.qosMin) === 0) {
-      if (!writer.congested) return Readiness.ready;
-      return writer.dropsQos0 === true ? Readiness.full : Readiness.stalled;
-    }
-    const { readiness } = this;
-    if (writer !== null && readiness === Readiness.ready && this.queued === 0) return readiness;
-    const isFull = exceededLimit(this, 1, publication.queuedBytes(identifiers)) !== null;
-    return isFull ? Readiness.full : readiness;
+  readinessFor(publication: Publication, member: Subscription): Readiness {
+    return memberReadiness(this, publication, member);
+  }
+
+  /** The filters whose QoS 1 and 2 messages wait in this session's queue. */
+  get queuedFilters(): TopicFilter[] {
+    return [...this.subscriptions].filter(({ qos, group }) => qos > 0 && group === null).map(({ node }) => node.filter);
   }
 
   /** Messages sent and not yet acknowledged. */

@@ -21,6 +21,8 @@ export interface SessionSettings extends QueueLimits {
   /** Upper bound for the Session Expiry Interval; 0xFFFFFFFF means no limit. */
   readonly sessionExpirySecondsMax: number;
   readonly sharedStrategy: SharedStrategy;
+  /** Maximum number of unacknowledged messages of shared groups per session. */
+  readonly sharedInflightMax: number;
   /** True if QoS 0 messages are queued for offline clients. Default: false. */
   readonly queuesQos0?: boolean;
   /** The topics of which a queue keeps only the latest message. Absent if there are none. */

@@ -361,9 +361,9 @@ describe("shared groups", () => {
     await broker.words(client, 60);
     const second = await broker.persistent("second");
     second.subscribe("$share/g/a");
-    await broker.words(second, 2);
+    await broker.stored();
     await broker.advance(20);
-    const received = await broker.words(second, 60);
+    const received = (await broker.words(second, 62)).filter((word) => word.startsWith("m"));
     const expected = Array.from({ length: 60 }, (_, index) => `m${index}`);
     assert.deepEqual(received.map((word) => word.split(" ")[0]).toSorted(), expected.toSorted());
     await broker.stored();

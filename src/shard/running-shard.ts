@@ -103,7 +103,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly read: Broker["read"] = async () => {
     const { sources } = this.#dependencies;
     const { sessions, actions } = sources.shard;
-    const queued = await countQueued(sessions.clients(), (step) => actions.steps.time("read", step));
+    const queued = await countQueued(sessions.queues(), (step) => actions.steps.time("read", step));
     const destinations = await actions.readDestinations();
     const certificates = await this.#dependencies.certificates?.read();
     const own = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));

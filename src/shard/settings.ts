@@ -93,6 +93,7 @@ export function settingsOf(
       queuedBytesOfAllMax: config.max_queued_bytes,
       sessionExpirySecondsMax: config.max_session_expiry_interval,
       sharedStrategy: config.shared_subscription_mode,
+      sharedInflightMax: config.max_inflight_shared,
       queuesQos0: config.queue_qos0_messages,
       ...(newestValueFilters.length === 0 ? {} : { newestValueFilters }),
       ...(expiryRules.length === 0 ? {} : { expiryRules }),

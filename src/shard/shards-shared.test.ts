@@ -105,7 +105,7 @@ test("a connected member on another shard is preferred to an offline member on t
   assert.deepEqual(counts([there]), [5]);
 });
 
-test("if no member is connected, an offline member queues the message, except at QoS 0", async () => {
+test("if no member is connected, the group queues the message, except at QoS 0", async () => {
   await using cluster = clusterOf("round_robin");
   const { publisher, members } = await group(cluster, 3, 1000);
   for (const member of members) member.disconnect();
@@ -118,7 +118,7 @@ test("if no member is connected, an offline member queues the message, except at
     return client;
   });
   await cluster.settled();
-  assert.deepEqual(counts(back), [2, 2, 2]);
+  assert.deepEqual(counts(back), [6, 0, 0]);
 });
 
 test("what a member leaves unacknowledged goes to one on another shard", async () => {

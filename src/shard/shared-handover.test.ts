@@ -16,6 +16,17 @@ async function away(broker: DurableBroker, clientId: string, filter: string): Pr
   await broker.stored();
 }
 
+/** With affinity, the messages of a connected member wait in its own queue. */
+const sticky = { shared_subscription_mode: "sticky", max_in_mem_pending_messages: 4 } as const;
+
+async function hanging(broker: DurableBroker, clientId: string): Promise<MemoryClient> {
+  const properties = { sessionExpiryInterval: 1000, receiveMaximum: 1 };
+  const client = await broker.persistent(clientId, 1000, { properties });
+  client.subscribe("$share/g/t", { qos: 1 });
+  await broker.words(client, 2);
+  return client;
+}
+
 /** Acknowledges what comes until so many have come, and nothing comes any more; answers the payloads. */
 async function takeAll(broker: DurableBroker, client: MemoryClient, count = payloads.length): Promise<string[]> {
   const taken: string[] = [];
@@ -35,8 +46,8 @@ async function takeAll(broker: DurableBroker, client: MemoryClient, count = payl
 describe("what waits on the disk for a member of a shared group", () => {
   it("is handed over once, and stays with others that have it, if the member comes and goes meanwhile", async () => {
     using folder = testFolder();
-    await using broker = await DurableBroker.start(folder.path);
-    await away(broker, "flapping", "$share/g/t");
+    await using broker = await DurableBroker.start(folder.path, 0, sticky);
+    const first = await hanging(broker, "flapping");
     for (const clientId of ["one", "two"]) await away(broker, clientId, "t");
     const publisher = broker.stream();
     publisher.connect("publisher");
@@ -53,20 +64,18 @@ describe("what waits on the disk for a member of a shared group", () => {
       await limiter.promise;
       return messages;
     };
-    const first = await broker.persistent("flapping", 1000, {
-      properties: { sessionExpiryInterval: 1000, receiveMaximum: 1 },
-    });
-    first.disconnect();
-    await reading.promise;
     const member = await broker.persistent("member");
     member.subscribe("$share/g/t", { qos: 1 });
+    await broker.words(member, 2);
+    first.disconnect();
+    await reading.promise;
     const second = await broker.persistent("flapping");
-    assert.deepEqual(await takeAll(broker, second), payloads);
+    assert.deepEqual(await takeAll(broker, second, 25), payloads.slice(5));
     second.disconnect();
     await broker.stored();
     limiter.resolve();
 
-    assert.deepEqual(await takeAll(broker, member, 0), []);
+    assert.deepEqual(await takeAll(broker, member, 5), payloads.slice(0, 5));
     for (const clientId of ["one", "two"]) {
       const client = await broker.persistent(clientId);
       assert.deepEqual(await takeAll(broker, client), payloads, clientId);
@@ -78,8 +87,8 @@ describe("what waits on the disk for a member of a shared group", () => {
   it("is gone after a crash during the handover if its client has made a clean start", async () => {
     using folder = testFolder();
     {
-      await using broker = await DurableBroker.start(folder.path);
-      await away(broker, "anew", "$share/g/t");
+      await using broker = await DurableBroker.start(folder.path, 0, sticky);
+      await hanging(broker, "anew");
       const publisher = broker.stream();
       publisher.connect("publisher");
       for (const payload of payloads) publisher.publish("t", payload, { qos: 1 });

@@ -331,7 +331,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   });
   const sources = { shard, journal, hooks, counters, listeners, transport, clock };
   const read = async (): Promise<SystemStats> => {
-    const queued = await countQueued(shard.sessions.clients());
+    const queued = await countQueued(shard.sessions.queues());
     return { statistics: shard.statistics, ...gaugesOf(sources), queued };
   };
   // With several shards, the supervisor publishes the totals.

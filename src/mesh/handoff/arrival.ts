@@ -30,7 +30,7 @@ export class Arrival implements Receiver {
     this.clientId = request.clientId;
     this.request = request;
     this.#dependencies = dependencies;
-    // Only one member gets a shared group's message, so a stored session joins its groups once it can store them.
+    // As an offline member, this gets no messages of shared groups. It only keeps the groups from ending.
     this.#subscribe(this.persistent ? "direct" : "all");
   }
 
@@ -59,7 +59,7 @@ export class Arrival implements Receiver {
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     const { sessions, forwarding, source, shard } = this.#dependencies;
-    if (subscription.group === null && this.#isForOldShard(publication)) {
+    if (this.#isForOldShard(publication)) {
       this.#held.takeBefore(publication);
       return;
     }
@@ -76,10 +76,10 @@ export class Arrival implements Receiver {
       return;
     }
     const isInInbox = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
-    const holders = isInInbox || subscription.group !== null ? "one shard" : "both shards";
+    const holders = isInInbox ? "one shard" : "both shards";
     this.#held.add({ publication: publication.keep(), subscription, retain }, holders);
     if (this.#entry !== "none" && forwarding?.takes(publication) === true) {
-      forwarding.hold(publication, this.request.timestamp, subscription.group);
+      forwarding.hold(publication, this.request.timestamp);
     }
   }
 
@@ -101,10 +101,9 @@ export class Arrival implements Receiver {
     }
   }
 
-  /** Ends an aborted handoff. The old shard has all held messages, except for messages to shared groups. */
+  /** Ends an aborted handoff. The old shard has all held messages. */
   abort(): void {
-    const shared = this.#close().filter(({ subscription }) => subscription.group !== null);
-    this.#dependencies.dispatcher.redispatch(shared, this);
+    this.#close();
     this.#dependencies.unswitched.abort(this.request);
   }
 

@@ -21,7 +21,7 @@ import { SentEntries } from "./sent-entries.ts";
 export const ForwardedKind = {
   /** A message for all subscribers, or none. Header: a stamp, which is absent up to 0.3.0. */
   forward: 1 as typeof ForwardedContentKind.message,
-  /** A message for one member of a shared group. Header: failed attempts(1), filter, ShareName, progress, stamp. */
+  /** A message for one member of a shared group. Header: unused(1), filter, ShareName, progress, stamp. */
   handOn: 3,
   /**
    * Written only up to 0.3.0. Header: sending shard(4), number(4), and optionally a timestamp(8) that the receiver
@@ -40,7 +40,7 @@ export const ForwardedKind = {
   refusal: 9,
   /**
    * To the sender's own slot: a copy of a message that waits for a session's transfer. Header: timestamp of the
-   * claim(8), and for a shared group the header of `handOn`.
+   * claim(8). Up to 0.3.0, the header of `handOn` follows for a shared group.
    */
   held: 10,
   /** To the slots that have not responded to a claim; see `WillFences`. The payload is the claim. */
@@ -67,9 +67,6 @@ export interface DurableForwardingDependencies {
   readonly onReceiptRequest: (shard: number, timestamp: number) => void;
 }
 
-/** Maximum attempts to deliver a message to a shared group in which no member can take it. */
-const triesMax = 100;
-
 /** Size of an entry's stamp: the sending shard(2), and that shard's sequence number(6); see `SentEntries`. */
 const stampBytes = 8;
 
@@ -84,15 +81,14 @@ interface GroupName {
 /** The header of {@link ForwardedKind.handOn}. */
 interface HandOn {
   readonly group: GroupName;
-  readonly tries: number;
   readonly progress: GroupProgress;
 }
 
 /** Reads the header of {@link ForwardedKind.handOn}. */
 export function readHandOn(header: Buffer, reader: BatchReader = new BatchReader(header)): HandOn {
-  const tries = reader.byte();
+  reader.byte();
   const group = { filter: reader.text(), shareName: reader.text() };
-  return { group, tries, progress: readGroupProgress(reader) };
+  return { group, progress: readGroupProgress(reader) };
 }
 
 /** Reads the header of {@link ForwardedKind.held}. */
@@ -103,10 +99,6 @@ export function readHeld(header: Buffer): { readonly timestamp: number; readonly
 /** A redirect is for sessions that have moved to this slot. Other subscribers may get the message over the mesh. */
 function takesRedirected(subscriber: Subscriber): boolean {
   return subscriber instanceof Session ? subscriber.durable?.begunAt === 0 : subscriber.persistent === true;
-}
-
-function firstProgress(): GroupProgress {
-  return { kind: "online", position: -1, tried: [], rounds: 0 };
 }
 
 /** The source ID of messages that come from this slot through the store. It differs from all shard numbers. */
@@ -126,8 +118,6 @@ export class DurableForwarding {
   readonly sent: SentEntries = new SentEntries();
   readonly #dependencies: DurableForwardingDependencies;
   readonly #writer = new BatchWriter();
-  /** Failed attempts to deliver the message that is being passed on now. */
-  #tries = 0;
   /** Reused for each message. */
   readonly #slots: number[] = [];
   readonly #content = {
@@ -199,19 +189,15 @@ export class DurableForwarding {
   }
 
   handOn(publication: Publication, shard: number, group: GroupName, progress: GroupProgress): void {
-    this.#handOn(publication, shard, { group, tries: this.#tries, progress });
-  }
-
-  #handOn(publication: Publication, shard: number, header: HandOn): void {
     const slots = this.#slotsOf([shard]);
-    this.#writeHandOn(header);
+    this.#writeHandOn({ group, progress });
     this.#writer.copy(this.#stamp(slots, publication.publisherId), 0, stampBytes);
     const content = { what: ForwardedKind.handOn, header: this.#writer.view(), publication };
     this.#dependencies.journal.forward(slots, content);
   }
 
-  #writeHandOn({ group, tries, progress }: HandOn): void {
-    this.#writer.byte(tries);
+  #writeHandOn({ group, progress }: HandOn): void {
+    this.#writer.byte(0);
     this.#writer.text(group.filter);
     this.#writer.text(group.shareName);
     writeGroupProgress(this.#writer, progress);
@@ -226,9 +212,8 @@ export class DurableForwarding {
   }
 
   /** Writes a {@link ForwardedKind.held} entry. */
-  hold(publication: Publication, timestamp: number, group: GroupName | null): void {
+  hold(publication: Publication, timestamp: number): void {
     this.#writer.number(timestamp);
-    if (group !== null) this.#writeHandOn({ group, tries: 0, progress: firstProgress() });
     this.#write([this.#ownSlot], ForwardedKind.held, publication);
   }
 
@@ -356,22 +341,13 @@ export class DurableForwarding {
     if (publication.retain) topic.wasRetained = true;
     publication.durable = true;
     if (what === ForwardedKind.handOn) {
-      const { group: name, tries, progress } = readHandOn(header);
+      const { group: name, progress } = readHandOn(header);
       const group = interest.named(name.filter as TopicFilter, name.shareName);
-      this.#tries = tries;
-      // The members may be in the middle of a handoff. If so, retry after the next commit.
-      const again = group !== null && tries < triesMax;
-      if (!again) dispatcher.deliverHandedOn(publication, group, progress);
-      else if (!dispatcher.takeHandedOn(publication, group, progress)) this.#retry(publication, group, tries + 1);
-      this.#tries = 0;
+      dispatcher.deliverHandedOn(publication, group, progress);
     } else if (isRedirected) {
       dispatcher.deliverTo(publication, topic, takesRedirected);
     } else {
       dispatcher.deliverForwarded(publication, topic);
     }
-  }
-
-  #retry(publication: Publication, group: GroupName, tries: number): void {
-    this.#handOn(publication, this.#ownSlot, { group, tries, progress: firstProgress() });
   }
 }

@@ -2,23 +2,27 @@ import type { GroupProgress } from "../../session/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 
+const kinds = ["online", "offline", "moved"] as const;
+
 /**
  * Writes a shared-group message's routing state: kind(1), rounds(1), position(4), count(1) and list of shards tried.
+ * For a moved message, the list ends with the sender. Older nodes read such a message as `offline`.
  */
 export function writeGroupProgress(writer: BatchWriter, progress: GroupProgress): void {
-  writer.byte(progress.kind === "online" ? 0 : 1);
+  writer.byte(kinds.indexOf(progress.kind));
   writer.byte(progress.rounds);
   writer.word(progress.position + 1);
-  writer.byte(progress.tried.length);
+  writer.byte(progress.tried.length + (progress.kind === "moved" ? 1 : 0));
   for (const tried of progress.tried) writer.short(tried);
+  if (progress.kind === "moved") writer.short(progress.from ?? 0);
 }
 
 /** Reads what {@link writeGroupProgress} wrote. */
 export function readGroupProgress(reader: BatchReader): GroupProgress {
-  const kind = reader.byte() === 0 ? "online" : "offline";
+  const kind = kinds[reader.byte()] ?? "offline";
   const rounds = reader.byte();
   const position = reader.word() - 1;
   const tried: number[] = [];
   for (let left = reader.byte(); left > 0; left--) tried.push(reader.short());
-  return { kind, position, tried, rounds };
+  return { kind, position, tried, rounds, from: kind === "moved" ? (tried.pop() ?? -1) : -1 };
 }

@@ -44,6 +44,7 @@ export class TestBroker {
       queuedBytesOfAllMax: 10_000_000,
       sessionExpirySecondsMax: 0xffff_ffff,
       sharedStrategy,
+      sharedInflightMax: 128,
       readAheadBytesMax: 1_000_000,
       ...settings,
     };

@@ -165,7 +165,7 @@ export class DurableCluster extends MemoryCluster {
   protected override isQuiet(): boolean {
     if (!super.isQuiet() || this.journals.some(({ isQuiet }) => !isQuiet)) return false;
     return this.shards.every(({ sessions }) =>
-      [...sessions.clients()].every(({ durable }) => durable?.loading !== true),
+      [...sessions.queues()].every(({ durable }) => durable?.loading !== true),
     );
   }
 }

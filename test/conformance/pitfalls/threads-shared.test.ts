@@ -82,14 +82,16 @@ for (const [how, leave] of [
     await publishFive(broker);
     assert.equal((await leaving.next("publish")).payload.toString(), "0");
     const staying = await member(broker, "staying");
+    assert.deepEqual(texts(await receiveMany(staying, 4)), five.slice(1));
     await leave(leaving);
-    assert.deepEqual(texts(await receiveMany(staying, 5)), five);
+    assert.deepEqual(texts(await receiveMany(staying, 1)), ["0"]);
     await settle(broker);
     await staying.expectNothing();
   });
 }
 
-pitfall("thread 24", "a member that unsubscribes loses nothing that was its own already", async () => {
+pitfall("thread 24", "a member that unsubscribes completes its message, and the group keeps the rest", async () => {
+  onlyAkasa("mosquitto 2.0.11 leaves the rest with the member");
   await using broker = await startTestBroker();
   const leaving = await member(broker, "leaving");
   await publishFive(broker);
@@ -97,7 +99,7 @@ pitfall("thread 24", "a member that unsubscribes loses nothing that was its own 
   const staying = await member(broker, "staying");
   await leaving.unsubscribe(filter);
   await leaving.acknowledge(first);
-  const received = [first.payload.toString(), ...texts(await receiveMany(leaving, 4))];
+  const received = [first.payload.toString(), ...texts(await receiveMany(staying, 4))];
   assert.deepEqual(received, five);
   const publisher = await RawClient.connected(broker, 5);
   await publisher.publishAcked("t", "next");
