@@ -169,12 +169,14 @@ export class SendQueue {
     if (this.#isInherited) this.policies.indexSoon();
   }
 
-  /** Call after a restart or a handoff. Reads the queue only if its expired messages could affect other clients. */
+  /** Call after a restart or a handoff. Reads the queue only if that cannot wait for its next message. */
   restored(): void {
     const session = this.#session;
     const { tenant } = session;
     this.account();
-    if (this.#refusesAll) this.reclaim();
+    // A queue beyond its limits may have no room for provisional messages.
+    const isOverfull = session.queued > session.queuedMessagesMax || !session.hasRoomFor(0);
+    if (this.#refusesAll || isOverfull) this.reclaim();
     const hasQuota = tenant !== null && quotasOf(this.#context.settings, tenant.name).queuedBytesMax < Infinity;
     if (hasQuota || session.durable === null) this.indexSoon();
   }

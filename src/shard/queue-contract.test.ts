@@ -224,11 +224,11 @@ for (const kind of kinds) {
       it(`does not count the messages that an offline client left in flight (${how})`, async () => {
         await using broker = await start(limit(2));
         const client = await broker.connect("c", { filter: "s/#" });
-        await broker.publish(["a", "b"], expiring(2));
+        await broker.publish(numbered("a", 5), expiring(2));
         await broker.leave(client);
         await broker.pass(3, how);
         await broker.publish(["c", "d", "e"]);
-        assert.deepEqual([await broker.drain(), broker.dropped], [["a", "b", "c", "d"], { queue_full: 1 }]);
+        assert.deepEqual([await broker.drain(), broker.dropped], [[...numbered("a", 5), "c", "d"], { queue_full: 1 }]);
       });
     }
 
