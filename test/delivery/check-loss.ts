@@ -1,6 +1,6 @@
 // Loss and duplicates outside shared groups, and the responses to publishers.
-import { type DropLedger, mayDrop, mayReplay } from "./drop-ledger.ts";
-import type { Copy, ReferenceBroker } from "./reference-broker.ts";
+import { type DropLedger, isOverflowVictim, mayBeFull, mayDrop, mayReplay } from "./drop-ledger.ts";
+import { type Copy, matches, type ReferenceBroker } from "./reference-broker.ts";
 import { type Delivery, isResponsive, type Message, nameOf, stops, type Trace, type Violation } from "./trace.ts";
 
 /** Every certain copy is delivered or counted, at the latest when its client has been responsive for a while. */
@@ -17,6 +17,7 @@ export function* checkLoss(broker: ReferenceBroker, ledger: DropLedger): Generat
         drop.client === session.client &&
         // An acknowledged message is never refused afterwards.
         (drop.reason !== "store_refused" || copy.qosMin === 0 || message.isWill) &&
+        (drop.reason !== "queue_full" || isOverflowVictim(broker, copy, drop.at)) &&
         mayDrop(broker, session, message, drop),
     );
     if (isCounted) continue;
@@ -111,14 +112,15 @@ export function isConfirmed(trace: Trace, { acknowledgedAt, connection }: Delive
   return trace.settledAfter(acknowledgedAt) < connection.leftAt;
 }
 
-/** Every QoS 1 and 2 message is acknowledged, unless it needs a store that takes no data. */
+/** Every QoS 1 and 2 message is acknowledged, unless it needs a store or a queue that takes no data. */
 export function* checkResponses(broker: ReferenceBroker): Generator<Violation> {
   const { trace } = broker;
   for (const message of trace.messages) {
     const { from, to } = broker.routingOf(message);
-    if (message.isWill || message.qos === 0 || message.acknowledgedAt < to) continue;
+    if (message.isWill || message.qos === 0 || message.size === "empty" || message.acknowledgedAt < to) continue;
     const isRefused = message.refusedAt < Infinity;
     if ((!isRefused && message.connection.leftAt < to) || trace.had(["failing"], from, to)) continue;
+    if (mayMeetFullQueue(broker, message)) continue;
     if (trace.had(["full"], from, to)) {
       // Responses keep the order of their messages.
       const isWaiting = !isRefused && !trace.drops.some((drop) => drop.message === message && drop.client === null);
@@ -126,6 +128,20 @@ export function* checkResponses(broker: ReferenceBroker): Generator<Violation> {
     }
     yield { rule: isRefused ? "refused" : "unacknowledged", detail: nameOf(message) };
   }
+}
+
+function mayMeetFullQueue(broker: ReferenceBroker, message: Message): boolean {
+  const { trace } = broker;
+  const drop = trace.drops.find(
+    (each) => each.message === message && each.client === null && each.reason === "queue_full",
+  );
+  if (trace.setup.settings.when_queue_full !== "refuse" || drop === undefined) return false;
+  const since = trace.settledBefore(drop.at);
+  return broker.sessions.some(
+    (session) =>
+      session.subscriptions.some(({ filter, possible }) => possible.to > since && matches(filter, message.topic)) &&
+      mayBeFull(broker, session, message, drop.at),
+  );
 }
 
 function mayNeedDisk(broker: ReferenceBroker, message: Message): boolean {

@@ -1,6 +1,6 @@
 // Pairs each missing message with a drop that Akasa has counted, under a reason that applied at that time.
 import { groups } from "./history.ts";
-import { matches, type ReferenceBroker } from "./reference-broker.ts";
+import { type Copy, matches, type ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
 import { type Drop, isResponsive, type Message, type Period, storeFaults, type Trace } from "./trace.ts";
 
@@ -77,7 +77,7 @@ export function mayBeFull(broker: ReferenceBroker, session: Session, message: Me
   const limit =
     (settings.max_in_mem_pending_messages ?? Infinity) + (isStored ? (settings.max_in_db_pending_messages ?? 0) : 0);
   const since = trace.settledBefore(at);
-  const waiting = new Set<string>();
+  const waiting = new Set<string>(broker.routingOf(message).accepted === "no" ? ["refused"] : []);
   for (const { message: other, group, routing, session: receiver, qosMax } of broker.copies) {
     if (routing.from > at || (group === null && receiver !== session)) continue;
     if (group !== null && !session.subscriptions.some(({ filter }) => filter === group)) continue;
@@ -93,6 +93,26 @@ export function mayBeFull(broker: ReferenceBroker, session: Session, message: Me
     if (mayBeSent || broker.expiryOf(other).to > at || other === message) waiting.add(`${other.id} ${group}`);
   }
   return waiting.size + retainedCopies(broker, session, at).length > limit;
+}
+
+/** Returns true if `when_queue_full` selects this copy from a full queue. */
+export function isOverflowVictim(broker: ReferenceBroker, copy: Copy, at: number): boolean {
+  const { message, session, routing, qosMin } = copy;
+  const { when_queue_full: policy = "drop_newest" } = broker.trace.setup.settings;
+  if (policy === "refuse") return qosMin === 0;
+  if (policy === "drop_newest") return at < routing.to || mayReplay(broker.trace, session, routing);
+  // A newest value may have an older position.
+  if (broker.isNewestValue(message.topic)) return true;
+  return !broker.copies.some(
+    ({ session: receiver, group, message: older, deliveries: [first] }) =>
+      receiver === session &&
+      group === null &&
+      first !== undefined &&
+      first.qos > 0 &&
+      !first.dup &&
+      first.at > broker.trace.settledAfter(at) &&
+      broker.precedes(older, message),
+  );
 }
 
 /** Returns true if live messages may have waited for the retained messages of a new subscription. */

@@ -15,7 +15,7 @@ const featurePercent = {
   slow: 60,
   backlogs: 45,
   packetLimit: 25,
-  queueLimit: 35,
+  queueLimit: 45,
   rateLimit: 12,
   queuedQos0: 12,
   restarts: 35,
@@ -80,6 +80,13 @@ class HistoryGenerator {
       ...(this.#uses("queueLimit") && {
         max_in_mem_pending_messages: this.#pick([2, 4, 12]),
         max_in_db_pending_messages: this.#pick([0, 0, 6, 1000]),
+        ...(this.#chance(60) && { when_queue_full: this.#pick(["drop_oldest", "refuse"]) }),
+      }),
+      ...(this.#uses("expiry", 35) && {
+        message_expiry: [
+          { filter: "t/1", seconds: null },
+          { filter: this.#pick(["#", "+/0"]), seconds: this.#pick([1, 3]) },
+        ],
       }),
       ...(this.#uses("rateLimit") && { max_messages_per_second: 10 }),
       ...(this.#uses("queuedQos0") && { queue_qos0_messages: true }),

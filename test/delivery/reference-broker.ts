@@ -61,7 +61,8 @@ export class ReferenceBroker {
   /** Returns the period in which the message expires. */
   expiryOf(message: Message): Period {
     const { from, to } = this.routingOf(message);
-    const lifetime = (message.expirySeconds ?? Infinity) * 1000;
+    const rule = this.trace.setup.settings.message_expiry?.find(({ filter }) => matches(filter, message.topic));
+    const lifetime = Math.min(message.expirySeconds ?? Infinity, rule?.seconds ?? Infinity) * 1000;
     return { from: from + lifetime - 2, to: to + lifetime + timerSlackMilliseconds };
   }
 
