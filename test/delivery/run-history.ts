@@ -55,7 +55,8 @@ class HistoryRun {
       onDropped: ({ clientId: client, reason, count, message: dropped }) => {
         const message = dropped === null ? null : trace.messageOf(dropped.payload);
         const at = trace.record(`dropped ${message === null ? count : `m${message.id}`} for ${client}: ${reason}`);
-        if (dropped === null || message !== null) trace.drops.push({ client, reason, count, message, at });
+        // An empty payload names no message, and must not explain the loss of another message.
+trace.drops.push({ client, reason, count: dropped !== null && message === null ? 0 : count, message, at });
       },
     });
   }
