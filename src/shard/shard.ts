@@ -189,7 +189,7 @@ export class Shard {
       journal,
       loop,
       settings: settings.session,
-      onUnreadable: ({ clientId }, error) => logUnreadable(logger, clientId, error),
+      onUnreadable: ({ clientId }, error) => (this.#accepting ? logUnreadable(logger, clientId, error) : undefined),
       onSurrender: (session) => this.context.offlinePendingRetained.finish(session),
       onClaimed: (clientId, session) => this.sharedLimits?.claimed(clientId, session),
       allShardsReady: () => this.mesh === null || this.mesh.pendingShards() === null,
@@ -498,6 +498,7 @@ export class Shard {
   }
 }
 
+/** Not for a shutdown, which closes the store during reads that no client waits for. */
 function logUnreadable(logger: Logger, clientId: string, error: unknown): void {
   const text = error instanceof Error ? error.message : String(error);
   logger.error("session queue could not be read from the store", { clientId, error: text });

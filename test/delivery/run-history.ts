@@ -56,7 +56,7 @@ class HistoryRun {
         const message = dropped === null ? null : trace.messageOf(dropped.payload);
         const at = trace.record(`dropped ${message === null ? count : `m${message.id}`} for ${client}: ${reason}`);
         // An empty payload names no message, and must not explain the loss of another message.
-trace.drops.push({ client, reason, count: dropped !== null && message === null ? 0 : count, message, at });
+        trace.drops.push({ client, reason, count: dropped !== null && message === null ? 0 : count, message, at });
       },
     });
   }
