@@ -1,6 +1,7 @@
 import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
+import type { Session } from "./session.ts";
 
 /** The result of sending a PUBLISH. */
 export const SendResult = {
@@ -39,6 +40,8 @@ export interface ClientWriter {
    * `Session.deliverAdmitted`. Returns false if the message need not wait or the buffer is full.
    */
   holdLive(publication: Publication, subscription: Subscription, retain: boolean): boolean;
+  /** The buffer of {@link holdLive}. Call `leave` before the session loses this writer. */
+  readonly live?: { leave(session: Session): void } | null;
   /** Pumps the session in a later turn, when output space or data from the store is available. */
   pumpLater(): void;
   /** Sends PUBREL. */

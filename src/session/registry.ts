@@ -345,6 +345,7 @@ export class SessionRegistry {
       const writer = old.writer;
       const { hooks } = this.#dependencies;
       if (hooks.sessionTakenOver !== null) hooks.observe(hooks.sessionTakenOver, clientFields(clientId));
+      writer.live?.leave(old);
       this.#detach(old, cleanStart ? "end" : "resume");
       writer.takenOver({ cleanStart });
     }
