@@ -61,7 +61,7 @@ class Job {
     for (const [index, delivery] of this.#deliveries.entries()) {
       const session = this.#sessionOf(delivery);
       if (!isRouted || delivery.retain || session === undefined) return "unexpected";
-      if (this.#feedsHungMember(delivery)) return "hung-member";
+      if (this.#exceedsWindow(delivery)) return "window";
       const first = this.#deliveries[index - 1];
       if (first === undefined) continue;
       if (this.#sessionOf(first) === session && mayRepeat(trace, first, delivery)) continue;
@@ -105,16 +105,13 @@ class Job {
     return ["Random", "round_robin", "least_inflight"].includes(mode);
   }
 
-  #feedsHungMember({ connection, at, qos, group }: Delivery): boolean {
-    const { trace } = this.#broker;
-    const since = at - patienceMilliseconds;
-    const own = trace.deliveries.filter((each) => each.connection === connection && each.qos > 0);
-    if (!this.#isBalanced || qos === 0) return false;
-    if (!own.some((each) => each.group === group && each.at < since && each.acknowledgedAt > at)) return false;
-    if (own.some(({ acknowledgedAt }) => acknowledgedAt > since && acknowledgedAt < at)) return false;
-    if (trace.setup.settings.max_in_mem_pending_messages !== undefined || trace.had(storeFaults, since, at))
-      return false;
-    return this.#available(since, at).length > 0;
+  #exceedsWindow({ connection, at, qos, dup }: Delivery): boolean {
+    const { deliveries, setup } = this.#broker.trace;
+    if (!this.#isBalanced || qos === 0 || dup) return false;
+    const open = deliveries.filter(
+      (each) => each.connection === connection && each.group !== null && each.at <= at && each.acknowledgedAt > at,
+    );
+    return open.length > (setup.settings.max_inflight_shared ?? 128);
   }
 
   /** Returns true if the message stayed unsent although a member had nothing to do. */

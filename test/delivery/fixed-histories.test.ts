@@ -69,10 +69,10 @@ history("a new member gets the backlog of an offline member", {}, [
   wait,
 ]);
 
-history("a member that hangs with a large Receive Maximum gets no further jobs", {}, [
+history("a member that hangs with a large Receive Maximum holds a limited number of jobs", {}, [
   subscriber("a", pool, { slow: true, receiveMaximum: 65_535 }),
   subscriber("b", pool),
-  repeat(2, ...repeat(20, publish("job/0")), wait),
+  repeat(300, publish("job/0")),
 ]);
 
 history("a job that is too large for a member goes to another member", {}, [
@@ -135,6 +135,16 @@ history("no older live value follows the retained value of a second subscription
   repeat(3, publish("t/0", { retain: true })),
   settle,
   subscribe("a", "t/0"),
+]);
+
+history("a takeover counts the messages that wait for a retained replay", {}, [
+  publish("t/0", { retain: true }),
+  publish("t/1", { retain: true }),
+  settle,
+  subscriber("a", "#", { ...slow, expirySeconds: 0 }),
+  repeat(3, publish("t/0")),
+  settle,
+  connect("a", { cleanStart: true }),
 ]);
 
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {

@@ -48,7 +48,7 @@ class HistoryGenerator {
     for (const [name, percent] of Object.entries(featurePercent)) if (this.#chance(percent)) this.#features.add(name);
     this.#clients = ["a", "b", "c", legacyClient, "d"].slice(0, this.#pick([3, 4, 5]));
     this.#persistent = this.#clients.filter(() => this.#chance(65));
-    const setup = { shards: 1 + (seed % 3), durable: seed % 4 > 0, settings: this.#settings(), schedule: seed };
+    const setup = { shards: 1 + (seed % 3), durable: seed % 4 > 0, settings: this.#settings(seed), schedule: seed };
     for (const client of this.#clients) this.#connect(client);
     for (const client of this.#clients) if (this.#chance(80)) this.#subscribe(client);
     this.#steps.push({ do: "settle" });
@@ -73,9 +73,10 @@ class HistoryGenerator {
     return values[this.#random.below(values.length)] as Value;
   }
 
-  #settings(): ConfigSettings {
+  #settings(seed: number): ConfigSettings {
     return {
       ...(this.#uses("groups") && { shared_subscription_mode: this.#pick(strategies) }),
+      ...(this.#features.has("groups") && seed % 5 < 2 && { max_inflight_shared: 3 }),
       ...(this.#uses("newest") && { newest_value_only: ["newest/#"] }),
       ...(this.#uses("queueLimit") && {
         max_in_mem_pending_messages: this.#pick([2, 4, 12]),
