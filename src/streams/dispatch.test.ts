@@ -583,6 +583,26 @@ for (const kind of ["queue", "group"] as const) {
     });
   }
 
+  for (const prefetched of [1, 20]) {
+    it(`a ${kind} finishes the other jobs after one restart of a worker that prefetches ${prefetched}`, async () => {
+      await using site = await Site[kind]();
+      for (let key = 0; key < 30; key++) site.publish(`k/${key}`);
+      const crashing = site.worker(prefetched);
+      await site.take();
+      crashing.close("disconnected");
+      await site.pass(22_000);
+      const restarted = site.worker(prefetched);
+      const offsets: number[] = [];
+      for (let steps = 0; steps < 40; steps++) {
+        for (const job of await site.take(100)) {
+          offsets.push(job.offset);
+          restarted.settle(job, null);
+        }
+      }
+      assert.equal(offsets.indexOf(0), 29);
+    });
+  }
+
   it(`a ${kind} gives a silent worker only an occasional job, until it responds`, async () => {
     await using site = await Site[kind]({ ack_timeout_seconds: 100 });
     const hung = site.worker(100);
@@ -617,4 +637,14 @@ it("with three attempts, an outage makes no dead letters, but bad jobs among goo
     for (const job of await site.take(1000)) job.worker.settle(job, job.offset < 22 ? "rejected" : null);
   }
   assert.equal(site.status.deadLetters, 2);
+});
+
+it("with three attempts, a lone job outlasts an outage of 15 s", async () => {
+  await using site = await Site.queue({ max_attempts: 3 });
+  site.worker(1);
+  site.publish("a");
+  for (let seconds = 0; seconds < 90; seconds += 3) {
+    for (const job of await site.take(3000)) job.worker.settle(job, seconds <= 15 ? "rejected" : null);
+  }
+  assert.deepEqual([site.status.acknowledged, site.status.deadLetters], [1, 0]);
 });

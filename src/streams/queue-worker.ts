@@ -8,6 +8,12 @@ import type { WorkerState } from "./worker-pool.ts";
 const timeoutsPerProbe = 5;
 const probeMillisecondsMin = 60_000;
 
+/**
+ * Replaces the key of a crashed worker for the oldest message that it held, which it was probably working on. No worker
+ * has this key, and the key of an ended connection has no other use.
+ */
+export const crashedWorker = "!";
+
 /** A worker is unresponsive from a timeout during which it was silent until its next PUBACK or extension. */
 type Health =
   | { readonly kind: "responsive"; readonly respondedAt: number }
@@ -155,8 +161,11 @@ export class QueueWorker {
 
   /** Leaves the queue and returns all messages in flight. Without a failure, their attempts do not count. */
   close(failure: DeliveryFailure | null): void {
-    const worker = failure === null ? "" : this.key;
-    for (const [offset, { claim }] of this.held) this.#pump.claims.release({ offset, claim, failure, worker });
+    const [oldest] = failure === "disconnected" ? this.held.keys() : [];
+    for (const [offset, { claim }] of this.held) {
+      const worker = failure === null ? "" : offset === oldest ? crashedWorker : this.key;
+      this.#pump.claims.release({ offset, claim, failure, worker });
+    }
     this.held.clear();
     this.#pump.remove(this);
   }

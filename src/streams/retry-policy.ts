@@ -6,7 +6,7 @@ import { DelayedNotices } from "./delayed-notices.ts";
 import { type KnownDestination, queueSettingsOf } from "./destinations.ts";
 import type { FilterGroups } from "./filter-groups.ts";
 import type { QueueRivals } from "./queue-rivals.ts";
-import type { QueueWorker } from "./queue-worker.ts";
+import { crashedWorker, type QueueWorker } from "./queue-worker.ts";
 import { retryDelay } from "./retry-delay.ts";
 import type { StreamAccess } from "./stream-access.ts";
 
@@ -21,6 +21,9 @@ const idleMillisecondsPerFailure = 250;
 
 /** A worker counts as new for this long, or for its timeout if that is longer. */
 const newWorkerMilliseconds = 60_000;
+
+/** The same time after a single crash, which is more often a lost connection than a bad message. */
+const firstCrashMilliseconds = 10_000;
 
 /** Dependencies of a {@link RetryPolicy}. */
 export interface RetryDependencies {
@@ -103,13 +106,13 @@ export class RetryPolicy {
   }
 
   /**
-   * If several messages fail and none succeeds, the cause is probably an outage. With the default delays, a queue with
+   * While no message succeeds, the cause of a failure may be an outage. With the default delays, a queue with
    * few attempts then waits as long for the last attempt as a queue with the default attempts.
    */
   #savesLastAttempt({ failedAttempts, returnedAt }: AvailableMessage): boolean {
     const { attemptsMax, retryDelaySeconds } = queueSettingsOf(this.#queue);
     if (retryDelaySeconds !== undefined || failedAttempts < Math.max(repeatedFailures, attemptsMax - 1)) return false;
-    return (this.#queue.status.queue?.failing ?? 0) > 1 && this.#progress.at < returnedAt;
+    return this.#progress.at < returnedAt;
   }
 
   /** An unresponsive worker gets an occasional new message, because it may only have ignored one bad message. */
@@ -135,13 +138,18 @@ export class RetryPolicy {
    * cannot do that, because it may pass while the crashed worker restarts.
    */
   #postponedFor({ joinedAt, held, lastSettled }: QueueWorker, message: AvailableMessage): number {
-    const { wasAbandoned, failedAttempts } = message;
-    if (!wasAbandoned || failedAttempts < repeatedFailures) return 0;
-    if (held.size === 0 && lastSettled.attempt > failedAttempts) return 0;
+    const { wasAbandoned, failedAttempts, lastWorker } = message;
+    // The probable cause of a crash also yields to the messages that were prefetched with it.
+    const isCause = lastWorker === crashedWorker && queueSettingsOf(this.#queue).retryDelaySeconds !== 0;
+    const failures = failedAttempts + (isCause ? 1 : 0);
+    if (!wasAbandoned || failures < repeatedFailures) return 0;
+    if (held.size === 0 && lastSettled.attempt > failures) return 0;
     const now = this.#dependencies.access.loop.now();
     const idleSince = held.size > 0 ? now : lastSettled.at;
-    const from = Math.min(idleSince, joinedAt + Math.max(newWorkerMilliseconds, this.#timeoutMilliseconds));
-    return from + Math.min(newWorkerMilliseconds, failedAttempts * idleMillisecondsPerFailure) - now;
+    const isRepeated = failedAttempts >= repeatedFailures;
+    const newFor = isRepeated ? Math.max(newWorkerMilliseconds, this.#timeoutMilliseconds) : firstCrashMilliseconds;
+    const from = Math.min(idleSince, joinedAt + newFor);
+    return from + Math.min(newWorkerMilliseconds, failures * idleMillisecondsPerFailure) - now;
   }
 
   #hasOthers(worker: QueueWorker, offset: number, message: Publication, which: "responsive" | "any"): boolean {
