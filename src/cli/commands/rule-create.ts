@@ -50,12 +50,16 @@ export async function uploadRuleFiles(
     ...(data === undefined ? {} : { data: resolve(data) }),
     ...(thread === undefined ? {} : { thread }),
   };
+  // All files are read first, so that a missing file leaves no upload behind.
+  const bodies = new Map<string, ReturnType<typeof readBody>>();
   for (const option of moduleOptions) {
     const local = values[option];
     if (typeof local !== "string") continue;
     values[option] = `${name}.${option}`;
     if (option in current && local === values[option]) continue;
-    const body = readBody(resolve(dirname(file), local));
+    bodies.set(option, readBody(resolve(dirname(file), local)));
+  }
+  for (const [option, body] of bodies) {
     await callApi(flags, `/rules/${nameInProxiedPath(name)}/files/${option}`, { method: "PUT", file: body });
   }
   return isDeepStrictEqual(values, written) ? text : patchYaml(text, values);

@@ -20,6 +20,8 @@ export interface DefinitionKind {
   /** Validates new content, and returns the text to write. */
   plan(name: string, text: string, file: DefinitionFile): Promise<string>;
   checkRemoval(name: string, file: DefinitionFile): Promise<void>;
+  /** Deletes the files that were uploaded for content that could not be saved. */
+  afterRejection?(file: DefinitionFile): Promise<void>;
   /** Deletes the files that belonged to a deleted definition. */
   afterRemoval?(file: DefinitionFile): Promise<void>;
 }

@@ -20,10 +20,13 @@ import {
   ruleKind,
 } from "../definitions/definition-kinds.ts";
 import { ruleSchema } from "../definitions/rule-schema.ts";
+import { RuleUploads } from "../definitions/rule-uploads.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { configOf, type ConfiguredFiles, missingSetting } from "../files/configured-files.ts";
+import { takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { addPreviewRoutes } from "./preview-routes.ts";
+import { addRuleModuleRoutes } from "./rule-module-routes.ts";
 
 const Definition = Type.Object(
   {
@@ -76,7 +79,13 @@ export function addDefinitionRoutes(api: FastifyInstance, files: ConfiguredFiles
       };
     },
   );
-  for (const kind of [flowKind(files), connectionKind(files), ruleKind(files)]) addKindRoutes(api, files, kind);
+  const uploads = new RuleUploads(files.broker);
+  const rules: DefinitionKind = { ...ruleKind(files), afterRejection: (file) => uploads.discard(file) };
+  for (const kind of [flowKind(files), connectionKind(files), rules]) addKindRoutes(api, files, kind);
+  void api.register(async (scope) => {
+    takeFiles(scope);
+    addRuleModuleRoutes(scope, files, uploads);
+  });
   addPreviewRoutes(api, files);
 }
 
@@ -105,6 +114,7 @@ function addKindRoutes(api: FastifyInstance, { broker }: ConfiguredFiles, kind: 
       reportUnapplied(reply, unapplied ?? []);
       return unapplied === null ? null : await shown({ ...file, text });
     } catch (error) {
+      await kind.afterRejection?.(file);
       if (!(error instanceof AkasaError) || error.code !== "config_invalid") throw error;
       throw new Problem("file-rejected", error.message, { errors: fieldProblemsIn(error.message) });
     }
@@ -125,6 +135,8 @@ function addKindRoutes(api: FastifyInstance, { broker }: ConfiguredFiles, kind: 
       const file = await kind.fileOf(body.name);
       const saved = file?.content === null ? await save(body.name, file, body, reply) : null;
       if (saved !== null) return reply.code(201).send(saved);
+      // A concurrent request that has created the definition keeps the files that it names.
+      if (file !== null) await kind.afterRejection?.(file);
       const detail = `a ${noun} named ${body.name} already exists`;
       throw new Problem("name-taken", detail, { errors: [{ field: "body.name", expected: detail }] });
     },

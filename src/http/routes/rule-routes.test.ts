@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startTestApi, type TestApi } from "../../../test/kit/api-under-test.ts";
@@ -66,6 +66,16 @@ describe("rules over HTTP", () => {
     assert.deepEqual([await create(), existsSync(join(rules_dir, "guard.yaml"))], [422, false]);
     await upload(api, "guard/files/wasm", textModule({}));
     assert.equal(await create(), 201);
+  });
+
+  it("delete the uploads of a rejected rule, but no file that an operator has copied", async () => {
+    const rules_dir = temporaryFolder("rule-routes");
+    await using api = await startTestApi({ rules_dir });
+    writeFileSync(join(rules_dir, "guard.data"), "model");
+    await upload(api, "guard/files/wasm", textModule({}));
+    const body = { name: "guard", values: { wasm: "guard.wasm", data: "guard.data", filter: "#/a" } };
+    assert.equal((await api.request("/rules", { method: "POST", body })).status, 422);
+    assert.deepEqual(readdirSync(rules_dir), ["guard.data"]);
   });
 
   it("take files from `curl -T`, which does not say what they are, and name the types they take", async () => {

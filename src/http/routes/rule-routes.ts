@@ -12,7 +12,6 @@ import { Problem, wrongField } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
 import { shadowSchema, withoutDifferences } from "../schemas/shadow-schema.ts";
 import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
-import { addRuleModuleRoutes } from "./rule-module-routes.ts";
 import { versionRoutes } from "./version-routes.ts";
 
 const File = orNull(
@@ -150,7 +149,6 @@ export async function addRuleRoutes(
       return reply.code(204).send();
     },
   );
-  addRuleModuleRoutes(api, { broker, control });
   addExpressionRoutes(api, broker, control);
   for (const { path, action, ...documentation } of versionRoutes) {
     api.post<Params>(
