@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 
 import { silentLogger, systemClock } from "../src/base/mod.ts";
-import { GuestTrap, LiveGuest, ruleFuelDefault } from "../src/rules/mod.ts";
+import { GuestTrap, LiveGuest, ruleFuelDefault, ruleTimeDefault } from "../src/rules/mod.ts";
 import { median } from "./median.ts";
 
 const usage = `node bench/hostile-modules.ts
@@ -23,7 +23,13 @@ interface ModuleText {
 const rounds = 15;
 
 /** The default limits for rules. */
-const limits = { ...ruleFuelDefault, startFuel: 200_000_000, pageFuel: 25_000, memoryMegabytes: 16 };
+const limits = {
+  ...ruleFuelDefault,
+  time: ruleTimeDefault,
+  startFuel: 200_000_000,
+  pageFuel: 25_000,
+  memoryMegabytes: 16,
+};
 const output = { messages: 1, bytes: 1000 };
 const nothing = Buffer.alloc(0);
 const head = { id: 0, at: 0, topic: "a", publisherId: "", qos: 0, retain: false, expirySeconds: -1 } as const;
@@ -100,7 +106,7 @@ async function heldUp(file: string): Promise<number> {
     guest.run([message], services);
     throw new Error("it was not stopped");
   } catch (error) {
-    if (!(error instanceof GuestTrap && error.reason === "fuel")) throw error;
+    if (!(error instanceof GuestTrap && error.isOverBudget)) throw error;
   } finally {
     guest.close();
   }

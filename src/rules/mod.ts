@@ -40,4 +40,5 @@ export type { GuestMessage, GuestResult } from "./wasm/guest-message.ts";
 export { GuestTrap } from "./wasm/guest.ts";
 export { LiveGuest, type LiveGuestOptions } from "./wasm/live-guest.ts";
 export { RuleHooks } from "./engine/rule-hooks.ts";
-export { fuelPerByteDefault, ruleFuelDefault } from "./wasm/module-limits.ts";
+export { fuelPerByteDefault, ruleFuelDefault, ruleTimeDefault } from "./wasm/module-limits.ts";
+export { watchProtoFiles } from "./decoders/watch-proto-files.ts";

@@ -163,8 +163,11 @@ describe("akasa:rule", () => {
   });
 
   for (const [options, remaining] of [
-    [{ refuse_unless: "payload.celsius > -50 && payload.celsius < 500" }, 0],
-    [{ decode: "json", drop_unless: "has(payload.celsius)" }, 0],
+    [{ refuse_unless: "(retain && size == 0) || (payload.celsius > -50 && payload.celsius < 500)" }, 0],
+    [{ decode: "json", drop_unless: "(retain && size == 0) || has(payload.celsius)" }, 0],
+    [{ refuse_unless: "payload.celsius == 20" }, 1],
+    [{ decode: "json", drop_unless: "has(payload.celsius)" }, 1],
+    [{ decode: "json", where: "payload.celsius != 20", refuse_unless: "false" }, 1],
     [{ set: { checked: true }, topic: "'out/' + topic" }, 0],
     [{ refuse_unless: "payload.celsius < 500 && clientId == 'p'" }, 1],
     [{ refuse_unless: "size > 0 && payload.celsius < 500" }, 1],

@@ -114,6 +114,38 @@ it("/health names a failing rule and its cause, until the rule is removed", asyn
   while (await isReported());
 });
 
+/** Follows a chain of pointers through 16 MB forever, so that nearly every read misses the CPU caches. */
+const chaser = textModule({
+  memory: "256",
+  more: `(func $link (local $at i32)
+    (loop $next
+      (i32.store (local.get $at)
+        (i32.and (i32.mul (i32.add (local.get $at) (i32.const 64)) (i32.const 1664525)) (i32.const 0xffffc0)))
+      (local.set $at (i32.add (local.get $at) (i32.const 64)))
+      (br_if $next (i32.lt_u (local.get $at) (i32.const 16777216)))))
+    (start $link)`,
+  run: `(local $at i32) (local.set $at (i32.const 65536))
+    (loop $again (local.get $at) ${"(i32.const 0xffffc0) (i32.and) (i32.load) ".repeat(20)} (local.set $at) (br $again))
+    (unreachable)`,
+});
+
+for (const [where, flag, limit] of [
+  ["on the clients' thread", "", 20],
+  ["in a thread", " --thread", 50],
+] as const) {
+  it(`a module ${where} is stopped after ${limit} ms, although it has fuel left`, async () => {
+    await using broker = await start({ "slow.wasm": chaser });
+    await broker.rules(`create slow slow.wasm --filter in${flag}`);
+    const client = await broker.connect();
+    while ((await client.publishAcked("in", "1")).reasonCode !== 0x83);
+    assert.match(
+      await (await broker.api.request("/rules")).text(),
+      new RegExp(`exceeded its time limit of ${limit} ms`),
+    );
+    assert.equal((await client.publishAcked("bystander", "1")).reasonCode, 0x10);
+  });
+}
+
 const examples = join(import.meta.dirname, "../../examples");
 const classifier = join(examples, "wasm-model/target/wasm32-unknown-unknown/release/classifier.wasm");
 const skip = !existsSync(classifier) && "it is not built: cargo build --release in examples/wasm-model";

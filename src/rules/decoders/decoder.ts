@@ -92,6 +92,11 @@ export class Decoder {
     this.#schema?.refresh();
   }
 
+  /** True while the latest version of a `.proto` file is invalid. */
+  get isOutdated(): boolean {
+    return this.#schema?.isOutdated === true;
+  }
+
   #inputOf(value: unknown): Buffer {
     const bytes = typeof value === "string" ? Buffer.from(value) : value;
     if (!(bytes instanceof Uint8Array)) throw undecodable("the input is neither a string nor bytes");

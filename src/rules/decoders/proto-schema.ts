@@ -11,6 +11,8 @@ const filesMax = 1000;
 
 /** A message type from a `.proto` file and its imports. */
 export class ProtoSchema {
+  /** True if the last reload has failed. */
+  isOutdated = false;
   readonly #path: string;
   readonly #message: string | null;
   /** The signature of each file at the last attempt to read it. */
@@ -36,7 +38,10 @@ export class ProtoSchema {
    * @throws TypeError once for each invalid version, in which case the previous type stays in use
    */
   refresh(): void {
-    if ([...this.#files].some(([path, signature]) => signatureOf(path) !== signature)) this.#type = this.#read();
+    if ([...this.#files].every(([path, signature]) => signatureOf(path) === signature)) return;
+    this.isOutdated = true;
+    this.#type = this.#read();
+    this.isOutdated = false;
   }
 
   #read(): Type {

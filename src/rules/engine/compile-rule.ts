@@ -47,6 +47,8 @@ export interface CompiledRule {
   readonly userProperties: ExpressionMap | null;
   /** True if the rule has a condition. */
   readonly hasCondition: boolean;
+  /** True if the rule has `refuse_unless` or `drop_unless`. */
+  readonly hasGuard: boolean;
   /** True if the rule changes messages with expressions. */
   readonly hasChanges: boolean;
   readonly onError: RuleFailure;
@@ -119,6 +121,7 @@ export function compileRule(
     retain: one("retain", "bool"),
     userProperties: several("user_properties"),
     hasCondition: conditionOptions.some((name) => options[name] !== undefined),
+    hasGuard: options.refuse_unless !== undefined || options.drop_unless !== undefined,
     hasChanges: changeOptions.some((name) => options[name] !== undefined),
     onError: failureOf(options.on_error),
     onWhereError: whereFailureOf(options),

@@ -14,10 +14,7 @@ export function isDataAbsent(error: unknown, where: Expression, names: MessageNa
   return !where.variables.includes("text") && !/^[\s[]*\{\s*"/.test(names.raw.toString());
 }
 
-/**
- * True if an expression failed only because the message clears a retained message, and so has no payload to validate
- * or transform. Conditions on the client, the topic or the size still decide, because they override such an error.
- */
+/** True if an expression failed only because the message clears a retained message, and so has no payload. */
 export function isClearing(error: unknown, names: MessageNames): boolean {
   return error instanceof UnreadablePayload && names.retain && names.size === 0n;
 }

@@ -1,7 +1,7 @@
 import { errorDetail, errorSummary } from "../../base/mod.ts";
 import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
 import { LiveGuest } from "../wasm/live-guest.ts";
-import { ruleFuelDefault } from "../wasm/module-limits.ts";
+import { ruleFuelDefault, ruleTimeDefault, type TimeLimits } from "../wasm/module-limits.ts";
 import { ThreadGuest } from "../wasm/thread-guest.ts";
 import type { HookBroker, Message } from "../../hooks/mod.ts";
 import { FailureBreaker } from "./failure-breaker.ts";
@@ -22,6 +22,9 @@ export type GuestState = Uint8Array | null | Promise<Uint8Array | null>;
 
 /** The default fuel of a module in its own thread, where an endless loop delays only the rule's own messages. */
 const threadFuelDefault = { fuel: 2_000_000_000, isWeighted: true };
+
+/** The default time limits in a thread. A model can take far longer, so they do not apply with a data file. */
+const threadTimeDefault: TimeLimits = { message: 50, perKibibyte: 2, messageMax: 1000, other: 10_000 };
 
 /** Loading a model parses and optimizes it, and often runs it once. */
 const threadStartFuel = 10_000_000_000;
@@ -60,6 +63,7 @@ export class GuestGate {
     if (hasThread) {
       const limits = {
         ...(fuel === null ? threadFuelDefault : { fuel }),
+        ...(fuel === null && dataFile === undefined && { time: threadTimeDefault }),
         startFuel: threadStartFuel + (fuel ?? 0),
         memoryMegabytes,
       };
@@ -69,7 +73,8 @@ export class GuestGate {
       );
     }
     // Weighted instructions cost more at the start too.
-    const budget = fuel === null ? { ...ruleFuelDefault, startFuel: 4 * startFuel } : { fuel, startFuel };
+    const budget =
+      fuel === null ? { ...ruleFuelDefault, time: ruleTimeDefault, startFuel: 4 * startFuel } : { fuel, startFuel };
     const limits = { ...budget, pageFuel, memoryMegabytes };
     return new GuestGate(options, await LiveGuest.open({ ...source, limits, output, isOnClientPath: true }));
   }
@@ -177,6 +182,8 @@ function remedyFor(reason: TrapReason, { fuel, memoryMegabytes, hasThread }: Gue
       return fuel === null && !hasThread
         ? "look for an endless loop, or set `thread: true` for an expensive module"
         : `look for an endless loop, or raise \`fuel\` (now ${fuel ?? threadFuelDefault.fuel})`;
+    case "time":
+      return `look for an endless loop, or set ${hasThread ? "`fuel`" : "`thread: true`"} for an expensive module`;
     case "memory":
     case "room":
       return `raise \`memory_mb\` (now ${memoryMegabytes})`;

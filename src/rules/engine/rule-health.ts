@@ -8,6 +8,7 @@ const quietMilliseconds = 60_000;
 /** /health is unauthenticated, so it shows these fixed texts and never the error. */
 const trapCauses: Readonly<Record<TrapReason, string>> = {
   fuel: "its module runs out of fuel",
+  time: "its module exceeds its time limit",
   memory: "its module runs out of memory",
   room: "a message exceeds its module's memory",
   trap: "its module traps",

@@ -4,8 +4,6 @@ import {
   type CheckedFile,
   checkOnly,
   errorSummary,
-  errorDetail,
-  pollFiles,
   previousOf,
   replaceChecked,
   type Timer,
@@ -14,6 +12,7 @@ import {
 import { filterCovers, ReasonCode, type TopicName } from "../../protocol/mod.ts";
 import { BirthTable } from "../decoders/birth-table.ts";
 import type { Decoder } from "../decoders/decoder.ts";
+import { watchProtoFiles } from "../decoders/watch-proto-files.ts";
 import type { Expression } from "../expressions/expressions.ts";
 import { TooManySteps } from "../expressions/step-budget.ts";
 import type { MessageNames } from "../expressions/message-names.ts";
@@ -127,7 +126,7 @@ export class RuleHooks implements CountingHooks {
     }
     // A rule file may get a `.proto` file later.
     if (source !== null || this.#rule.protoFiles.length > 0) {
-      this.#protoWatch = pollFiles(broker.clock, () => this.#refreshDecoder(broker));
+      this.#protoWatch = watchProtoFiles(() => this.#rule.decoder, broker, { rule: this.#name });
     }
   }
 
@@ -145,15 +144,6 @@ export class RuleHooks implements CountingHooks {
     before.stop(next);
     this.#onFilters();
     return next;
-  }
-
-  #refreshDecoder({ logger }: HookBroker): void {
-    try {
-      this.#rule.decoder?.refresh();
-    } catch (error) {
-      const fields = { rule: this.#name, problem: errorDetail(error) };
-      logger.error("invalid .proto file; keeping the previous version", fields);
-    }
   }
 
   stop(): void {
@@ -298,8 +288,9 @@ export class RuleHooks implements CountingHooks {
   #evaluate(rule: CompiledRule, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
     const gate = this.#version.gate;
     if (gate !== null && !rule.hasCondition) return this.#runModule(gate, message, broker);
-    const clearsRetained = message.retain && message.payloadBytes === 0;
-    if (rule.decoder !== null && !clearsRetained) return this.#decodeAndApply(rule, rule.decoder, message, broker);
+    // An empty payload is valid in some formats, so a guard gets the decoded value if there is one.
+    if (rule.decoder !== null && (rule.hasGuard || !clearsRetained(message)))
+      return this.#decodeAndApply(rule, rule.decoder, message, broker);
     return this.#apply(rule, new ClientMessageNames(message, rule.origin, broker.clock), message, broker);
   }
 
@@ -319,7 +310,8 @@ export class RuleHooks implements CountingHooks {
         decodedMessage(message, decoded),
       );
     } catch (error) {
-      return this.#undecodable(rule, error, message, broker);
+      if (!clearsRetained(message)) return this.#undecodable(rule, error, message, broker);
+      names = new ClientMessageNames(message, rule.origin, broker.clock);
     }
     return this.#apply(rule, names, message, broker);
   }
@@ -433,7 +425,7 @@ export class RuleHooks implements CountingHooks {
 
   /** Evaluates `where`. */
   #scopeOf(
-    { where, onWhereError }: CompiledRule,
+    { where, onWhereError, decoder, hasGuard }: CompiledRule,
     names: MessageNames,
     broker: HookBroker,
   ): CompiledRule["onWhereError"] {
@@ -441,7 +433,8 @@ export class RuleHooks implements CountingHooks {
     try {
       return resultOf(where, names) ? "apply" : "skip";
     } catch (error) {
-      if (isClearing(error, names)) return "skip";
+      // A payload that cannot be decoded must not bypass a guard.
+      if (isClearing(error, names)) return decoder !== null && hasGuard ? "apply" : "skip";
       this.#report(error, broker);
       return onWhereError === "skip" || isDataAbsent(error, where, names) ? "skip" : onWhereError;
     }
@@ -452,7 +445,6 @@ export class RuleHooks implements CountingHooks {
     try {
       return resultOf(condition, names);
     } catch (error) {
-      if (isClearing(error, names)) return true;
       this.#report(error, broker);
       return false;
     }
@@ -486,6 +478,10 @@ export class RuleHooks implements CountingHooks {
     const fields = { rule: this.ruleName, problem: errorSummary(error), restrictedDetail: textOf(error) };
     broker.logger.warn("rule failed on a message; further failures are counted but not logged", fields);
   }
+}
+
+function clearsRetained({ retain, payloadBytes }: Message): boolean {
+  return retain && payloadBytes === 0;
 }
 
 function resultOf(condition: Expression, names: MessageNames): boolean {

@@ -46,3 +46,6 @@ export const dataExport = "akasa_data";
 
 /** The exported function that makes V8 compile one function of the module; see warm-up-function.ts. */
 export const warmUpExport = "akasa_warm_up";
+
+/** The exported table whose only entry is the host's time check; see call-timer.ts. */
+export const timerExport = "akasa_timer";

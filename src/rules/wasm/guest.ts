@@ -1,6 +1,7 @@
 // One instance of a WebAssembly module (a guest): calls into it, manages its memory, and converts its failures to
 // traps.
 import { errorSummary, finishNow, type Steps, withSummary } from "../../base/mod.ts";
+import { CallTimer } from "./call-timer.ts";
 import {
   askedExport,
   dataExport,
@@ -9,6 +10,7 @@ import {
   pagesExport,
   startExport,
   tablesExport,
+  timerExport,
   warmUpExport,
 } from "./guest-exports.ts";
 import { type GuestImage, type ImageExports, restoreImage, takeImage, touchMemory } from "./guest-image.ts";
@@ -17,15 +19,16 @@ import type { GuestMessage, GuestResult, OutputLimits } from "./guest-message.ts
 import { inputBytes, writeInput } from "./guest-input.ts";
 import type { GuestModule } from "./guest-module.ts";
 import { type GuestDependencies, type GuestFuel, HostFunctions } from "./host-functions.ts";
-import { pageBytes } from "./module-limits.ts";
+import { pageBytes, type TimeLimits } from "./module-limits.ts";
 import { OutputReader } from "./guest-output.ts";
 import { WebAssembly } from "./web-assembly.ts";
 
 /**
  * Why a call failed. `fuel`: out of fuel. `memory`: out of memory. `trap`: any other trap. `output`: invalid output.
  * `room`: no memory for an input of this size. `starting`: no instance is ready yet. `busy`: the queue is full.
+ * `time`: over the time limit.
  */
-export type TrapReason = "fuel" | "memory" | "trap" | "output" | "room" | "starting" | "busy";
+export type TrapReason = "fuel" | "time" | "memory" | "trap" | "output" | "room" | "starting" | "busy";
 
 /** A call into a module failed. The instance must be discarded, because its state may be inconsistent. */
 export class GuestTrap extends Error {
@@ -38,6 +41,11 @@ export class GuestTrap extends Error {
     this.reason = reason;
     withSummary(this, summary);
   }
+
+  /** True if the call has used up its fuel or its time. */
+  get isOverBudget(): boolean {
+    return this.reason === "fuel" || this.reason === "time";
+  }
 }
 
 interface Exports extends ImageExports {
@@ -46,6 +54,7 @@ interface Exports extends ImageExports {
   readonly [askedExport]: { value: number };
   readonly [tablesExport]: { readonly value: number };
   readonly [memoryFullExport]: { readonly value: number };
+  readonly [timerExport]: { set(index: number, check: unknown): void };
   readonly [dataExport]?: () => void;
   readonly [startExport]?: () => void;
   readonly [warmUpExport]: (index: number) => void;
@@ -76,6 +85,8 @@ export class Guest {
   readonly #result: BigInt64Array = new BigInt64Array(1);
   readonly #resultHalves: Uint32Array = new Uint32Array(this.#result.buffer);
   readonly #memoryPagesMax: number;
+  readonly #timer = new CallTimer();
+  readonly #time: TimeLimits | undefined;
   /** Bytes of memory that have been prefaulted. */
   #readyBytes = 0;
   #inputAddress = 0;
@@ -90,6 +101,8 @@ export class Guest {
     this.#output = new OutputReader(this.#memory, output);
     host.memory = this.#memory;
     host.fuel = this.#exports[fuelExport];
+    this.#time = program.limits.time;
+    if (this.#time !== undefined) this.#exports[timerExport].set(0, this.#timer.createCheck());
   }
 
   /** Creates and starts an instance. @throws GuestTrap if it fails to start */
@@ -225,11 +238,17 @@ export class Guest {
 
   /** Like `#call`, but without allocating a closure, because it runs for every message. */
   #run(at: number, bytes: number): bigint {
+    this.#timer.begin(this.#millisecondsFor(bytes));
     try {
       return this.#exports.akasa_1_run(at, bytes);
     } catch (error) {
       throw this.#trapOf(error);
     }
+  }
+
+  #millisecondsFor(bytes: number): number {
+    const time = this.#time;
+    return time === undefined ? 0 : Math.min(time.message + time.perKibibyte * (bytes >>> 10), time.messageMax);
   }
 
   /** The state for the next version, or null if the module has none. @throws GuestTrap */
@@ -263,14 +282,14 @@ export class Guest {
     try {
       return this.#allocate(size);
     } catch (error) {
-      if (size === inputBytesMin || !(error instanceof GuestTrap) || error.reason === "fuel") throw error;
+      if (size === inputBytesMin || !(error instanceof GuestTrap) || error.isOverBudget) throw error;
       // The message may simply exceed the memory limit, which is not a fault of the module.
       throw new GuestTrap("room", error.message, "the input does not fit into the module's memory");
     }
   }
 
   #allocate(size: number): number {
-    const at = this.#call(() => this.#exports.akasa_1_alloc(size)) >>> 0;
+    const at = this.#call(() => this.#exports.akasa_1_alloc(size), this.#millisecondsFor(size)) >>> 0;
     return checked(() => {
       // Preallocated memory beyond the module's own pages does not count.
       if (at === 0 || at + size > this.#exports[pagesExport].value * pageBytes) {
@@ -288,7 +307,8 @@ export class Guest {
     return [this.#resultHalves[1] as number, this.#resultHalves[0] as number];
   }
 
-  #call<Result>(run: () => Result): Result {
+  #call<Result>(run: () => Result, milliseconds = this.#time?.other ?? 0): Result {
+    this.#timer.begin(milliseconds);
     try {
       return run();
     } catch (error) {
@@ -298,6 +318,8 @@ export class Guest {
 
   #trapOf(error: unknown): GuestTrap {
     const { [fuelExport]: fuel, memory } = this.#exports;
+    const { exceeded } = this.#timer;
+    if (exceeded !== null) return new GuestTrap("time", `the module exceeded its time limit of ${exceeded} ms`);
     if (fuel.value < 0n) return new GuestTrap("fuel", "the module ran out of fuel");
     if (this.askedPages * pageBytes > memory.buffer.byteLength) {
       return new GuestTrap("fuel", "the module ran out of fuel while growing its memory");

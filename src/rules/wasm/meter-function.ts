@@ -21,6 +21,10 @@ export interface Meter {
   readonly debt: number;
   /** The global that is set to 1 when the memory limit refuses a request. */
   readonly memoryFull: number;
+  /** The global with the fuel below which the time is checked, an i64. Always 0 without a time limit. */
+  readonly checkpoint: number;
+  /** The function that checks the fuel and the time at a checkpoint; null without a time limit. */
+  readonly checkTime: number | null;
   /** See `ModuleLimits`. */
   readonly isWeighted: boolean;
 }
@@ -93,22 +97,33 @@ interface Replaced {
   readonly code: WasmWriter;
 }
 
-/** Generates code that subtracts fuel, and traps if it runs out. The stack is unchanged. */
-export function chargeCode({ fuel }: Pick<Meter, "fuel">, units: readonly number[]): WasmWriter {
+/** Generates code that subtracts fuel, and traps if the fuel or the time runs out. The stack is unchanged. */
+export function chargeCode(meter: Meter, units: readonly number[]): WasmWriter {
+  const { fuel, checkpoint, checkTime } = meter;
   const code = new WasmWriter();
   code
     .raw(0x23)
     .u32(fuel)
     .raw(...units, 0x7d, 0x24)
     .u32(fuel);
-  return code.raw(0x23).u32(fuel).raw(0x42, 0, 0x53, 0x04, 0x40, 0x00, 0x0b);
+  code.raw(0x23).u32(fuel);
+  if (checkTime === null) code.raw(0x42, 0);
+  else code.raw(0x23).u32(checkpoint);
+  return code.raw(0x53).append(branchCode(meter));
+}
+
+/** The `if` with which each charge ends. */
+function branchCode({ checkTime }: Meter): WasmWriter {
+  const code = new WasmWriter().raw(0x04, 0x40);
+  return (checkTime === null ? code.raw(0x00) : code.raw(0x10).u32(checkTime)).raw(0x0b);
 }
 
 /**
  * Instruments one function with fuel checks: on entry, in each loop iteration, and after every few dozen instructions.
  * Every instruction is paid for before it runs, whichever branches are taken.
+ * @returns the offsets of the branches to the time check, from the start of the body
  */
-export function meterFunction(reader: WasmReader, meter: Meter, output: WasmWriter): void {
+export function meterFunction(reader: WasmReader, meter: Meter, output: WasmWriter): number[] {
   const size = reader.u32();
   const start = reader.at;
   const end = start + size;
@@ -118,6 +133,8 @@ export function meterFunction(reader: WasmReader, meter: Meter, output: WasmWrit
   }
   const additions = additionsTo(reader, end, meter);
   const body = new WasmWriter();
+  const branches: number[] = [];
+  const branchBytes = branchCode(meter).size;
   let copied = start;
   for (const addition of additions) {
     body.bytes(reader.bytes.subarray(copied, addition.at));
@@ -125,10 +142,13 @@ export function meterFunction(reader: WasmReader, meter: Meter, output: WasmWrit
     if ("code" in addition) {
       body.append(addition.code);
       copied = addition.end;
-    } else if ("cost" in addition) body.append(chargeCode(meter, [0x42, ...signed(addition.cost)]));
-    else body.raw(0x10).u32(addition.charger);
+    } else if ("cost" in addition) {
+      body.append(chargeCode(meter, [0x42, ...signed(addition.cost)]));
+      branches.push(body.size - branchBytes);
+    } else body.raw(0x10).u32(addition.charger);
   }
   output.sized(body.bytes(reader.bytes.subarray(copied, end)));
+  return branches;
 }
 
 type Addition = Segment | BulkCharge | Replaced;

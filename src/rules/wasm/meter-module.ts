@@ -10,6 +10,7 @@ import {
   pagesExport,
   startExport,
   tablesExport,
+  timerExport,
   warmUpExport,
 } from "./guest-exports.ts";
 import { chargeCode, type Meter, meterFunction } from "./meter-function.ts";
@@ -90,9 +91,12 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
     isWeighted: limits.isWeighted === true,
     debt: imports.globals + globals.length + 4,
     memoryFull: imports.globals + globals.length + 5,
+    checkpoint: imports.globals + globals.length + 6,
+    checkTime: limits.time === undefined ? null : functionCount + 3,
   };
   const memory = readMemory(reader(Section.memory), limits);
-  const declared = { types, functions, first: imports.functions, limits, memoryPagesMax: memory.maximum };
+  const tables = sections.has(Section.table) ? reader(Section.table).u32() : 0;
+  const declared = { types, tables, functions, first: imports.functions, limits, memoryPagesMax: memory.maximum };
   const added = addedFunctions(exported, meter, declared);
   if (sections.has(Section.start)) added.push(startFunction(reader(Section.start).u32(), meter, limits));
   const data = new WasmWriter();
@@ -107,22 +111,24 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
   for (const id of Object.values(Section)) {
     const content = new WasmWriter();
     if (id === Section.type) {
-      content.u32(types.length + added.length).bytes(restOf(reader(id)));
+      content.u32(types.length + added.length + 1).bytes(restOf(reader(id)));
+      writeType(content, { parameters: [], results: ["i32"] });
       for (const { type } of added) writeType(content, type);
     } else if (id === Section.function) {
       content.u32(functions.length + added.length).bytes(restOf(reader(id)));
-      for (const index of added.keys()) content.u32(types.length + index);
+      for (const index of added.keys()) content.u32(types.length + 1 + index);
     } else if (id === Section.global) {
-      content.u32(globals.length + 6);
+      content.u32(globals.length + 7);
       if (globals.length > 0) content.bytes(restOf(reader(id)));
       content.raw(0x7e, 1, 0x42, ...signed(limits.startFuel), 0x0b);
       content.raw(0x7f, 1, 0x41, ...signed(memory.initial), 0x0b);
       content.raw(0x7f, 1, 0x41, 0, 0x0b).raw(0x7f, 1, 0x41, 0, 0x0b);
-      content.raw(0x7e, 1, 0x42, 0, 0x0b).raw(0x7f, 1, 0x41, 0, 0x0b);
+      content.raw(0x7e, 1, 0x42, 0, 0x0b).raw(0x7f, 1, 0x41, 0, 0x0b).raw(0x7e, 1, 0x42, 0, 0x0b);
     } else if (id === Section.export) {
       const shown = globals.flatMap(({ isMutable, type }, index) => (isMutable && numbers.has(type) ? [index] : []));
-      // Plus the memory and five of the added globals.
-      content.u32(added.filter(({ name }) => name !== null).length + 6 + shown.length);
+      // Plus the memory, the added table and five of the added globals.
+      content.u32(added.filter(({ name }) => name !== null).length + 7 + shown.length);
+      content.name(timerExport).raw(1).u32(tables);
       writeExports(content, added, meter, exported.get("memory"));
       for (const index of shown)
         content
@@ -134,20 +140,34 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
       const code = reader(id);
       const count = code.u32();
       content.u32(count + added.length);
-      for (let left = count; left > 0; left--) meterFunction(code, meter, content);
+      const branches = Array.from({ length: count }, () => meterFunction(code, meter, content));
+      if (meter.checkTime !== null) output.section(0, unlikelyBranches(branches, imports.functions));
       for (const { body } of added) content.sized(body);
     } else if (id === Section.dataCount) {
       // The added data loader needs this section, even if the module had none.
       if (!sections.has(Section.data)) continue;
       content.u32(reader(Section.data).u32());
     } else if (id === Section.data && sections.has(id)) content.append(data);
+    else if (id === Section.table) limitTables(reader(id), content);
     else if (!sections.has(id) || id === Section.start) continue;
     else if (id === Section.memory) content.raw(1, 1).u32(memory.initial).u32(memory.maximum);
-    else if (id === Section.table) limitTables(reader(id), content);
     else content.bytes(bytes.subarray(...(sections.get(id) ?? [0, 0])));
     output.section(id, content);
   }
   return { bytes: output.result(), hasImage, warmUpCount: warmUp.count, memoryPagesMax: memory.maximum };
+}
+
+/**
+ * Generates the custom section that marks branches as unlikely. Otherwise V8 saves registers for each time check.
+ * @param branches the offsets in each function, starting at function index `first`
+ */
+function unlikelyBranches(branches: readonly (readonly number[])[], first: number): WasmWriter {
+  const content = new WasmWriter().name("metadata.code.branch_hint").u32(branches.length);
+  for (const [index, offsets] of branches.entries()) {
+    content.u32(first + index).u32(offsets.length);
+    for (const offset of offsets) content.u32(offset).raw(1, 0);
+  }
+  return content;
 }
 
 interface Global {
@@ -241,6 +261,8 @@ interface Declared {
   /** The type index of each function, starting at function index `first`. */
   readonly functions: readonly number[];
   readonly first: number;
+  /** The number of tables, which is the index of the added table. */
+  readonly tables: number;
   readonly limits: ModuleLimits;
   readonly memoryPagesMax: number;
 }
@@ -288,12 +310,44 @@ function growingFunction(meter: Meter, { limits, memoryPagesMax }: Declared): Ad
   return { name: null, type: { parameters: ["i32"], results: ["i32"] }, body };
 }
 
+/** Fuel between two time checks: microseconds of ordinary code, and a few milliseconds of cache misses. */
+const sliceFuel = 32_768;
+
+/** Takes the fuel from the stack, and sets the next checkpoint to `max(fuel - sliceFuel, 0)`. */
+function setFuel(body: WasmWriter, { fuel, checkpoint, checkTime }: Meter): WasmWriter {
+  body.raw(0x24).u32(fuel);
+  if (checkTime === null) return body;
+  const slice = [0x42, ...signed(sliceFuel)];
+  body
+    .raw(0x23)
+    .u32(fuel)
+    .raw(...slice, 0x7d, 0x42, 0);
+  return body
+    .raw(0x23)
+    .u32(fuel)
+    .raw(...slice, 0x55, 0x1b, 0x24)
+    .u32(checkpoint);
+}
+
+/** Generates the function that traps if the fuel is negative or the host reports that the call is late. */
+function timeCheckFunction(meter: Meter, { types, tables }: Declared): AddedFunction {
+  const trapIf = [0x04, 0x40, 0x00, 0x0b];
+  const body = new WasmWriter().raw(1, 1, 0x7e, 0x23).u32(meter.fuel);
+  body.raw(0x22, 0, 0x42, 0, 0x53, ...trapIf);
+  // The fuel is -1 during the host's check, so that a module gains nothing by catching a stack overflow in it.
+  body.raw(0x42, 0x7f, 0x24).u32(meter.fuel);
+  // call_indirect, with the first added type.
+  body.raw(0x41, 0, 0x11).u32(types.length).u32(tables);
+  return { name: null, type: noValues, body: setFuel(body.raw(...trapIf, 0x20, 0), meter).raw(0x0b) };
+}
+
 function addedFunctions(exported: ReadonlyMap<string, number>, meter: Meter, declared: Declared): AddedFunction[] {
   const added = [
     // One unit per 16 bytes (i64.shr_u by 4), and 8 units per table entry (i64.shl by 3).
     chargingFunction(meter, [0x42, 4, 0x88]),
     chargingFunction(meter, [0x42, 3, 0x86]),
     growingFunction(meter, declared),
+    timeCheckFunction(meter, declared),
   ];
   for (const [name, { needed, ...type }] of Object.entries(guestExports)) {
     const index = exported.get(name);
@@ -312,10 +366,7 @@ function addedFunctions(exported: ReadonlyMap<string, number>, meter: Meter, dec
 }
 
 function startFunction(index: number, meter: Meter, { startFuel }: ModuleLimits): AddedFunction {
-  const body = new WasmWriter()
-    .u32(0)
-    .raw(0x42, ...signed(startFuel), 0x24)
-    .u32(meter.fuel);
+  const body = setFuel(new WasmWriter().raw(0, 0x42, ...signed(startFuel)), meter);
   return { name: startExport, type: noValues, body: body.raw(0x10).u32(index).raw(0x0b) };
 }
 
@@ -335,7 +386,7 @@ function wrapperFor(index: number, name: string, meter: Meter, limits: ModuleLim
     body.raw(...bytesAndMax, ...bytesAndMax, 0x49, 0x1b, 0xad, 0x42, ...signed(fuelPerByte), 0x7e, 0x7c);
   } else body.raw(0x42, ...signed(name === "akasa_1_alloc" ? fuel : once));
   if (usesReserve) addReserve(body, meter, count);
-  body.raw(0x24).u32(meter.fuel);
+  setFuel(body, meter);
   for (let parameter = 0; parameter < count; parameter++) body.raw(0x20, parameter);
   body.raw(0x10).u32(index);
   if (usesReserve) settleReserve(body, meter, count);

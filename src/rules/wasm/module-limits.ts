@@ -20,7 +20,22 @@ export interface ModuleLimits {
   /** Fuel per memory page that is not preallocated. Default: {@link pageFuelDefault}. */
   readonly pageFuel?: number;
   readonly memoryMegabytes: number;
+  /** Default: no time limit. */
+  readonly time?: TimeLimits;
 }
+
+/** Limits on the CPU time of one call, in milliseconds. */
+export interface TimeLimits {
+  /** For a message. Each KiB of input adds `perKibibyte`, up to a total of `messageMax`. */
+  readonly message: number;
+  readonly perKibibyte: number;
+  readonly messageMax: number;
+  /** For starting the module, and for handing over or taking over its state. */
+  readonly other: number;
+}
+
+/** The default time limits of a rule on the clients' thread. */
+export const ruleTimeDefault: TimeLimits = { message: 20, perKibibyte: 2, messageMax: 50, other: 1000 };
 
 /** The `fuelPerByte` of a flow step without a configured `fuel`. */
 export const fuelPerByteDefault = 100;
@@ -65,10 +80,13 @@ export function readMemory(
   return { initial, maximum: Math.min(maximum, pagesMax) };
 }
 
-/** Sets the maximum size of a module's tables. @throws ModuleError if one is too large or has an unsupported type */
+/**
+ * Sets the maximum size of a module's tables, and appends the table for the time check.
+ * @throws ModuleError if a table is too large or has an unsupported type
+ */
 export function limitTables(reader: WasmReader, output: WasmWriter): void {
-  const count = reader.u32();
-  output.u32(count);
+  const count = reader.end === 0 ? 0 : reader.u32();
+  output.u32(count + 1);
   const entriesMax = Math.floor(tableEntriesMax / count);
   for (let left = count; left > 0; left--) {
     const type = reader.byte();
@@ -78,6 +96,7 @@ export function limitTables(reader: WasmReader, output: WasmWriter): void {
     if (initial > entriesMax) throw new ModuleError(`has tables with more than ${tableEntriesMax} entries`);
     output.raw(type, 1).u32(initial).u32(Math.min(maximum, entriesMax));
   }
+  output.raw(0x70, 1, 1, 1);
 }
 
 function readLimits(reader: WasmReader, what: string): { initial: number; maximum: number } {
