@@ -15,16 +15,20 @@ export interface Fault {
 export class FaultLogger implements Logger {
   readonly #target: Logger;
   readonly #faults = new Map<object, readonly Fault[]>();
+  readonly #onChange: (faults: readonly Fault[]) => void;
 
-  constructor(target: Logger) {
+  /** @param onChange receives all faults after a report, for example to pass them to another thread */
+  constructor(target: Logger, onChange: (faults: readonly Fault[]) => void = () => {}) {
+    this.#onChange = onChange;
     this.#target = target;
   }
 
   /** Replaces the faults of a component; an empty list clears them. Other kinds of logger keep no faults. */
   static report(logger: Logger, component: object, faults: readonly Fault[]): void {
     if (!(logger instanceof FaultLogger)) return;
-    if (faults.length === 0) logger.#faults.delete(component);
-    else logger.#faults.set(component, faults);
+    if (faults.length > 0) logger.#faults.set(component, faults);
+    else if (!logger.#faults.delete(component)) return;
+    logger.#onChange(logger.faults);
   }
 
   get faults(): Fault[] {

@@ -46,6 +46,16 @@ export function serverErrorCode({ code, severity, sqlState, apiId }: ServerError
   return typeof code === "number" && code >= 0x80 && code <= 0xff ? `MQTT reason code 0x${code.toString(16)}` : null;
 }
 
+/**
+ * Returns true for a database error that one row can cause without being invalid: a deadlock, a lock or statement
+ * timeout, or an error of a trigger. The other classes concern the connection, the transaction or the whole server.
+ */
+export function mayConcernOneRow({ code, severity, sqlState }: ServerError): boolean {
+  const state = severity === undefined ? sqlState : code;
+  if (code === "ER_LOCK_WAIT_TIMEOUT" || code === "ER_SIGNAL_EXCEPTION" || state === "57014") return true;
+  return isSqlState(state) && !/^(?:08|25|26|42|5[378]|70|HY)/.test(state);
+}
+
 function isSqlState(value: unknown): value is string {
   return typeof value === "string" && /^[\dA-Z]{5}$/.test(value);
 }

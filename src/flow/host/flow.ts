@@ -344,7 +344,7 @@ export class Flow implements WaitingFlow {
     this.#client.acknowledge(finished + held.length - next);
     if (held.length === 0) return;
     this.held.schedule();
-    const fields = { flow: this.definition.name, messages: held.filter(({ reason }) => reason !== "").length };
+    const fields = { flow: this.definition.name, messages: held.filter(({ failure }) => failure !== null).length };
     if (fields.messages > 0)
       this.#dependencies.logger.warn("flow messages keep failing; holding back their topics", fields);
   }

@@ -1,5 +1,15 @@
 import { resolve } from "node:path";
-import { type Clock, type Logger, pause, pollFiles, systemReason, type Timer, AkasaError } from "../../base/mod.ts";
+import {
+  type Clock,
+  type Fault,
+  FaultLogger,
+  type Logger,
+  pause,
+  pollFiles,
+  systemReason,
+  type Timer,
+  AkasaError,
+} from "../../base/mod.ts";
 import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
@@ -646,7 +656,10 @@ export class Flows {
     }
     const running = this.#flows.all("running").map(({ flow }) => flow);
     const { definitions } = this.#flows;
-    for (const { flow } of [...this.#flows.all("running"), ...this.#flows.all("closing")]) flow.close();
+    for (const { flow } of [...this.#flows.all("running"), ...this.#flows.all("closing")]) {
+      flow.close();
+      this.#reportFaults(flow, []);
+    }
     this.#flows.stopAll();
     for (const definition of definitions) this.#begin(definition);
     for (const { definition } of running) {
@@ -714,6 +727,7 @@ export class Flows {
       this.#suspects.onCompleted(flow.definition.name, Infinity);
     if (flow === undefined) return;
     if (message.kind === "done") flow.done(message.result);
+    else if (message.kind === "faults") this.#reportFaults(flow, message.faults);
     else if (message.kind === "update") flow.onUpdate(message.update);
     else if (message.kind === "record") this.#bridges.saveRecordOf(flow.definition, message.record);
     else if (!(flow instanceof Flow)) return;
@@ -721,9 +735,15 @@ export class Flows {
     else flow.skips.settle(message.request, message.outcome);
   }
 
+  #reportFaults(flow: Flow | IncomingFlow, faults: readonly Fault[]): void {
+    const named = faults.map(({ kind, subject }) => ({ kind, subject: `flow ${flow.definition.name}: ${subject}` }));
+    FaultLogger.report(this.#dependencies.logger, flow, named);
+  }
+
   #onClosed(number: number, states: StepStates): void {
     const closed = this.#flows.byNumber("closing", number)?.flow;
     if (closed === undefined) return;
+    this.#reportFaults(closed, []);
     const { name } = closed.definition;
     const next = this.#flows.next(name);
     this.#flows.update(name, { phase: next === null ? { kind: "stopped" } : { kind: "waiting", next } });

@@ -4,7 +4,7 @@ import { assert, type Clock, type Timer } from "../../base/mod.ts";
 import type { TopicName } from "../../protocol/mod.ts";
 import { backoffMilliseconds } from "../../runtime/mod.ts";
 import type { Publication } from "../../store/mod.ts";
-import type { HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
+import type { HeldFailure, HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
 
 /** Held messages are in memory, and each needs a packet identifier. At a limit, the whole flow waits. */
 const limits = { topics: 1000, messages: 50_000, bytes: 64_000_000 } as const;
@@ -36,7 +36,7 @@ interface HeldTopic {
   /** Oldest first; never empty. */
   readonly messages: (QueuedMessage & { readonly bytes: number })[];
   /** Of the oldest message, since it was held. Null while the topic catches up. */
-  failure: { readonly attempts: number; readonly reason: string } | null;
+  failure: (HeldFailure & { readonly attempts: number }) | null;
   /** Monotonic milliseconds. */
   dueAt: number;
   /** Doubles with each success. */
@@ -79,12 +79,14 @@ export class HeldTopics {
   /** The oldest message of each topic, if it has failed. */
   get failing(): FlowFailure[] {
     return [...this.#topics.values()].flatMap(({ name, failure, messages }) =>
-      failure === null ? [] : [{ topic: name, ...failure, heldBack: messages.length - 1 }],
+      failure === null
+        ? []
+        : [{ topic: name, attempts: failure.attempts, reason: failure.reason, heldBack: messages.length - 1 }],
     );
   }
 
   /** Call {@link schedule} after the last message of a batch. */
-  add(message: QueuedMessage, { bytes, reason }: HeldMessage): void {
+  add(message: QueuedMessage, { bytes, failure }: HeldMessage): void {
     const { name } = message.publication.topic;
     const topic = this.#topics.get(name) ?? {
       name,
@@ -93,7 +95,7 @@ export class HeldTopics {
       dueAt: 0,
       messagesPerWrite: this.#options.batch.messages,
     };
-    if (topic.messages.length === 0 && reason !== "") this.#fail(topic, reason);
+    if (topic.messages.length === 0 && failure !== null) this.#fail(topic, failure);
     this.#topics.set(name, topic);
     topic.messages.push({ ...message, bytes });
     this.#count({ ...message, bytes }, 1);
@@ -108,13 +110,10 @@ export class HeldTopics {
   /** Makes a dead letter of the first failing message, unless that message is being written. */
   skip(): "skipped" | "writing" | "none" {
     const topic = [...this.#topics.values()].find(({ failure }) => failure !== null);
-    if (topic === undefined || this.#state.kind === "closed") return "none";
+    if (topic === undefined || topic.failure === null || this.#state.kind === "closed") return "none";
     if (this.#state.kind === "writing" && this.#state.topic === topic) return "writing";
     this.#options.send({ action: "forget", numbers: topic.messages.slice(0, 1).map(({ number }) => number) });
-    this.#finish(topic, 1, {
-      expired: [],
-      dead: [{ index: 0, reason: `skipped by an operator: ${topic.failure?.reason}` }],
-    });
+    this.#finish(topic, 1, { expired: [], dead: [topic.failure.ifSkipped] });
     this.schedule();
     return "skipped";
   }
@@ -126,10 +125,10 @@ export class HeldTopics {
     const { topic, count } = this.#state;
     this.#state = { kind: "idle" };
     if (result.finished > 0) this.#finish(topic, result.finished, result);
-    if (result.finished === count)
+    if (result.failure === null)
       topic.messagesPerWrite = Math.min(2 * topic.messagesPerWrite, this.#options.batch.messages);
     else if (count > 1) topic.messagesPerWrite = 1;
-    else this.#fail(topic, result.reason);
+    else this.#fail(topic, result.failure);
     this.schedule();
   }
 
@@ -161,10 +160,10 @@ export class HeldTopics {
     this.#state = { kind };
   }
 
-  #fail(topic: HeldTopic, reason: string): void {
+  #fail(topic: HeldTopic, failure: HeldFailure): void {
     const attempts = topic.failure?.attempts ?? 0;
     this.#failedAt = this.#options.clock.now();
-    topic.failure = { attempts: attempts + 1, reason };
+    topic.failure = { ...failure, attempts: attempts + 1 };
     topic.dueAt = this.#failedAt + backoffMilliseconds(attempts, retryMilliseconds);
     topic.messagesPerWrite = 1;
   }

@@ -72,6 +72,11 @@ export class RowsSender {
   }
 }
 
+/** The server has failed with status 500, which the content of the request may have caused. */
+export class InternalServerError extends Error {
+  override readonly name = "InternalServerError";
+}
+
 /** The driver error for a response; null on success. */
 export function errorOf({ status, retryAfter, text }: SinkResponse): Error | null {
   if (status >= 200 && status < 300) return null;
@@ -80,7 +85,7 @@ export function errorOf({ status, retryAfter, text }: SinkResponse): Error | nul
   if (retryAfter > 0) return withSummary(new RetryLater(message, retryAfter * 1000), summary);
   if (dataStatuses.has(status)) return withSummary(new RowError(message), summary);
   const meaning = setupStatuses.get(status) ?? (status >= 300 && status < 400 ? redirected : null);
-  if (meaning === null) return withSummary(new Error(message), summary);
+  if (meaning === null) return withSummary(new (status === 500 ? InternalServerError : Error)(message), summary);
   return withSummary(new SetupError(`${meaning} (${message})`), `${meaning} (${summary})`);
 }
 

@@ -58,6 +58,7 @@ export const http: Sink<HttpSettings, HttpTarget> = {
       description: "Statuses that make a message a dead letter without a retry, in addition to 400, 413, 415 and 422.",
     },
   },
+  holdsTopics: ({ max_retries: retriesMax }) => retriesMax === null,
   expressions(target) {
     if (target.method !== "GET") return { body: target.body, ...routeExpressions(target) };
     // The default has `_id` in place of `id` if a step hides that name.

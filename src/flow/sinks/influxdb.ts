@@ -2,12 +2,12 @@ import { gzipSync } from "node:zlib";
 import { withSummary } from "../../base/mod.ts";
 import { tlsKey } from "../../config/mod.ts";
 import type { TlsSettings } from "../../outbound/mod.ts";
-import { type Driver, type Refusal, type Row, RowError, SetupError } from "../driver.ts";
+import { type Driver, LimitedRetry, type Refusal, type Row, RowError, SetupError } from "../driver.ts";
 import { expressionKey, expressionMap } from "../definition/flow-keys.ts";
 import { withPath } from "./endpoint-url.ts";
 import { FieldConflicts } from "./field-conflicts.ts";
 import { expandListsKey } from "./flatten-fields.ts";
-import { errorOf, RowsSender } from "./http-request.ts";
+import { errorOf, InternalServerError, RowsSender } from "./http-request.ts";
 import {
   encodePoint,
   escapeName,
@@ -101,6 +101,7 @@ export const influxdb: Sink<InfluxdbSettings, InfluxdbTarget> = {
     const keys = Object.keys(tags).map((name) => ({ name: `tags.${name}`, key: name }));
     return { batchesMax, keyOf: (row) => pointIdentity(row, keys) };
   },
+  holdsTopics: () => true,
   expressions: ({ measurement, tags, fields, all_fields: allFields, time }) => ({
     measurement,
     ...(allFields === null ? {} : { all_fields: allFields }),
@@ -212,6 +213,7 @@ class InfluxdbDriver implements Driver {
     try {
       await this.send(this.#gzip ? gzipSync(body, { level: 1 }) : Buffer.from(body), signal);
     } catch (error) {
+      if (error instanceof InternalServerError) throw new LimitedRetry(error, rows, Infinity);
       // InfluxDB quotes a rejected name in a header. With a control character, the response is not valid HTTP.
       const isUnreadable = error instanceof Error && "code" in error && error.code === "HPE_INVALID_HEADER_TOKEN";
       if (!isUnreadable || !/[^\P{Cc}\t\r\n]/u.test(body)) throw error;

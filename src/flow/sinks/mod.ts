@@ -84,6 +84,11 @@ export function overlapOf(name: SinkType, target: Settings): WriteOverlap | null
   return sinkOf(name).overlap?.(target) ?? null;
 }
 
+/** See `Sink.holdsTopics`. */
+export function holdsTopics(name: SinkType, target: Settings): boolean {
+  return sinkOf(name).holdsTopics?.(target) === true;
+}
+
 /** The expressions of a target by name. */
 export function expressionsOf(name: SinkType, target: Settings): Readonly<Record<string, ExpressionText>> {
   return sinkOf(name).expressions(target);

@@ -6,7 +6,7 @@ import type { Driver, Refusal, Row } from "../driver.ts";
 import { MysqlTable } from "./mysql-table.ts";
 import type { Sink } from "./sink.ts";
 import { TableWriter } from "./table-writer.ts";
-import { tableExpressions, tableKeys, tableProblem, type TableTarget } from "./table.ts";
+import { tableExpressions, tableHoldsTopics, tableKeys, tableProblem, type TableTarget } from "./table.ts";
 
 /** MySQL and MariaDB. */
 export const mysql: Sink<MysqlSettings, TableTarget> = {
@@ -15,6 +15,7 @@ export const mysql: Sink<MysqlSettings, TableTarget> = {
   targetKeys: tableKeys,
   targetProblem: tableProblem,
   expressions: tableExpressions,
+  holdsTopics: tableHoldsTopics,
   open: (settings) =>
     connectMysql(settings, session, async (connected) => {
       const { target } = settings;

@@ -5,7 +5,7 @@ import type { Driver, Refusal, Row } from "../driver.ts";
 import { PostgresqlTable } from "./postgresql-table.ts";
 import type { Sink } from "./sink.ts";
 import { TableWriter } from "./table-writer.ts";
-import { tableExpressions, tableKeys, tableProblem, type TableTarget } from "./table.ts";
+import { tableExpressions, tableHoldsTopics, tableKeys, tableProblem, type TableTarget } from "./table.ts";
 
 /** The sink for PostgreSQL and compatible servers, such as TimescaleDB and CockroachDB. */
 export const postgresql: Sink<DatabaseSettings, TableTarget> = {
@@ -21,6 +21,7 @@ export const postgresql: Sink<DatabaseSettings, TableTarget> = {
   targetKeys: tableKeys,
   targetProblem: tableProblem,
   expressions: tableExpressions,
+  holdsTopics: tableHoldsTopics,
   open: (settings) =>
     connectPostgresql(settings, async (client, socket) => {
       const { target } = settings;

@@ -14,6 +14,8 @@ export interface Sink<Connection, Target> {
   readonly targetProblem?: (target: Target) => string | null;
   /** Returns null, or is absent, if batches are written one at a time. */
   readonly overlap?: (target: Target) => WriteOverlap | null;
+  /** Returns true if other topics may pass a row that keeps failing with `LimitedRetry`. Absent: they never may. */
+  readonly holdsTopics?: (target: Target) => boolean;
   /** The sink's expressions, by the names under which the driver finds their values in a row. */
   readonly expressions: (target: Target) => Readonly<Record<string, ExpressionText>>;
   /**

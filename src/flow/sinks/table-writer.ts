@@ -1,6 +1,7 @@
 import { pause, systemClock, withSummary } from "../../base/mod.ts";
 import { backoffMilliseconds } from "../../runtime/mod.ts";
-import { type Refusal, type Row, RowError, SetupError } from "../driver.ts";
+import { LimitedRetry, type Refusal, type Row, RowError, SetupError } from "../driver.ts";
+import { mayConcernOneRow } from "../server-error-code.ts";
 import { compactGroup, upsertGroups } from "./table-groups.ts";
 import {
   DuplicateKey,
@@ -63,6 +64,7 @@ export class TableWriter {
         return refusals;
       } catch (error) {
         const mayBeStale = error instanceof LayoutChanged || error instanceof RowError || error instanceof SetupError;
+        if (error instanceof Error && mayConcernOneRow(error)) throw new LimitedRetry(error, rows, Infinity);
         if (!mayBeStale) throw error;
         const hasChanged = await this.#refreshLayout().catch((cause: unknown) => {
           // MySQL closes the connection after an oversized statement. The batch must still be split.

@@ -116,3 +116,8 @@ export function sqlValue(value: unknown): SqlValue {
   if (plain instanceof ExactNumber) return plain.text;
   return plain === null ? null : JSON.stringify(plain);
 }
+
+/** Returns false if a held row could later overwrite the newer row of another topic with the same upsert key. */
+export function tableHoldsTopics({ upsert, newest_by: newestBy, values }: TableTarget): boolean {
+  return upsert.length === 0 || newestBy !== null || upsert.some((name) => String(values[name]).trim() === "topic");
+}

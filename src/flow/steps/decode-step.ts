@@ -1,4 +1,4 @@
-import { attachedSummary, errorDetail } from "../../base/mod.ts";
+import { attachedSummary, type Timer } from "../../base/mod.ts";
 import { filterCovers, localName, qualified, tenantOf, type TopicFilter, type TopicName } from "../../protocol/mod.ts";
 import {
   type BirthRecord,
@@ -15,6 +15,7 @@ import {
   type SparkplugProblem,
   sparkplugTopicOf,
   type ValueLimit,
+  watchProtoFiles,
 } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
@@ -30,8 +31,6 @@ const bytesMax = 16 * 1024 * 1024;
 
 /** Memory limit for the decoded values of a batch. The remaining messages are decoded after a write. */
 const sliceBytesMax = 32 * 1024 * 1024;
-
-const refreshMilliseconds = 1000;
 
 /** Minimum time between two warnings about properties that cannot be read. */
 const warningMilliseconds = 60_000;
@@ -128,7 +127,7 @@ export class DecodeStep {
   #nextWarningAt = -Infinity;
   #decoder: Decoder | null = null;
   #births = new BirthTable();
-  #nextRefreshAt = 0;
+  #protoWatch: Timer | null = null;
   /** Number of messages of the current batch whose births have been applied. */
   #seen = 0;
 
@@ -172,6 +171,7 @@ export class DecodeStep {
 
   close(): void {
     this.#rebirths?.close();
+    this.#protoWatch?.cancel();
   }
 
   /** Null unless the step decodes Sparkplug B. */
@@ -190,13 +190,8 @@ export class DecodeStep {
     if (this.#dependencies === null) return;
     const { directory, clock, logger } = this.#dependencies;
     this.#decoder ??= new Decoder(this.#formats, { directory, bytesMax, limit });
-    if (clock.now() < this.#nextRefreshAt) return;
-    this.#nextRefreshAt = clock.now() + refreshMilliseconds;
-    try {
-      this.#decoder.refresh();
-    } catch (error) {
-      logger.error("invalid .proto file; keeping the previous version", { problem: errorDetail(error) });
-    }
+    if (this.#formats.every((format) => typeof format === "string")) return;
+    this.#protoWatch ??= watchProtoFiles(() => this.#decoder, { clock, logger });
   }
 
   /** @param batch the whole batch, including its markers and the births that a `where` step has filtered out */

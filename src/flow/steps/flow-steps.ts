@@ -329,6 +329,17 @@ export class FlowSteps {
     return this.#steps.some((step) => step.kind === "module" || (step.kind === "decode" && step.decode.runsInOrder));
   }
 
+  /**
+   * The form in which a flow keeps a held topic in memory. The parts from `for_each` may not fit, so such steps run
+   * again on the `messages`, which a module's state forbids. After a restart, held Sparkplug B data would be decoded
+   * with later births.
+   */
+  get holding(): "rows" | "messages" | "never" {
+    if (this.sparkplug !== null) return "never";
+    if (this.#steps.every(({ kind }) => kind !== "for_each")) return "rows";
+    return this.#modules().length === 0 ? "messages" : "never";
+  }
+
   /** Checks the module files for changes immediately. */
   reload(): void {
     for (const module of this.#modules()) module.reload();
@@ -341,7 +352,7 @@ export class FlowSteps {
 
   close(): void {
     for (const module of this.#modules()) module.close();
-    this.sparkplug?.close();
+    for (const step of this.#steps) if (step.kind === "decode") step.decode.close();
   }
 
   #modules(): ModuleHost[] {

@@ -80,6 +80,7 @@ export class BlockingRows {
       for (const row of rows) this.#suspects.add(row);
       return { kind: "bisect", count };
     }
+    if (retriesMax === Infinity && retriesBeforeHold === Infinity) return { kind: "retry" };
     if (retriesMax === Infinity && (isExhausted || this.#suspects.has(first))) return { kind: "hold", row: first };
     return isExhausted ? refuse(first, "retry limit reached", error) : { kind: "retry" };
   }

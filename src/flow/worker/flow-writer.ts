@@ -94,7 +94,7 @@ export interface FlowWriterOptions {
   readonly workOn?: ((batch: readonly BatchMessage[]) => BeginWork) | undefined;
   /** Null or absent: one batch is in flight at a time. */
   readonly overlap?: WriteOverlap | null;
-  /** True if a message that keeps failing holds back only its topic. The steps must not split messages. */
+  /** True if a message that keeps failing holds back only its topic. It has no effect unless the steps allow it. */
   readonly holdsTopics?: boolean;
 }
 
@@ -140,14 +140,15 @@ export class FlowWriter {
 
   constructor(options: FlowWriterOptions) {
     this.#options = options;
-    const { overlap = null, open, clock } = options;
+    const { overlap = null, open, clock, steps } = options;
     const mayStart = (rows: readonly Row[]): boolean => {
       const now = clock.wallTime();
-      return this.#failures === 0 && rows.every((row) => row.secondsLeft(now) !== 0);
+      return this.#failures === 0 && this.held.isEmpty && rows.every((row) => row.secondsLeft(now) !== 0);
     };
     const withTimeout = this.#withTimeout.bind(this);
     this.#overlapping = overlap === null ? null : new OverlappingWrites({ overlap, open, withTimeout, mayStart });
-    this.held = new HeldRows({ open, withTimeout, clock, redact: (text) => this.#redact(text) });
+    const splittingSteps = steps.holding === "messages" ? steps : null;
+    this.held = new HeldRows({ open, withTimeout, clock, splittingSteps, redact: (text) => this.#redact(text) });
     // Each write in flight listens to the signal.
     if (overlap !== null) setMaxListeners(0, this.#closing.signal);
   }
@@ -201,8 +202,9 @@ export class FlowWriter {
     // A result acknowledges the oldest batch, so no batch may succeed after an aborted batch.
     this.#closing.signal.throwIfAborted();
     const rejections: Rejection[] = [];
-    const deferrals: Rejection[] = [];
-    const held: HeldMessage[] = [];
+    const deferrals: (Rejection & { readonly row: Row })[] = [];
+    // The held messages by index, with the reason of those that have failed.
+    const holds = new Map<number, string | undefined>();
     const expired = new Set<number>();
     // The number of rows by message. A message may produce several rows, or none.
     const written = new Map<number, number>();
@@ -227,7 +229,8 @@ export class FlowWriter {
           const message = messages[index] as BatchMessage;
           if (reason === undefined && !this.held.holdsTopicOf(message)) return false;
           storedRows--;
-          held.push({ index, bytes: this.held.add(message, row), reason: reason ?? "" });
+          this.held.add(message, row);
+          holds.set(index, holds.get(index) ?? reason);
           return true;
         },
         refuse: ({ row, isSkipped = false, isDeferred = false, ...why }) => {
@@ -240,7 +243,7 @@ export class FlowWriter {
             else written.delete(index);
             return;
           }
-          if (isDeferred) return void deferrals.push({ ...why, message: row.input });
+          if (isDeferred) return void deferrals.push({ ...why, row, message: row.input });
           // A sink may reject the null of an optional field.
           const lacksField = Object.values(row.values).includes(null);
           rejections.push(withoutValues({ ...why, message: row.input, lacksField }));
@@ -252,15 +255,22 @@ export class FlowWriter {
       slice = next === null ? null : await this.#awaitSteps(next());
     }
     this.#overlapping?.finishOldest();
-    if (held.length > 0) this.#markRecovered();
+    if (holds.size > 0) this.#markRecovered();
     const reasons = Map.groupBy(rejections, ({ message }) => message.source.place);
+    const deferredParts = Map.groupBy(deferrals, ({ message }) => message.source.place);
+    // A held message takes its rejected and deferred parts along, because it is acknowledged as a whole.
+    const held = Array.from(holds, ([index, reason]) => {
+      const message = messages[index] as BatchMessage;
+      for (const { row } of deferredParts.get(index) ?? []) this.held.add(message, row);
+      return { index, ...this.held.complete(message, reasons.get(index) ?? [], reason) };
+    });
+    for (const index of holds.keys()) for (const parts of [reasons, deferredParts]) parts.delete(index);
     const dead = Array.from(reasons, ([index, some]) =>
       deadMessageOf(index, messages[index] as BatchMessage, some, (text) => this.#redact(text)),
     );
     dead.sort((one, other) => one.index - other.index);
-    const deferred = Array.from(
-      Map.groupBy(deferrals, ({ message }) => message.source.place),
-      ([index, some]) => deadMessageOf(index, messages[index] as BatchMessage, some, (text) => text),
+    const deferred = Array.from(deferredParts, ([index, some]) =>
+      deadMessageOf(index, messages[index] as BatchMessage, some, (text) => text),
     );
     const unwritten = new Set([...dead, ...deferred, ...held].map(({ index }) => index));
     for (const index of unwritten) expired.delete(index);
@@ -457,7 +467,7 @@ export class FlowWriter {
 
   /** Backs off, unless the rows have failed too often. */
   async #afterFailedWrite(error: unknown, rows: readonly Row[], progress: Progress): Promise<Progress> {
-    const { holdsTopics = false } = this.#options;
+    const holdsTopics = this.#options.holdsTopics === true && this.#options.steps.holding !== "never";
     const wasSuspect = this.#blocking.isSuspect(progress.left[0]);
     const verdict = this.#blocking.onFailure(
       error,

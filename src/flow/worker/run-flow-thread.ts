@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import { type Clock, type Logger, systemClock, unpredictableRandom } from "../../base/mod.ts";
+import { type Clock, FaultLogger, type Logger, systemClock, unpredictableRandom } from "../../base/mod.ts";
 import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
@@ -13,14 +13,13 @@ import type { BatchMarker } from "./batch-mark.ts";
 import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
 import type { HeldRequest } from "./held-rows.ts";
 import { hasQueue } from "../definition/has-queue.ts";
-import { decodesSparkplug } from "../steps/decode-step.ts";
 import { openSource } from "../sources/source-types.ts";
 import { problemOf } from "../problem.ts";
 import { ConnectionSecrets } from "../definition/connection-secrets.ts";
 import type { BrokerSettings } from "../sinks/broker.ts";
 import type { Source } from "../sources/source.ts";
 import { UnhandledErrorTracker } from "./unhandled-errors.ts";
-import { expressionsOf, openDriver, overlapOf, testConnection } from "../sinks/mod.ts";
+import { expressionsOf, holdsTopics, openDriver, overlapOf, testConnection } from "../sinks/mod.ts";
 import type { ConnectionTest, FromFlowThread, StepsTest, ToFlowThread } from "./thread-message.ts";
 import { ThreadBridges } from "./thread-bridges.ts";
 import type { ThreadHeartbeat } from "./thread-heartbeat.ts";
@@ -160,7 +159,7 @@ class FlowThread {
       else this.#running.splice(this.#running.lastIndexOf(flow), 1);
       this.#heartbeat.flow = this.#running.at(-1) ?? 0;
     };
-    const logger = this.#loggerOf(name);
+    const logger = new FaultLogger(this.#loggerOf(name), (faults) => this.#post({ kind: "faults", flow, faults }));
     const dependencies = {
       directory,
       clock: this.#clock,
@@ -183,13 +182,8 @@ class FlowThread {
       live,
       valuesMax: definition.max_values,
     });
-    // Modules and Sparkplug B have state that spans topics, and the parts of split messages may not fit in memory.
-    const needsOrder =
-      steps.hasModules ||
-      decodesSparkplug(definition.steps) ||
-      definition.steps.some((step) => step.for_each !== undefined);
     const writer = new FlowWriter({
-      holdsTopics: hasQueue(definition) && !needsOrder && target["max_retries"] === null,
+      holdsTopics: hasQueue(definition) && holdsTopics(connection.system, target),
       steps,
       open: (signal) => {
         const settings = connection.system === "broker" ? { ...own } : { ...secrets.resolve(), ...shared };

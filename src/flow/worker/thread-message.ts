@@ -1,4 +1,4 @@
-import type { LogFields } from "../../base/mod.ts";
+import type { Fault, LogFields } from "../../base/mod.ts";
 import type { Outcome } from "../../runtime/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { BridgeEvent } from "../bridge/bridge.ts";
@@ -116,4 +116,5 @@ export type FromFlowThread =
       readonly message: string;
       readonly fields: LogFields;
     }
+  | { readonly kind: "faults"; readonly flow: number; readonly faults: readonly Fault[] }
   | { readonly kind: "closed"; readonly flow: number; readonly states: StepStates };
