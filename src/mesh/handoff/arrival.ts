@@ -1,3 +1,4 @@
+import { assert } from "../../base/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
 import { dropMessage, DropReason, type Receiver, type Session, isReservedClientId } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
@@ -44,6 +45,7 @@ export class Arrival implements Receiver {
 
   /** Call when the request entry has been written or read. */
   requested(progress: "written" | "read"): void {
+    assert(progress === "read" || this.#entry === "none", "one request entry divides the messages of a handoff");
     this.#entry = progress;
     this.#subscribe("all");
   }

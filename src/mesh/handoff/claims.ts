@@ -68,7 +68,7 @@ export class Claims {
     const own = this.#newClaim(request);
     const start = (): void => {
       if (own.state === "ended") return;
-      this.#active.set(clientId, own);
+      this.#activate(own);
       own.search();
     };
     if (mustWait) own.queue();
@@ -102,6 +102,11 @@ export class Claims {
     if (queued !== undefined) return void queued.push(run);
     this.#queued.set(clientId, [run]);
     return active instanceof Departure ? active.contest() : undefined;
+  }
+
+  #activate(machine: OwnClaim | Departure): void {
+    assert(!this.#active.has(machine.clientId), "a client has one active claim or departure");
+    this.#active.set(machine.clientId, machine);
   }
 
   #deactivate(machine: OwnClaim | Departure): void {
@@ -228,7 +233,7 @@ export class Claims {
     const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#dependencies, () =>
       this.#onDeparted(departure),
     );
-    return void this.#active.set(clientId, departure);
+    return this.#activate(departure);
   }
 
   /**

@@ -1,4 +1,4 @@
-import type { Timer } from "../../base/mod.ts";
+import { assert, type Timer } from "../../base/mod.ts";
 import type { CrossShardGroup, Subscription } from "../../router/mod.ts";
 import {
   type Receiver,
@@ -83,6 +83,8 @@ export class Departure implements Receiver, ClaimName {
     dependencies: ClaimsDependencies,
     onChange: () => void,
   ) {
+    assert(dependencies.sessions.get(session.clientId) !== session, "no client can open an offered session");
+    assert(claim.timestamp >= session.claimedAt, "a session moves only to a later connection");
     this.clientId = session.clientId;
     this.persistent = session.persistent;
     this.to = claim.to;
@@ -183,6 +185,7 @@ export class Departure implements Receiver, ClaimName {
 
   /** Handles the request entry: records the new owner and the session's state in one commit. */
   transfer(): void {
+    assert(this.#state === "released" && this.persistent, "a stored session is transferred once, after its release");
     const { sessions, forwarding, peers, loop } = this.#dependencies;
     const session = this.#session;
     const slot = peers.slotOf(this.to);
@@ -206,14 +209,15 @@ export class Departure implements Receiver, ClaimName {
     this.#deliverAll(this.#held.takeAll());
     sessions.adopt(this.#takeState()).claimedAt = this.timestamp;
     peers.send(this.to, Record.withdrawn, this);
-    this.end();
+    this.#withdraw();
   }
 
   #discard(): void {
+    assert(!this.persistent, "a handoff never discards a stored session");
     if (!this.hasSession) return;
     this.#takeState();
     this.#dependencies.peers.send(this.to, Record.withdrawn, this);
-    this.end();
+    this.#withdraw();
   }
 
   /** Handles the end of another shard. */
@@ -224,8 +228,14 @@ export class Departure implements Receiver, ClaimName {
     else this.end();
   }
 
-  /** Withdraws the session's filters and groups. The session must have an owner again, or have ended. */
+  /** Completes the handoff of a transferred session. */
   end(): void {
+    assert(!this.hasSession, "the filters stay announced while this shard owns the session");
+    this.#withdraw();
+  }
+
+  /** Withdraws the session's filters and groups. The session must have an owner again, or have ended. */
+  #withdraw(): void {
     if (this.#state === "ended") return;
     const { router } = this.#dependencies;
     for (const subscription of this.#standIns) router.unsubscribe(subscription);
@@ -251,6 +261,7 @@ export class Departure implements Receiver, ClaimName {
 
   /** Ends the session on this shard and returns its state. */
   #takeState(): SessionState {
+    assert(this.hasSession, "a transfer is never reverted or repeated");
     const { router, loop } = this.#dependencies;
     const state = saveSession(this.#session, loop.now());
     for (const subscription of this.#session.subscriptions) {

@@ -1,4 +1,4 @@
-import type { Timer } from "../../base/mod.ts";
+import { assert, type Timer } from "../../base/mod.ts";
 import { type ClaimingClient, ClaimOutcome, type SessionState } from "../../session/mod.ts";
 import type { ForwardedMessage, SessionOwner } from "../../store/mod.ts";
 import { Record } from "../link/record.ts";
@@ -92,6 +92,7 @@ export class OwnClaim implements ClaimName {
 
   /** Asks all other slots for the session, unless it is on this shard. */
   search(): void {
+    assert(this.#state.name === "queued", "a claim releases its previous offer before it searches");
     const { peers, sessions, forwarding } = this.#dependencies;
     const client = this.#client;
     if (client === null || sessions.get(this.clientId) !== null) return this.#end(ClaimOutcome.granted, client?.quiet);
@@ -227,6 +228,7 @@ export class OwnClaim implements ClaimName {
     const { confirmations, forwarding, peers, shard } = this.#dependencies;
     const { arrival, from, round } = state;
     confirmations.redirect(round);
+    assert(confirmations.covers(round), "every slot has confirmed or is redirected before the request entry");
     const slots = [arrival.request.owner, peers.slotOf(shard)];
     forwarding?.control(ForwardedKind.request, slots, writeRequest(arrival.request));
     arrival.requested("written");
@@ -306,6 +308,8 @@ export class OwnClaim implements ClaimName {
   }
 
   #end(outcome: ClaimOutcome, timestamp: number = this.timestamp): void {
+    assert(this.#state.name !== "requested", "only the decision of the old slot ends a requested handoff");
+    assert(this.#state.name !== "ended", "a claim ends once");
     this.#leave("aborted");
     this.#state = { name: "ended" };
     this.#poll?.cancel();

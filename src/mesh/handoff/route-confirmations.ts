@@ -66,6 +66,13 @@ export class RouteConfirmations {
     }
   }
 
+  /** Returns true if each slot has confirmed the round, or is redirected until it does. */
+  covers(round: number): boolean {
+    return [...this.#dependencies.peers.slots()].every(
+      (slot) => Math.max(this.#confirmed.get(slot) ?? 0, this.#redirects.get(slot)?.round ?? 0) >= round,
+    );
+  }
+
   /** Handles the inbox entry of a redirect, which this shard or its predecessor has written. */
   committed(entry: ForwardedMessage): void {
     const slot = entry.header.readUInt16LE(0);
