@@ -102,6 +102,8 @@ export class ConnectionContext {
   readonly willChecks: WillChecks = new WillChecks(this);
   /** The open listeners, by name. */
   readonly listeners: Map<string, ListenerContext> = new Map();
+  /** Checks the stored credentials of the TLS listeners that only other shards open, by name. */
+  readonly unopenedTls: Map<string, { isRevoked(mark: string, tenant: string | undefined): boolean }> = new Map();
   /** Open connections. */
   readonly connections: Set<Connection> = new Set();
   /** Connections that have not sent any data yet. */

@@ -2,11 +2,12 @@
 import { allowed, type Decision } from "../auth/mod.ts";
 import { qualified, tenantOf } from "../protocol/mod.ts";
 import type { DelayGuard, RemovedUserCheck } from "../session/mod.ts";
-import { decodeAuthor, decodeSender, encodeSender, type Publication } from "../store/mod.ts";
+import { decodeAuthor, decodeSender, type Publication } from "../store/mod.ts";
 import type { AccessRechecks, DepartedClient } from "./access-rechecks.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
 import { RetainedSourceCheck } from "./retained-source.ts";
+import { hasRevokedCredential, withCredential } from "./stored-credential.ts";
 
 /** The sender of a message that this process has accepted. */
 interface Sender {
@@ -41,10 +42,8 @@ export class DelayedSenders implements DelayGuard {
     this.#senders.set(message, { client, onArrival: mayPublish(connection, message) });
     message.userName = connection.identity.userName ?? message.userName;
     const author = this.#context.retainedAuthors.of(connection);
-    const mark = connection.listener.tlsMarks?.()?.of(connection.channel.peer) ?? null;
-    const tls = mark === null ? null : { listener: connection.listener.name, mark };
     // The author does not describe every source of permissions, such as a certificate.
-    message.author = encodeSender({ author: this.#authorMayPublish(message, author) ? author : null, tls });
+    message.author = withCredential(connection, this.#authorMayPublish(message, author) ? author : null);
   }
 
   /** The clients that have pending messages. */
@@ -91,9 +90,8 @@ export class DelayedSenders implements DelayGuard {
   }
 
   #allowsRestored(message: Publication): boolean | Promise<boolean> {
-    const { author: encoded, tls } = decodeSender(message.author);
-    if (tls !== null && this.#context.listeners.get(tls.listener)?.tlsMarks?.()?.isRevoked(tls.mark) === true)
-      return false;
+    if (hasRevokedCredential(this.#context, message)) return false;
+    const { author: encoded } = decodeSender(message.author);
     const author = encoded === null ? null : decodeAuthor(encoded);
     if (this.#isBanned(message, author?.address) || !this.#authorMayPublish(message, encoded)) return false;
     if (message.userName === null || message.userName === "") return true;

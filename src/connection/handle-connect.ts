@@ -3,6 +3,7 @@ import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
 import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
 import { encodeLastConnection, isDeleteOnly } from "../store/mod.ts";
+import { withCredential } from "./stored-credential.ts";
 import {
   checkBan,
   checkConnectRate,
@@ -98,11 +99,15 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   connection.permissions = permissionsOf(connection, terms.clientId, identity);
   connection.identity = identity;
   connection.context.rechecks?.checkLogin(connection);
-  // After a restart, only the user name shows whether the will's client still has access.
-  if (terms.will !== null)
-    terms.will.publication.userName = identity.userName ?? (dispatcher.recordsUserNames ? "" : null);
-  if (terms.will?.publication.retain === true && connection.context.settings.checksRetainedSource) {
-    terms.will.publication.author = connection.context.retainedAuthors.of(connection);
+  if (terms.will !== null) {
+    // After a restart, only the user name and the TLS credential show whether the will's client still has access.
+    const { publication } = terms.will;
+    publication.userName = identity.userName ?? (dispatcher.recordsUserNames ? "" : null);
+    const hasAuthor = publication.retain && connection.context.settings.checksRetainedSource;
+    publication.author = withCredential(
+      connection,
+      hasAuthor ? connection.context.retainedAuthors.of(connection) : null,
+    );
   }
   const will =
     connection.permissions === null ? terms.will : yield* authorize(connection, connection.permissions, terms.will);

@@ -29,7 +29,9 @@ export interface ListenerContext {
   /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */
   readonly recheckTls?: (channel: { readonly peer: Peer }, tenant: string | undefined) => Recheck | undefined;
   /** Describes a certificate or pre-shared key as text, and checks such a text after a restart. */
-  readonly tlsMarks?: () => { of(peer: Peer): string | null; isRevoked(mark: string): boolean } | undefined;
+  readonly tlsMarks?: () =>
+    | { of(peer: Peer): string | null; isRevoked(mark: string, tenant: string | undefined): boolean }
+    | undefined;
   /** Default limits for the listener's clients. */
   readonly limits: ClientLimits;
   /** Enforces the listener's connection limits. */

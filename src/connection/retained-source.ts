@@ -1,7 +1,7 @@
 // `acl.check_retained_source`: a retained message is replayed only while its publisher may publish to its topic.
 import type { AuthenticationResult, Authorizer, Permissions } from "../auth/mod.ts";
 import { localName, tenantOf } from "../protocol/mod.ts";
-import { decodeAuthor, encodeAuthor, type Publication } from "../store/mod.ts";
+import { decodeAuthor, decodeSender, encodeAuthor, type Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 
 /** Publishers whose permissions one replay keeps. A full cache is emptied. */
@@ -35,7 +35,9 @@ export class RetainedSourceCheck {
   }
 
   /** Returns false if the message must be withheld. A message without an author is not checked. */
-  allows({ author, publisherId, topic }: Pick<Publication, "author" | "publisherId" | "topic">): boolean {
+  allows({ author: stored, publisherId, topic }: Pick<Publication, "author" | "publisherId" | "topic">): boolean {
+    // A node of an older release retains a will without removing its TLS credential.
+    const author = stored?.includes("\n") === true ? decodeSender(stored).author : stored;
     if (author === null) return true;
     const key = author + publisherId;
     let permissions = this.#permissions.get(key);

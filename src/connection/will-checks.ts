@@ -2,11 +2,12 @@
 import { type Client, type Delayed, type Dropped, HookMessage, type Refused } from "../hooks/mod.ts";
 import { localName, ReasonCode, tenantOf } from "../protocol/mod.ts";
 import type { Session, WillCheck } from "../session/mod.ts";
-import { decodeLastConnection, type Publication } from "../store/mod.ts";
+import { decodeLastConnection, decodeSender, type Publication } from "../store/mod.ts";
 import { authorizeTarget, targetDenied } from "./authorize-target.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
+import { hasRevokedCredential } from "./stored-credential.ts";
 
 type Checked = ReturnType<WillCheck["apply"]>;
 
@@ -24,6 +25,10 @@ export class WillChecks implements WillCheck {
   /** A will from the store or from another shard has no entry. */
   readonly #senders = new WeakMap<Publication, Connection>();
   #loading: Promise<void> | null = null;
+  /** The wills with a TLS credential whose connections this shard checks itself. */
+  readonly #local = new WeakSet<Publication>();
+  /** Null once the listeners have loaded their CAs and CRLs. */
+  #opening: PromiseWithResolvers<void> | null = Promise.withResolvers();
 
   constructor(context: ConnectionContext) {
     this.#context = context;
@@ -34,18 +39,36 @@ export class WillChecks implements WillCheck {
     this.#loading = loaded.then(() => void (this.#loading = null));
   }
 
+  /** Releases the restored wills that have a TLS credential. */
+  listenersOpened(): void {
+    this.#opening?.resolve();
+    this.#opening = null;
+  }
+
   /** Call when a connection opens, and again when it ends, because the first rule may have been added meanwhile. */
   recordSender(connection: Connection, { will }: Session): void {
+    if (will !== null && will.publication.author !== null) this.#local.add(will.publication);
     if (will !== null && this.#context.dependencies.hooks.messageChecks !== null)
       this.#senders.set(will.publication, connection);
   }
 
   apply(will: Publication, lastConnection: string): Checked {
     if (this.#loading !== null) return this.#loading.then(() => this.apply(will, lastConnection));
-    const { hooks } = this.#context.dependencies;
+    const { author, tls } = decodeSender(will.author);
+    if (tls !== null && !this.#local.has(will)) {
+      if (this.#opening !== null) return this.#opening.promise.then(() => this.apply(will, lastConnection));
+      if (hasRevokedCredential(this.#context, will)) return null;
+    }
     const sender = this.#senders.get(will);
     // A retained or queued will must not keep its connection in memory.
     this.#senders.delete(will);
+    // The original keeps its credential, because it may be stored again.
+    const published = tls === null ? will : Object.assign(will.copy(), { author });
+    return this.#applyRules(published, sender, lastConnection);
+  }
+
+  #applyRules(will: Publication, sender: Connection | undefined, lastConnection: string): Checked {
+    const { hooks } = this.#context.dependencies;
     if (hooks.messageChecks === null) return will;
     const client =
       sender === undefined ? restoredClient(will, lastConnection) : new ConnectedClient(will.publisherId, sender);

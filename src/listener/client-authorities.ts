@@ -1,6 +1,7 @@
 // Checks client certificates after their handshake, and again when the CAs or CRLs are reloaded.
 
 import type { X509Certificate } from "node:crypto";
+import { type CertificateMark, encodeAuthorities, keyDigestOf, type MarkedAuthority } from "./certificate-mark.ts";
 import type { RevocationLists } from "./revocation-lists.ts";
 import type { ListedCertificate } from "./tls-credential.ts";
 import { serialOf } from "./x509-fields.ts";
@@ -28,6 +29,8 @@ export class ClientAuthorities {
   readonly #paths = new Map<string, readonly Path[]>();
   #pathCount = 0;
   readonly #trustedPaths = new WeakMap<Path, boolean>();
+  readonly #encodedPaths = new WeakMap<Path, string>();
+  #trustedByKey: ReadonlyMap<string, Path> | null = null;
 
   constructor(trusted: Path, lists: RevocationLists | null, { checksChain, revoked }: Checks) {
     this.#trusted = trusted;
@@ -62,11 +65,26 @@ export class ClientAuthorities {
     return isTrusted ? this.#revocationOf(listed, now) : "the certificate's CA is no longer trusted";
   }
 
-  /** True if a certificate is revoked. Unless the CA with this fingerprint is in `ca_file`, every CRL counts. */
-  revokesSerial(serial: string, issuerFingerprint: string, now: number): boolean {
-    if (this.#revoked.has(serial)) return true;
-    const signer = this.#trusted.find(({ fingerprint256 }) => fingerprint256 === issuerFingerprint);
-    return (signer === undefined ? this.#lists?.names(serial) : this.#lists?.revokes(serial, signer, now)) === true;
+  /** Returns the text form of a {@link CertificateMark}. */
+  markOf({ serial, authorities }: ListedCertificate): string {
+    const path = this.#encodedPaths.get(authorities) ?? encodeAuthorities(authorities);
+    this.#encodedPaths.set(authorities, path);
+    return serial + path;
+  }
+
+  /** Like {@link problemOf}, for a certificate of which only a mark is left. */
+  revokesMark({ serial, authorities }: CertificateMark, now: number): boolean {
+    const byKey = (this.#trustedByKey ??= Map.groupBy(this.#trusted, keyDigestOf));
+    const signerAt = (index: number): MarkedAuthority | undefined => authorities[index + 1] ?? authorities[index];
+    const isListed = (number: string, signer: MarkedAuthority | undefined): boolean => {
+      const known = byKey.get(signer?.key ?? "");
+      if (known === undefined) return this.#lists?.names(number, signer?.name ?? "") === true;
+      return known.some((authority) => this.#lists?.revokes(number, authority, now) === true);
+    };
+    if (this.#revoked.has(serial) || isListed(serial, authorities[0])) return true;
+    if (authorities.length === 0 || byKey.size === 0) return false;
+    if (!authorities.some((_, index) => byKey.has(signerAt(index)?.key ?? ""))) return true;
+    return this.#checksChain && authorities.some((authority, index) => isListed(authority.serial, signerAt(index)));
   }
 
   #revocationOf({ serial, authorities, orphan }: ListedCertificate, now: number): string | null {

@@ -22,7 +22,7 @@ import { type Admit, finalStage } from "./final-stage.ts";
 import { behindProxy } from "./proxy-accept.ts";
 import { proxyStage } from "./proxy-stage.ts";
 import type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
-import { tlsCredentialOf, tlsMarkOf, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";
+import { tlsCredentialOf, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";
 import { TlsMaterial, type TlsSettings } from "./tls-material.ts";
 import { TlsReload, warnAboutTlsFiles } from "./tls-reload.ts";
 import { type ClientCertificates, TlsStage } from "./tls-stage.ts";
@@ -134,7 +134,13 @@ export async function openClientListener(options: ClientListenerOptions): Promis
     port,
     certificates: () => reload.material.certificates.map(({ file, expiresAt }) => ({ file, expiresAt })),
     reload: () => reload.reload(),
-    tlsMarks: { of: tlsMarkOf, isRevoked: (mark) => reload.material.revokesMark(mark, clock.wallTime()) },
+    tlsMarks: {
+      of(peer) {
+        const credential = tlsCredentialOf(peer);
+        return credential === null ? null : reload.material.markOf(credential);
+      },
+      isRevoked: (mark, tenant) => reload.material.revokesMark(mark, clock.wallTime(), tenant),
+    },
     recheckTls(peer, tenant) {
       const credential = tlsCredentialOf(peer);
       return credential === null ? undefined : reload.material.recheck(credential, clock.wallTime(), tenant);

@@ -16,6 +16,7 @@ export {
   loadPskFileCheck,
   openChannelListener,
   openClientListener,
+  openFileMarks,
 } from "./open-listener.ts";
 export { parseRevokedText, readRevokedText, serialOfLine } from "./revoked-file.ts";
 export type { ServerHandshakes } from "./server-handshakes.ts";

@@ -1,6 +1,7 @@
 import type { Server } from "node:net";
 import type { Logger } from "../base/mod.ts";
 import type { ListeningSocket } from "../transport/mod.ts";
+import type { TlsMarks } from "./tls-credential.ts";
 import type { AttachedWebSocket, AttachOptions } from "./attached-websocket.ts";
 import type { ClientListener, ClientListenerOptions, ListenerOptions } from "./client-listener.ts";
 import type { Admit } from "./final-stage.ts";
@@ -72,6 +73,14 @@ export async function checkTlsFiles(
   const { TlsMaterial } = await import("./tls-material.ts");
   const { warnAboutTlsFiles } = await import("./tls-reload.ts");
   warnAboutTlsFiles(TlsMaterial.load(settings), services);
+}
+
+/** See `fileMarks`. */
+export async function openFileMarks(
+  settings: TlsSettings,
+  services: Pick<TlsReloadOptions, "name" | "clock" | "logger">,
+): Promise<Pick<TlsMarks, "isRevoked">> {
+  return (await import("./file-marks.ts")).fileMarks(settings, services);
 }
 
 /**

@@ -4,6 +4,7 @@
 
 import { verify, type X509Certificate } from "node:crypto";
 import { AkasaError, type Steps } from "../base/mod.ts";
+import { shortDigestOf } from "./certificate-mark.ts";
 import { readCertificate } from "./certificate.ts";
 import {
   type CertificateFields,
@@ -99,9 +100,11 @@ export class RevocationLists {
     return own.some((list) => list.serials.has(serial) && !isReplaced(list));
   }
 
-  /** True if the list of any CA has the serial number. */
-  names(serial: string): boolean {
-    return this.#lists.some(({ serials }) => serials.has(serial));
+  /** True if a list of an issuer whose name has this digest has the serial number. An empty digest means any issuer. */
+  names(serial: string, issuerDigest: string): boolean {
+    return this.#lists.some(
+      ({ serials, issuer }) => serials.has(serial) && (issuerDigest === "" || issuerDigest === shortDigestOf(issuer)),
+    );
   }
 
   /** Like {@link revokes}, for a certificate whose CA is unknown. Every list with the name of its issuer counts. */

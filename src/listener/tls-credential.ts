@@ -14,7 +14,7 @@ export interface ListedCertificate {
 }
 
 /** A client certificate that has passed a handshake. */
-export interface CertificateCredential extends ListedCertificate {
+interface CertificateCredential extends ListedCertificate {
   readonly kind: "certificate";
   /** The digest of the TLS files that accepted the certificate. */
   readonly acceptedBy: string;
@@ -33,9 +33,9 @@ export type TlsRecheck =
 
 /** Checks a credential whose connection no longer exists. */
 export interface TlsMarks {
-  /** See {@link tlsMarkOf}. */
+  /** Describes a peer's credential without a secret; null without a credential. */
   of(peer: Peer): string | null;
-  isRevoked(mark: string): boolean;
+  isRevoked(mark: string, tenant: string | undefined): boolean;
 }
 
 const property = Symbol("TLS credential");
@@ -50,14 +50,6 @@ export function withTlsCredential(peer: Peer, credential: TlsCredential | null):
 export function tlsCredentialOf({ tls }: Peer): TlsCredential | null {
   const extended: (PeerTls & { readonly [property]?: TlsCredential }) | null = tls;
   return extended?.[property] ?? null;
-}
-
-/** Describes a peer's credential for a check after a restart. The result has no secret; null without a credential. */
-export function tlsMarkOf(peer: Peer): string | null {
-  const credential = tlsCredentialOf(peer);
-  if (credential === null) return null;
-  if (credential.kind === "psk") return `psk ${credential.identity}`;
-  return `${credential.serial} ${credential.authorities[0]?.fingerprint256 ?? ""}`;
 }
 
 /** Identifies a pre-shared key without keeping it. */

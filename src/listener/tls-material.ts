@@ -2,8 +2,9 @@ import { constants, hkdfSync, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { finishInSlices, finishNow, noUsersLine, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
+import { decodeCertificateMark, keyDigestOf } from "./certificate-mark.ts";
 import { choicesOf, defaultCiphersFor } from "./certificate-choice.ts";
-import { type CertificateCredential, digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
+import { digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
 import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFiles } from "./tls-files.ts";
 
 /** A listener's TLS configuration. */
@@ -135,7 +136,8 @@ export class TlsMaterial {
    */
   recheck(credential: TlsCredential, now: number, tenant?: string): TlsRecheck {
     if (credential.kind === "certificate") {
-      if (this.#isUnbound(credential, tenant)) {
+      const [signer] = credential.authorities;
+      if (signer !== undefined && this.#isUnbound(tenant, ({ publicKey }) => publicKey.equals(signer.publicKey))) {
         return { kind: "revoked", reason: "the certificate's CA is no longer an issuer of its tenant" };
       }
       const { authorities, clientAuthorities } = this.#loaded;
@@ -149,20 +151,25 @@ export class TlsMaterial {
     return digestOfKey(key) === credential.keyDigest ? valid : { kind: "passwordChanged" };
   }
 
-  /** Like {@link recheck}, for a result of `tlsMarkOf`. */
-  revokesMark(mark: string, now: number): boolean {
-    const space = mark.indexOf(" ");
-    const [head, rest] = [mark.slice(0, space), mark.slice(space + 1)];
-    if (head !== "psk") return this.#loaded.clientAuthorities.revokesSerial(head, rest, now);
-    return this.recheck({ kind: "psk", identity: rest, keyDigest: "" }, now).kind === "revoked";
+  /** Describes a credential for a check after a restart. The result has no secret. */
+  markOf(credential: TlsCredential): string {
+    return credential.kind === "psk" ? `psk ${credential.identity}` : this.#loaded.clientAuthorities.markOf(credential);
   }
 
-  #isUnbound({ authorities: [signer] }: CertificateCredential, tenant: string | undefined): boolean {
+  /** Like {@link recheck}, for a result of {@link markOf}. */
+  revokesMark(text: string, now: number, tenant: string | undefined): boolean {
+    if (text.startsWith("psk "))
+      return this.recheck({ kind: "psk", identity: text.slice(4), keyDigest: "" }, now).kind === "revoked";
+    const mark = decodeCertificateMark(text);
+    const [signer] = mark.authorities;
+    if (signer !== undefined && this.#isUnbound(tenant, (issuer) => keyDigestOf(issuer) === signer.key)) return true;
+    return this.#loaded.clientAuthorities.revokesMark(mark, now);
+  }
+
+  #isUnbound(tenant: string | undefined, isSigner: (issuer: X509Certificate) => boolean): boolean {
     const { tenantIssuers } = this.#loaded;
-    if (tenantIssuers.length === 0 || signer === undefined || tenant === undefined) return false;
-    return !tenantIssuers.some(
-      ([bound, issuer]) => (bound === tenant || bound === "*") && issuer.publicKey.equals(signer.publicKey),
-    );
+    if (tenantIssuers.length === 0 || tenant === undefined) return false;
+    return !tenantIssuers.some(([bound, issuer]) => (bound === tenant || bound === "*") && isSigner(issuer));
   }
 
   /**

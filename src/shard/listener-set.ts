@@ -1,8 +1,9 @@
 import type { RuleAuthorizer } from "../access/mod.ts";
 import { AkasaError, type Clock, type Fault, FaultLogger, type Logger } from "../base/mod.ts";
-import { type AcmeFiles, type ClientListener, clientListeners, type Config } from "../config/mod.ts";
+import { type AcmeFiles, type ClientListener, clientListeners, type Config, tlsConfigOf } from "../config/mod.ts";
 import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
 import type { Transport } from "../transport/mod.ts";
+import { openFileMarks } from "../listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
 import { attachListener, type ListenerDependencies, type OpenListener, openListener } from "./open-listeners.ts";
@@ -57,10 +58,25 @@ export class ListenerSet {
     this.#dependencies = dependencies;
   }
 
-  /** @throws AkasaError an address is unavailable, or a TLS file is invalid */
-  async start(config: Config): Promise<void> {
+  /**
+   * @param ofBroker the configuration with the listeners of all shards
+   * @throws AkasaError an address is unavailable, or a TLS file is invalid
+   */
+  async start(config: Config, ofBroker: Config): Promise<void> {
     this.#config = config;
     for (const client of clientListeners(config.listeners)) await this.#open(client, config);
+    await this.#addUnopened(ofBroker);
+    this.#dependencies.shard.context.willChecks.listenersOpened();
+  }
+
+  /** Enables the check of stored credentials for the TLS listeners that only other shards open. */
+  async #addUnopened(config: Config): Promise<void> {
+    const { shard, acme, clock, logger } = this.#dependencies;
+    for (const { kind, name, settings } of clientListeners(config.listeners)) {
+      if (this.#entries.has(name) || (kind !== "mqtts" && kind !== "wss")) continue;
+      const tls = { ...tlsConfigOf(settings, acme), ticketSecret: null };
+      shard.context.unopenedTls.set(name, await openFileMarks(tls, { name, clock, logger }));
+    }
   }
 
   /**

@@ -315,7 +315,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
       });
     }
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
-    if (opened !== null) await listenerSet.start(opened);
+    if (opened !== null) await listenerSet.start(opened, config);
     // After the listeners, which know the revoked certificates.
     const pending = shard.mesh?.pendingShards() ?? null;
     if (pending === null) shard.delayed.start(rechecks.delayedSenders);

@@ -27,7 +27,7 @@ export function decodeAuthor(text: string): MessageAuthor | null {
   return userName === null || isText(userName) ? { listener, userName, address, groups } : null;
 }
 
-/** The sender of a delayed message, which `Publication.author` holds until the message is due. */
+/** The sender of a will or delayed message, which `Publication.author` holds until the message is due. */
 export interface DelayedSender {
   /** A result of {@link encodeAuthor}, or null. */
   readonly author: string | null;

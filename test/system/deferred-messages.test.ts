@@ -2,9 +2,20 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { createConfig } from "../../src/config/mod.ts";
 import { textModule } from "../../src/rules/fuzz/text-module.ts";
-import { type ConfigOverrides, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { DeniedAction } from "../../src/session/mod.ts";
+import { startShard } from "../../src/shard/mod.ts";
+import {
+  type ConfigOverrides,
+  type ConnectOptions,
+  prop,
+  RawClient,
+  type Target,
+  temporaryFolder,
+} from "../kit/mod.ts";
 import { startAkasaProcess } from "./akasa-process.ts";
+import { eventually } from "./cluster-processes.ts";
 import { portOf } from "./listener-port.ts";
 import { passwordLine } from "./password-file.ts";
 import { persistent } from "./persistent.ts";
@@ -161,8 +172,14 @@ for (const change of ["a reload", "a restart"]) {
   });
 }
 
-for (const name of ["a certificate on a CRL", "a removed pre-shared key"]) {
-  scenario(`after a restart, the delayed message of ${name} is dropped`, async () => {
+for (const name of [
+  "a certificate on a CRL",
+  "an intermediate CA on a CRL",
+  "a CA removed from ca_file",
+  "a CA removed from tenant_issuers",
+  "a removed pre-shared key",
+]) {
+  scenario(`after a restart, the will and the delayed message of ${name} are dropped`, async () => {
     await using stack = new AsyncDisposableStack();
     const source = await (sources[name] ?? assert.fail(name))(stack);
     const settings: ConfigOverrides = {
@@ -172,14 +189,50 @@ for (const name of ["a certificate on a CRL", "a removed pre-shared key"]) {
       hooks: [delayed],
     };
     const first = stack.use(await startRunningBroker(settings));
-    await (await watch(first)).disconnect();
+    const connect = (broker: RunningBroker, user: "ann" | "bob", options: ConnectOptions): Promise<RawClient> =>
+      source.connect({ ...broker, port: portOf(broker, "mqtts") }, user, options);
+    const before = await connect(first, "bob", persistent(5, "watcher"));
+    await before.subscribe("door/#", { qos: 1 });
+    await before.disconnect();
     for (const user of ["ann", "bob"] as const) {
-      const client = await source.connect({ ...first, port: portOf(first, "mqtts") }, user);
+      const will = { topic: "door/will", payload: user, qos: 1, properties: [[prop.willDelayInterval, 5]] } as const;
+      const client = await connect(first, user, { ...persistent(5, user), will });
       await client.publishAcked("$delayed/5/door/open", user);
-      await client.disconnect();
+      await client.cut();
     }
     await first.broker.stop();
     await source.revoke();
-    await expectOnly(stack.use(await startRunningBroker(settings)), "bob");
+    const second = stack.use(await startRunningBroker(settings));
+    const watcher = await connect(second, "bob", persistent(5, "watcher"));
+    const received = [await watcher.receive({ within: 20_000 }), await watcher.receive({ within: 20_000 })];
+    const lines = received.map(({ topic, payload }) => `${topic} ${String(payload)}`);
+    assert.deepEqual(lines.toSorted(), ["door/open bob", "door/will bob"]);
+    while ((await second.broker.stats()).statistics.delayedMessages > 0) await watcher.ping();
+    await watcher.expectNothing();
   });
 }
+
+scenario("a shard that opens no listeners, as after a failover, discards the will of a revoked certificate", async () => {
+  await using stack = new AsyncDisposableStack();
+  const source = await (sources["a certificate on a CRL"] ?? assert.fail())(stack);
+  const listeners = { mqtt: { addr: "127.0.0.1:0" }, mqtts: { addr: "127.0.0.1:0", ...source.listener } };
+  const settings = { durability: "local", data_dir: join(temporaryFolder("deferred"), "data"), listeners } as const;
+  const first = stack.use(await startRunningBroker(settings));
+  for (const user of ["ann", "bob"] as const) {
+    const will = { topic: `door/${user}`, payload: user, properties: [[prop.willDelayInterval, 5]] } as const;
+    const target = { ...first, port: portOf(first, "mqtts") };
+    await (await source.connect(target, user, { ...persistent(5, user), will })).cut();
+  }
+  await first.broker.stop();
+  await source.revoke();
+  const config = createConfig(settings);
+  const opened = { ...config, listeners: { ...config.listeners, mqtt: null, mqtts: null } };
+  const published = Promise.withResolvers<string>();
+  const shard = await startShard(config, {
+    beforeListeners: () => Promise.resolve(opened),
+    hooks: [{ willPublished: ({ clientId }) => published.resolve(clientId) }],
+  });
+  stack.defer(() => shard.stop());
+  assert.equal(await published.promise, "bob");
+  await eventually(async () => assert.equal((await shard.stats()).statistics.denied[DeniedAction.will], 1));
+});

@@ -12,6 +12,7 @@ import { type Reply, startHttpServer } from "../kit/http-server.ts";
 import { Mariadb } from "../kit/mariadb.ts";
 import {
   connectByScram,
+  type ConnectOptions,
   RawClient,
   type Target,
   temporaryFolder,
@@ -37,7 +38,7 @@ export interface Source {
   readonly listener?: object;
   readonly isTls?: boolean;
   /** Resolves to the client, or rejects if the broker refuses it. */
-  connect(target: Target, user: User): Promise<RawClient>;
+  connect(target: Target, user: User, overTls?: ConnectOptions): Promise<RawClient>;
   fail(fault: Fault): Promise<void> | void;
   /** Ends the fault, and revokes `ann`. */
   revoke(): Promise<void> | void;
@@ -268,8 +269,8 @@ const secretFile: OpenSource = () => {
   };
 };
 
-function overTls(target: Target, secure: ConnectionOptions): Promise<RawClient> {
-  return RawClient.connected({ ...target, kind: "tls", secure }, 5);
+function overTls(target: Target, secure: ConnectionOptions, options?: ConnectOptions): Promise<RawClient> {
+  return RawClient.connected({ ...target, kind: "tls", secure }, 5, options);
 }
 
 const psk: OpenSource = () => {
@@ -279,12 +280,16 @@ const psk: OpenSource = () => {
     ...file,
     isTls: true,
     listener: { psk_file: file.file },
-    connect: (target, identity) =>
-      overTls(target, {
-        ciphers: "PSK",
-        checkServerIdentity: () => undefined,
-        pskCallback: () => ({ identity, psk: Buffer.from(keys[identity], "hex") }),
-      }),
+    connect: (target, identity, options) =>
+      overTls(
+        target,
+        {
+          ciphers: "PSK",
+          checkServerIdentity: () => undefined,
+          pskCallback: () => ({ identity, psk: Buffer.from(keys[identity], "hex") }),
+        },
+        options,
+      ),
   };
 };
 
@@ -300,10 +305,10 @@ function certified(
   return {
     isTls: true,
     listener: { cert_file, key_file, ca_file: root.caFile, verify_peer: true, ...listener },
-    connect(target, user) {
+    connect(target, user, options) {
       const [{ certFile, keyFile }, ...chain] = clients[user];
       const cert = text(certFile, ...chain.map(({ caFile }) => caFile));
-      return overTls(target, { ca: root.caPem, cert, key: text(keyFile) });
+      return overTls(target, { ca: root.caPem, cert, key: text(keyFile) }, options);
     },
   };
 }
