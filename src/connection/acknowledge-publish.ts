@@ -1,10 +1,11 @@
 import { ackPacketSize, encodeAckPacket, trimProperties } from "../codec/mod.ts";
 import { type AckPacket, PacketType, ProtocolError, type Qos, ReasonCode } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import { type DelayLimits, DelayOutcome, PublishOutcome, type Session } from "../session/mod.ts";
+import { AckTracker, type DelayLimits, DelayOutcome, PublishOutcome, type Session } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { limitsOf } from "./close.ts";
+import { trackedAck } from "./tracked-ack.ts";
 import { sendPacket } from "./send-packet.ts";
 
 /** The fields of a received PUBLISH that its acknowledgement depends on. */
@@ -32,32 +33,59 @@ export function publishAndAcknowledge(
     refuseUnstored(connection, origin);
     return PublishOutcome.storeRefused;
   }
+  const receivers = origin.qos === 1 ? dispatcher.storeAdmission.unstoredReceiversOf(publication, topic) : null;
+  if (receivers !== null) return publishUnstored(connection, origin, publication, topic, receivers);
   const log = origin.qos === 1 ? journal.log : null;
   if (log !== null) log.resendable = publication;
   const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   if (log !== null) log.resendable = null;
+  if (isAccepted(outcome)) acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
+  else refuse(connection, origin, outcome);
+  return outcome;
+}
+
+/** Dispatches a QoS 1 message that the store does not admit. Its PUBACK waits for the persistent subscribers. */
+function publishUnstored(
+  connection: Connection,
+  origin: PublishOrigin,
+  publication: Publication,
+  topic: Topic,
+  receivers: readonly Session[],
+): PublishOutcome {
+  const { dispatcher } = connection.context.dependencies;
+  const tracker = new AckTracker(() => connection.context.releaseAcksOf(connection));
+  let outcome: PublishOutcome = PublishOutcome.storeRefused;
+  dispatcher.storeAdmission.unstored.track(publication, receivers, tracker, () => {
+    outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
+  });
+  if (!isAccepted(outcome)) refuse(connection, origin, outcome);
+  else if (connection.leftover === null)
+    connection.respond(trackedAck(connection, origin.packetId, successCodeOf(outcome, origin), tracker));
+  return outcome;
+}
+
+function isAccepted(outcome: PublishOutcome): boolean {
+  return outcome === PublishOutcome.matched || outcome === PublishOutcome.unmatched;
+}
+
+/** 0x10 is sent only in PUBACK, as in mosquitto: some clients send no PUBREL unless PUBREC has the code 0. */
+function successCodeOf(outcome: PublishOutcome, { qos }: PublishOrigin): ReasonCode {
+  return outcome === PublishOutcome.unmatched && qos === 1 ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
+}
+
+function refuse(connection: Connection, origin: PublishOrigin, outcome: PublishOutcome): void {
   if (outcome === PublishOutcome.retainRefused) {
     refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
-    return outcome;
-  }
-  if (outcome === PublishOutcome.storeRefused) {
-    refuseUnstored(connection, origin);
-    return outcome;
-  }
-  if (outcome === PublishOutcome.queueRefused) {
+  } else if (outcome === PublishOutcome.queueRefused) {
     refuseForNow(
       connection,
       origin,
       ReasonCode.quotaExceeded,
       "the queue of a subscriber or flow, or a work queue, is full",
     );
-    return outcome;
+  } else {
+    refuseUnstored(connection, origin);
   }
-  // Only in PUBACK, as in mosquitto: some clients send no PUBREL unless PUBREC has the code 0.
-  const isUnmatched = outcome === PublishOutcome.unmatched && origin.qos === 1;
-  const code = isUnmatched ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
-  acknowledgePublish(connection, session, origin, code);
-  return outcome;
 }
 
 /** Returns false if {@link refusePublish} would look like success to the publisher. */

@@ -581,13 +581,13 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     const ticket = journal.ticket;
     // Allocate nothing if the acknowledgement need not wait.
     if (ticket <= journal.committed && this.#acks === null) this.writeAck(type, packetId, reasonCode);
-    else this.#respond({ ticket, type, packetId, reasonCode, write: null, next: null });
+    else this.respond({ ticket, type, packetId, reasonCode, write: null, next: null });
   }
 
   /** Acknowledges a duplicate or late packet once all earlier records are committed. */
   acknowledgeAgain(type: PacketType, packetId: number, reasonCode: number): void {
     const ticket = this.context.dependencies.journal.pending;
-    this.#respond({ ticket, type, packetId, reasonCode, write: null, next: null });
+    this.respond({ ticket, type, packetId, reasonCode, write: null, next: null });
   }
 
   /** Calls `write` to send a response. For a stored session, it first waits like {@link acknowledge}. */
@@ -595,11 +595,12 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     if (this.session === null || this.session.durable === null) return write();
     // Use `pending` rather than `ticket`: a large packet adds records over several turns.
     const ticket = this.context.dependencies.journal.pending;
-    this.#respond({ ticket, type, packetId, reasonCode: 0, write, next: null });
+    this.respond({ ticket, type, packetId, reasonCode: 0, write, next: null });
     return undefined;
   }
 
-  #respond(ack: PendingAck): void {
+  /** Sends a response once its ticket is committed, after all earlier responses. */
+  respond(ack: PendingAck): void {
     if (ack.ticket <= this.context.dependencies.journal.committed && this.#acks === null) return this.#write(ack);
     if (this.#acks === null) this.context.waitingForCommit.add(this);
     (this.#acks ??= new PendingAcks()).add(ack);

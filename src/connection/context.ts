@@ -269,12 +269,15 @@ export class ConnectionContext {
 
   /** Sends the acknowledgements that were waiting for a commit. */
   releaseAcks(): void {
-    for (const connection of this.waitingForCommit) {
-      try {
-        if (connection.releaseAcks()) this.waitingForCommit.delete(connection);
-      } catch (error) {
-        closeOnError(connection, error);
-      }
+    for (const connection of this.waitingForCommit) this.releaseAcksOf(connection);
+  }
+
+  /** Like {@link releaseAcks}, for one connection. */
+  releaseAcksOf(connection: Connection): void {
+    try {
+      if (connection.releaseAcks()) this.waitingForCommit.delete(connection);
+    } catch (error) {
+      closeOnError(connection, error);
     }
   }
 }

@@ -75,13 +75,20 @@ export function beginPublish(
     refuseTopic(connection, frame, topic, refusal);
     return null;
   }
-  const decision = connection.permissions === null ? allowed : connection.permissions.mayPublish(topic.name);
+  let decision = connection.permissions === null ? allowed : connection.permissions.mayPublish(topic.name);
+  const probe = qos === 1 && !frame.retain ? context.dependencies.dispatcher.storeAdmission.probe(topic) : null;
+  if (probe !== null) decision = afterProbe(probe, decision);
   let rest: PacketSteps | null;
   if (decision === allowed) rest = publish(connection, session, frame, topic);
   else if (decision instanceof Promise) {
     rest = publishIfAllowedLater(connection, session, decision, keep(first, bytes, start, end));
   } else rest = publishIfAllowed(connection, session, topic, decision);
   return rest !== null && qos === 2 ? unlessSkipped(connection, first, rest) : rest;
+}
+
+/** Makes a PUBLISH wait for other shards in the way that it waits for its authorization. */
+async function afterProbe(probe: Promise<void>, decision: Decision | Promise<Decision>): Promise<Decision> {
+  return (await Promise.all([probe, decision]))[1];
 }
 
 /** Returns true, and counts the message, if a takeover has left it to the client's retransmission. */

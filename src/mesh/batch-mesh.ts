@@ -17,6 +17,7 @@ import {
   isSharedJournal,
   type ForwardedMessage,
 } from "../store/mod.ts";
+import { UnstoredForwarding } from "./routing/unstored-forwarding.ts";
 import { Reachability } from "./routing/reachability.ts";
 import { Announcements } from "./routing/announcements.ts";
 import { BacklogRecords } from "./backlog-records.ts";
@@ -100,6 +101,7 @@ export class BatchMesh implements Mesh {
   readonly #forwarder: Forwarder;
   readonly #receiver: MeshReceiver;
   readonly #receipts: Receipts;
+  readonly #unstored: UnstoredForwarding;
   readonly #buffers: ReorderBuffers;
   /** Shards that were stuck and have missed changes of retained messages. */
   readonly #lagging = new Set<number>();
@@ -183,7 +185,8 @@ export class BatchMesh implements Mesh {
       clock: this.#clock,
       reachability: this.#reachability,
     });
-    const ofClaims = { ...ofLinks, peers, receipts: this.#receipts, buffers };
+    this.#unstored = new UnstoredForwarding({ ...ofLinks, dispatcher, router });
+    const ofClaims = { ...ofLinks, unstored: this.#unstored, peers, receipts: this.#receipts, buffers };
     this.#confirmations = new RouteConfirmations(ofClaims);
     this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#announcements.roundTrip() });
     this.#wills = new WillOrder({
@@ -235,11 +238,16 @@ export class BatchMesh implements Mesh {
       router,
       dispatcher,
     });
+    this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
+    this.#attach(dependencies);
+  }
+
+  /** Connects the shard's components and the carrier to this mesh. */
+  #attach({ carrier, router, dispatcher, sessions }: MeshDependencies): void {
     router.remote = this.#interest;
     dispatcher.extend(this);
-    this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
-    dependencies.sessions.groups.backlogs.extend(this, this.#backlogs);
-    dependencies.sessions.wills.extend(this.#wills);
+    sessions.groups.backlogs.extend(this, this.#backlogs);
+    sessions.wills.extend(this.#wills);
     for (const shard of carrier.others) this.#joined(shard);
     carrier.onBatch = (from, batch) => this.#receive(from, batch);
     carrier.onJoined = (shard) => this.#joined(shard);
@@ -385,6 +393,7 @@ export class BatchMesh implements Mesh {
 
   endTurn(): void {
     this.#wills.endTurn();
+    this.#unstored.endTurn();
     this.#announceGroups();
     const { loop } = this.#dependencies;
     for (const link of this.#links.values()) {
@@ -425,7 +434,7 @@ export class BatchMesh implements Mesh {
   }
 
   get isIdle(): boolean {
-    if (this.#carrier.isDistributed || this.#lagging.size > 0) return false;
+    if (this.#carrier.isDistributed || this.#lagging.size > 0 || !this.#unstored.isIdle) return false;
     return this.#backPressure.isIdle && this.#retained.isIdle && this.#receipts.isIdle && this.#buffers.isIdle;
   }
 
@@ -439,6 +448,7 @@ export class BatchMesh implements Mesh {
     }
     this.#retained.onTick();
     this.#receipts.onTick();
+    this.#unstored.onTick();
     this.#buffers.onTick();
   }
 
@@ -488,6 +498,7 @@ export class BatchMesh implements Mesh {
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
     this.#receipts.gone(shard);
+    this.#unstored.gone(shard);
     if (this.#reachability.isStalled(shard)) this.#announcements.evicted();
     this.#reachability.gone(shard);
     this.#announcements.gone(shard);
@@ -588,6 +599,12 @@ export class BatchMesh implements Mesh {
         return this.#receiver.handedOn(link.shard, reader, after);
       case Record.retained:
         return this.#receiver.retained(link.shard, reader, after);
+      case Record.unstored:
+        return this.#receiver.unstored(link.shard, reader, after);
+      case Record.probe:
+        return this.#unstored.probed(link.shard, reader);
+      case Record.outcome:
+        return this.#unstored.responded(reader);
       case Record.held:
         return this.#held(reader);
       case Record.retainedVersion:

@@ -102,7 +102,7 @@ export class Dispatcher {
     this.#retained = dependencies.retained;
     this.#statistics = dependencies.statistics;
     this.#journal = dependencies.journal;
-    this.storeAdmission = new StoreAdmission(dependencies);
+    this.storeAdmission = new StoreAdmission(dependencies, (group) => this.groups?.hasBacklog(group) === true);
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
     this.#expiryRules = dependencies.settings.expiryRules ?? null;
@@ -175,6 +175,7 @@ export class Dispatcher {
       if (whenFull === "refuse") return PublishOutcome.retainRefused;
       retains = false;
     }
+    if (publication === this.storeAdmission.unstored.publication) publication.durable = false;
     const route = this.#router.route(topic);
     const { only } = topic;
     if (only !== null) {
@@ -184,6 +185,7 @@ export class Dispatcher {
     const shared = route.shared;
     for (let index = 0; index < shared.length; index++) {
       if ((this.groups as GroupDelivery).publishLocal(shared[index] as SharedGroup, publication)) matched++;
+      this.storeAdmission.unstored.routedTo(shared[index] as SharedGroup);
     }
     if (route.remote !== null) matched += this.#forward(publication, route.remote, retains ? "retained" : "live");
     return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;

@@ -1,6 +1,16 @@
 import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
-import type { EventLog, Journal, KeptMessage, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
+import type {
+  EventLog,
+  Journal,
+  KeptMessage,
+  Publication,
+  StoredMessage,
+  StoredPage,
+  WriteAdmission,
+  WriteKind,
+} from "../store/mod.ts";
+import type { AwaitedAcks } from "./ack-tracker.ts";
 import type { BacklogEntry } from "./backlog.ts";
 import { type Outbox, OutState } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
@@ -69,6 +79,8 @@ export class DurableQueue {
   absences = 0;
   /** The number of running tasks that read the queue and call {@link handedOver}. Sweeps wait for these tasks. */
   redeliveries = 0;
+  /** Null unless publishers wait for this session instead of the store. */
+  awaitedAcks: AwaitedAcks | null = null;
   readonly log: EventLog;
   readonly #journal: Journal;
   /** Created by the first read, and released when the client leaves. */
@@ -127,14 +139,9 @@ export class DurableQueue {
     this.log.isUrgent = true;
   }
 
-  /** True while the store is failing or full. */
-  get refuses(): boolean {
-    return this.#journal.admit("add") !== "admitted";
-  }
-
-  /** True while the store is failing and the write backlog is at its limit. */
-  get isBacklogFull(): boolean {
-    return this.#journal.admit("buffer") !== "admitted";
+  /** See {@link Journal.admit}. */
+  admit(kind: WriteKind): WriteAdmission {
+    return this.#journal.admit(kind);
   }
 
   /** True while a read from the store is pending. */
@@ -177,6 +184,7 @@ export class DurableQueue {
     outbox.name.sequence = ++this.lastSequence;
     outbox.name.handle = 0;
     outbox.name.body = 0;
+    this.awaitedAcks?.added(this.lastSequence);
   }
 
   #record(
@@ -213,6 +221,11 @@ export class DurableQueue {
 
   /** Records that the message at `position` is no longer needed. */
   finished(outbox: Outbox, position: number): void {
+    // A dropped message is counted. A message of a shared group may move to a member that is not tracked.
+    this.awaitedAcks?.settle(
+      outbox.sequence(position),
+      outbox.subscription(position).group === null ? "confirmed" : "failed",
+    );
     const handle = outbox.handle(position);
     if (handle === 0 || this.log.takeBack(handle)) return;
     this.log.finished(this.session, outbox.sequence(position), outbox.body(position));

@@ -237,7 +237,8 @@ export class LocalSession extends Session {
     if (this.mustKeep?.(publication) === true) return this.#deliver(publication, subscription, noLimits, retain);
     const { durable } = this;
     // Durable QoS 1 and 2 messages were already rejected by the dispatcher. All others are dropped here.
-    const isRefused = durable?.refuses === true && (publication.qos === 0 || !publication.durable);
+    const isRefused =
+      durable !== null && durable.admit("add") !== "admitted" && (publication.qos === 0 || !publication.durable);
     if (isRefused) return this.drop(DropReason.storeRefused, publication);
     // The publisher was not rejected and is acknowledged, because other shards learn of a full queue with a delay.
     // A client event has no publisher to reject, so nothing else would keep the queue within its limits.

@@ -65,3 +65,6 @@ export { bytesOf as willBytesOf } from "./will.ts";
 export { isNewestValueTopic } from "./newest-values.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
 export { releaseSession, sessionUser } from "./session-user.ts";
+export { AckTracker } from "./ack-tracker.ts";
+export type { UnstoredPeers } from "./store-admission.ts";
+export type { UnstoredDelivery } from "./unstored-delivery.ts";

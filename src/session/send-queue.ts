@@ -398,6 +398,7 @@ export class SendQueue {
     const position = outbox?.findAcknowledged(packetId, OutState.awaitsPuback) ?? -1;
     if (outbox === null || position < 0) return;
     this.#acknowledged(outbox, position, 1, reasonCode);
+    this.#session.durable?.awaitedAcks?.settle(outbox.sequence(position), "confirmed");
     this.#finish(outbox, position);
   }
 

@@ -307,7 +307,7 @@ export class Session implements Receiver {
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
     if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
     if (writer?.holdLive(publication, subscription, retain) === true) return true;
-    if (durable?.refuses === true) this.drop(DropReason.storeRefused, publication);
+    if (durable !== null && durable.admit("add") !== "admitted") this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, subscription, retain);
     writer?.pumpLater();
     return true;

@@ -1,7 +1,9 @@
 // Decides which messages are refused while the store is full, failing or cut off: only those that need the store.
 import type { Router, SharedGroup, Subscription, Topic } from "../router/mod.ts";
 import { admissionBytes, isDeleteOnly, type Journal, type Publication, type RetainedStore } from "../store/mod.ts";
+import type { DurabilityLevels } from "./durability-levels.ts";
 import type { Session } from "./session.ts";
+import { UnstoredDelivery } from "./unstored-delivery.ts";
 
 /**
  * How to handle a message while a lossless queue is full or the store rejects writes.
@@ -15,22 +17,53 @@ export type WhenFull = "refuse" | "deliver" | "take";
 /** From this size on, finding the receivers first costs little in comparison. */
 const largeBytes = 64 * 1024;
 
+/** Asks the other shards of the process whether their stored subscribers can take a message without the store. */
+export interface UnstoredPeers {
+  /** Resolves when {@link refuses} knows the result. Returns null if it already does. */
+  probe(topic: Topic, shards: readonly number[]): Promise<void> | null;
+  /** Without a probe the result is false, and a shard may still refuse the message itself. */
+  refuses(topic: Topic): boolean;
+}
+
 interface StoreAdmissionDependencies {
   readonly journal: Journal;
   readonly router: Router;
   readonly retained: RetainedStore;
+  readonly levels: DurabilityLevels;
 }
 
 /** Applies the store's admission to a message and its receivers. */
 export class StoreAdmission {
+  readonly unstored: UnstoredDelivery;
   readonly #journal: Journal;
   readonly #router: Router;
   readonly #retained: RetainedStore;
+  readonly #levels: DurabilityLevels;
+  /** Null with a single shard, and in a cluster. */
+  #peers: UnstoredPeers | null = null;
 
-  constructor({ journal, router, retained }: StoreAdmissionDependencies) {
+  constructor(
+    { journal, router, retained, levels }: StoreAdmissionDependencies,
+    hasBacklog: (group: SharedGroup) => boolean,
+  ) {
+    this.unstored = new UnstoredDelivery(hasBacklog);
     this.#journal = journal;
     this.#router = router;
     this.#retained = retained;
+    this.#levels = levels;
+  }
+
+  /** Enables unstored messages for other shards. A node of an older release could not track them. */
+  extend(peers: UnstoredPeers): void {
+    if (this.#journal.isReplicated !== true) this.#peers = peers;
+  }
+
+  /** Call before a client's QoS 1 message, and wait for the result. A refused message then reaches no subscriber. */
+  probe(topic: Topic): Promise<void> | null {
+    if (this.#peers === null || this.#journal.admit("add") === "admitted" || !this.#levels.isDurable(topic))
+      return null;
+    const { remote } = this.#router.route(topic);
+    return remote === null || remote.persistent.length === 0 ? null : this.#peers.probe(topic, remote.persistent);
   }
 
   /** Returns true if the message needs a write that the store does not admit. */
@@ -40,10 +73,31 @@ export class StoreAdmission {
     // Admitting a large message reserves disk space for it.
     if (bytes >= largeBytes && !publication.retain && !this.#needsStore(publication, topic)) bytes = 0;
     if (journal.admit("add", bytes) === "admitted") return false;
+    if (publication === this.unstored.publication) return false;
     // Other nodes may have subscribers that a partitioned node does not know of.
     if (publication.qos > 0 && journal.state === "cut_off") return true;
     if (whenFull === "take" && journal.admit("buffer") === "admitted") return false;
     return this.#needsStore(publication, topic);
+  }
+
+  /**
+   * For a QoS 1 message that the store does not admit, returns the local sessions whose acknowledgements can replace
+   * the write. Returns null if the message takes the usual path, on which it may be refused.
+   */
+  unstoredReceiversOf(publication: Publication, topic: Topic): readonly Session[] | null {
+    const journal = this.#journal;
+    if (journal.admit("add") === "admitted") return null;
+    // Without commits, a node cannot tell whether other nodes have new subscribers.
+    if (journal.isReplicated === true && journal.admit("replace") !== "admitted") return null;
+    if (publication.qos !== 1 || !this.#levels.isDurable(topic) || this.freesFullStore(publication)) return null;
+    if (publication.retain && !this.#fitsFullStore(publication)) return null;
+    const route = this.#router.route(topic);
+    const { remote } = route;
+    const isRemote = remote !== null && remote.persistent.length > 0;
+    if (isRemote && (this.#peers?.refuses(topic) !== false || publication.retain)) return null;
+    if (remote !== null && remote.groups.length > 0) return null;
+    const sessions = this.unstored.receiversOf(publication, route);
+    return sessions?.length === 0 && !isRemote ? null : sessions;
   }
 
   /** Returns true if the store is full and the message deletes a retained message. Such a message is never refused. */

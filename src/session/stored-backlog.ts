@@ -44,9 +44,11 @@ export class StoredBacklog extends MemoryBacklog {
     const hasMemory = session.hasMemoryFor(bytes);
     if (!hasMemory) this.#context.statistics.reached(Limit.queuedBytes);
     const window = windowOf(session, publication.durable || qos === 2 ? "stored" : "transient");
-    const inMemory = hasMemory && durable.messages === 0 && session.queued < window;
+    // A message whose publisher waits for this session must not be written, and has limits of its own.
+    const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
+    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && session.queued < window));
     // The message is not durable, so it may be dropped.
-    if (!inMemory && !publication.durable && durable.isBacklogFull) return false;
+    if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
     durable.describe(qos, retain, false);
     durable.record(
       inMemory ? session.queue.openOutbox() : this.#context.storeOnly,
@@ -74,10 +76,11 @@ export class StoredBacklog extends MemoryBacklog {
     const bytes = publication.queuedBytes(subscription.identifiers);
     const inMemory = sequence <= durable.loadedTo;
     if (inMemory && bytes > entry.storedBytes && !session.hasMemoryFor(bytes - entry.storedBytes)) return false;
-    if (!inMemory && !publication.durable && durable.isBacklogFull) return false;
+    if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
     durable.describe(qos, retain, false);
     durable.rewrite(entry, this.#holderOf(sequence), publication, subscription);
+    durable.awaitedAcks?.added(sequence);
     if (inMemory) return super.replace(entry, publication, subscription, retain);
     this.#changed?.set(sequence, this.written(sequence, bytes));
     return true;
@@ -94,6 +97,7 @@ export class StoredBacklog extends MemoryBacklog {
 
   override remove(entry: BacklogEntry): void {
     this.#durable.remove(entry);
+    this.#durable.awaitedAcks?.settle(entry.sequence, "failed");
     if (entry.sequence <= this.#durable.loadedTo) super.remove(entry);
     else this.#changed?.set(entry.sequence, null);
   }

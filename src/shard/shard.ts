@@ -274,7 +274,11 @@ export class Shard {
         this.admission.tick(now, late);
       },
       afterTimers: (now) => this.#onTick(now),
-      isIdle: () => journal.pending === 0 && journal.admit("add") === "admitted" && (mesh === null || mesh.isIdle),
+      isIdle: () =>
+        journal.pending === 0 &&
+        journal.admit("add") === "admitted" &&
+        this.dispatcher.storeAdmission.unstored.isIdle &&
+        (mesh === null || mesh.isIdle),
     });
   }
 
@@ -394,6 +398,7 @@ export class Shard {
 
   #onTick(now: number): void {
     this.sessions.onTick(now);
+    this.dispatcher.storeAdmission.unstored.onTick(now);
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
     if (this.journal.admit("replace") !== "admitted" || this.journal.pending === 0) this.context.resumePausedForStore();

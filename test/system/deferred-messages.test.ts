@@ -212,27 +212,30 @@ for (const name of [
   });
 }
 
-scenario("a shard that opens no listeners, as after a failover, discards the will of a revoked certificate", async () => {
-  await using stack = new AsyncDisposableStack();
-  const source = await (sources["a certificate on a CRL"] ?? assert.fail())(stack);
-  const listeners = { mqtt: { addr: "127.0.0.1:0" }, mqtts: { addr: "127.0.0.1:0", ...source.listener } };
-  const settings = { durability: "local", data_dir: join(temporaryFolder("deferred"), "data"), listeners } as const;
-  const first = stack.use(await startRunningBroker(settings));
-  for (const user of ["ann", "bob"] as const) {
-    const will = { topic: `door/${user}`, payload: user, properties: [[prop.willDelayInterval, 5]] } as const;
-    const target = { ...first, port: portOf(first, "mqtts") };
-    await (await source.connect(target, user, { ...persistent(5, user), will })).cut();
-  }
-  await first.broker.stop();
-  await source.revoke();
-  const config = createConfig(settings);
-  const opened = { ...config, listeners: { ...config.listeners, mqtt: null, mqtts: null } };
-  const published = Promise.withResolvers<string>();
-  const shard = await startShard(config, {
-    beforeListeners: () => Promise.resolve(opened),
-    hooks: [{ willPublished: ({ clientId }) => published.resolve(clientId) }],
-  });
-  stack.defer(() => shard.stop());
-  assert.equal(await published.promise, "bob");
-  await eventually(async () => assert.equal((await shard.stats()).statistics.denied[DeniedAction.will], 1));
-});
+scenario(
+  "a shard that opens no listeners, as after a failover, discards the will of a revoked certificate",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const source = await (sources["a certificate on a CRL"] ?? assert.fail())(stack);
+    const listeners = { mqtt: { addr: "127.0.0.1:0" }, mqtts: { addr: "127.0.0.1:0", ...source.listener } };
+    const settings = { durability: "local", data_dir: join(temporaryFolder("deferred"), "data"), listeners } as const;
+    const first = stack.use(await startRunningBroker(settings));
+    for (const user of ["ann", "bob"] as const) {
+      const will = { topic: `door/${user}`, payload: user, properties: [[prop.willDelayInterval, 5]] } as const;
+      const target = { ...first, port: portOf(first, "mqtts") };
+      await (await source.connect(target, user, { ...persistent(5, user), will })).cut();
+    }
+    await first.broker.stop();
+    await source.revoke();
+    const config = createConfig(settings);
+    const opened = { ...config, listeners: { ...config.listeners, mqtt: null, mqtts: null } };
+    const published = Promise.withResolvers<string>();
+    const shard = await startShard(config, {
+      beforeListeners: () => Promise.resolve(opened),
+      hooks: [{ willPublished: ({ clientId }) => published.resolve(clientId) }],
+    });
+    stack.defer(() => shard.stop());
+    assert.equal(await published.promise, "bob");
+    await eventually(async () => assert.equal((await shard.stats()).statistics.denied[DeniedAction.will], 1));
+  },
+);

@@ -55,6 +55,21 @@ for (const shards of [1, 2]) {
     await recovers(running);
   });
 
+  scenario(`a full store passes pipelined QoS 1 to connected persistent sessions (shards: ${shards})`, async () => {
+    await using running = await start();
+    const clients = await Promise.all(
+      ["a", "b", "c", "d"].map((id) => RawClient.connected(running, 5, persistent(5, id))),
+    );
+    for (const client of clients) await client.subscribe("live", { qos: 1 });
+    const publisher = await RawClient.connected(running, 5);
+    await fill(publisher, (number) => `kept/${number}`, true);
+    const packetIds = Array.from({ length: 200 }, (_, number) => publisher.publish("live", `${number}`, { qos: 1 }));
+    for (const number of packetIds.keys()) {
+      for (const client of clients) assert.equal(String((await client.receive()).payload), `${number}`);
+    }
+    for (const packetId of packetIds) assert.equal((await publisher.take("puback", { packetId })).reasonCode, 0);
+  });
+
   scenario(`a full store delivers a retained QoS 0 message, but not a refused one (shards: ${shards})`, async () => {
     await using running = await start();
     const publisher = await RawClient.connected(running, 5);

@@ -1,4 +1,5 @@
 import type { ForwardedMessage, Journal } from "../../store/mod.ts";
+import type { UnstoredForwarding } from "../routing/unstored-forwarding.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import type { DurableForwarding } from "../routing/durable-forwarding.ts";
@@ -8,6 +9,7 @@ import type { Peers } from "./peers.ts";
 export interface ConfirmationsDependencies {
   readonly links: ReadonlyMap<number, Link>;
   readonly peers: Peers;
+  readonly unstored: UnstoredForwarding;
   readonly journal: Journal;
   readonly forwarding: DurableForwarding | null;
 }
@@ -89,7 +91,9 @@ export class RouteConfirmations {
 
   /** Handles another shard's request. */
   asked(link: Link, round: number): void {
-    void this.#dependencies.journal.settled().then(() => link.begin(Record.confirmed).number(round));
+    const { journal, unstored } = this.#dependencies;
+    // The old shard must still have the session's filters when an unstored message arrives, so that it refuses.
+    unstored.afterRequests(() => void journal.settled().then(() => link.begin(Record.confirmed).number(round)));
   }
 
   /** Handles another shard's confirmation. */

@@ -93,6 +93,13 @@ export const Record = {
   backlogStatus: 61,
   /** ShareName, filter, count(4): the sender's members have room for messages from the receiver's backlog. */
   backlogRequest: 62,
+  // The next three records are sent only within one process; see `UnstoredForwarding`.
+  /** request(8), topic: asks whether the topic's stored subscribers can take a message without the store. */
+  probe: 56,
+  /** request(8), message: a QoS 1 message whose publisher waits for the stored subscribers. */
+  unstored: 57,
+  /** request(8), success(1): the response to {@link Record.probe} or {@link Record.unstored}. */
+  outcome: 58,
 } as const;
 
 /** One of {@link Record}'s values. */

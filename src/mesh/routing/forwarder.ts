@@ -1,7 +1,8 @@
 import type { Loop } from "../../base/mod.ts";
 import type { CrossShardGroup, RemoteRoute, Route, Router } from "../../router/mod.ts";
-import type { GroupProgress } from "../../session/mod.ts";
+import type { AckTracker, GroupProgress } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
+import type { UnstoredForwarding } from "./unstored-forwarding.ts";
 import type { BackPressure } from "../link/back-pressure.ts";
 import { FanOut } from "../link/fan-out.ts";
 import type { Link } from "../link/link.ts";
@@ -19,6 +20,7 @@ export interface ForwarderDependencies {
   /** Null if the shards share no store. */
   readonly forwarding: DurableForwarding | null;
   readonly receipts: Receipts;
+  readonly unstored: UnstoredForwarding;
   readonly retained: RetainedReplication;
   readonly backPressure: BackPressure;
   readonly router: Router;
@@ -50,7 +52,13 @@ export class Forwarder {
 
   /** See `RemoteShards.forward`. */
   forward(publication: Publication, { shards, persistent, passing }: RemoteRoute): void {
-    const { forwarding } = this.#dependencies;
+    const { forwarding, unstored } = this.#dependencies;
+    const tracker = unstored.trackerOf(publication);
+    if (tracker !== null) {
+      for (const shard of persistent) this.#sendUnstored(publication, shard, tracker);
+      this.#sendOverMesh(publication, persistent.length === 0 ? shards : passing);
+      return;
+    }
     if (forwarding === null || persistent.length === 0 || !forwarding.takesNew(publication)) {
       this.#sendOverMesh(publication, shards);
       return;
@@ -141,6 +149,18 @@ export class Forwarder {
     const { forwarding, router } = this.#dependencies;
     if (forwarding === null || !forwarding.takesNew(publication)) return [];
     return router.route(router.topics.findName(publication.topic.name)).remote?.persistent ?? [];
+  }
+
+  #sendUnstored(publication: Publication, shard: number, tracker: AckTracker): void {
+    const { links, backPressure, unstored, loop, sendIfLarge } = this.#dependencies;
+    const link = links.get(shard);
+    if (link === undefined || backPressure.refuses(link, publication)) return tracker.settle("failed");
+    const writer = link.begin(null);
+    this.#followInbox(link, publication);
+    writer.byte(Record.unstored);
+    writer.number(unstored.request(shard, tracker, "message"));
+    writeMessage(writer, publication, loop.now());
+    return sendIfLarge(link);
   }
 
   #sendOverMesh(publication: Publication, shards: readonly number[]): void {

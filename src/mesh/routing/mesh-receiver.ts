@@ -2,6 +2,7 @@ import type { Loop } from "../../base/mod.ts";
 import type { RemoteInterest, Router, Topic } from "../../router/mod.ts";
 import type { Dispatcher, GroupProgress } from "../../session/mod.ts";
 import type { Journal, Publication, RetainedStore } from "../../store/mod.ts";
+import type { UnstoredForwarding } from "./unstored-forwarding.ts";
 import type { UnswitchedSources } from "../handoff/unswitched-sources.ts";
 import type { WillOrder } from "../handoff/will-order.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
@@ -17,6 +18,7 @@ import type { ReorderBuffers } from "./reorder-buffers.ts";
 export interface MeshReceiverDependencies {
   readonly shard: number;
   readonly buffers: ReorderBuffers;
+  readonly unstored: UnstoredForwarding;
   readonly messages: MessageReader;
   readonly source: MessageSource;
   readonly forwarding: DurableForwarding | null;
@@ -31,8 +33,14 @@ export interface MeshReceiverDependencies {
   readonly loop: Loop;
 }
 
+/** All subscribers, for a message whose sender waits for their acknowledgements. */
+interface UnstoredTarget {
+  readonly from: number;
+  readonly id: number;
+}
+
 /** The receivers of a message: all subscribers, none because its inbox entry serves them, or a group's member. */
-type Target = "subscribers" | "none" | { readonly group: number; readonly progress: GroupProgress };
+type Target = "subscribers" | "none" | UnstoredTarget | { readonly group: number; readonly progress: GroupProgress };
 
 /**
  * Delivers the messages that the `Forwarder` of another shard has sent over the mesh. In each method, `after` is the
@@ -52,6 +60,15 @@ export class MeshReceiver {
     if (wills.isOutdatedMessage(from, messages.publication)) return;
     if (this.#mustWait(from, after)) this.#deliverLater(from, after, "subscribers", "message");
     else this.#deliver(from, messages.publication, topic, "subscribers");
+  }
+
+  /** Handles an `unstored` record. */
+  unstored(from: number, reader: BatchReader, after: number): void {
+    const { messages, loop } = this.#dependencies;
+    const target = { from, id: reader.number() };
+    const topic = messages.read(reader, loop.now());
+    if (this.#mustWait(from, after)) this.#deliverLater(from, after, target, "message");
+    else this.#deliver(from, messages.publication, topic, target);
   }
 
   /** Handles a `handOn` record. */
@@ -106,13 +123,21 @@ export class MeshReceiver {
 
   #deliver(from: number, publication: Publication, topic: Topic, target: Target): void {
     if (target === "none") return;
-    const { dispatcher, journal, interest, source, unswitched, shard } = this.#dependencies;
+    const { dispatcher, journal, interest } = this.#dependencies;
     // Mesh messages carry no durability guarantee, so they are not recorded while the store's backlog is full.
     publication.durable = dispatcher.levels.isDurable(topic) && journal.admit("buffer") === "admitted";
-    if (target !== "subscribers") {
-      dispatcher.deliverHandedOn(publication, interest.group(target.group), target.progress);
-      return;
-    }
+    if (target === "subscribers") this.#deliverToSubscribers(from, publication, topic);
+    else if ("id" in target) this.#deliverUnstored(publication, topic, target);
+    else dispatcher.deliverHandedOn(publication, interest.group(target.group), target.progress);
+  }
+
+  #deliverUnstored(publication: Publication, topic: Topic, target: UnstoredTarget): void {
+    const deliver = (): void => this.#deliverToSubscribers(target.from, publication, topic);
+    this.#dependencies.unstored.receive(target, publication, topic, deliver);
+  }
+
+  #deliverToSubscribers(from: number, publication: Publication, topic: Topic): void {
+    const { dispatcher, source, unswitched, shard } = this.#dependencies;
     source.shard = from;
     if (unswitched.has(from)) this.#deliverToSwitched(publication, topic);
     else dispatcher.deliverForwarded(publication, topic);

@@ -84,7 +84,8 @@ export class BacklogQueue extends Session {
 
   /** Appends a message, subject to the limits. */
   push(publication: Publication): void {
-    if (publication.qos === 0 && this.durable?.refuses === true) this.drop(DropReason.storeRefused, publication);
+    if (publication.qos === 0 && this.durable !== null && this.durable.admit("add") !== "admitted")
+      this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);
   }
 

@@ -71,6 +71,11 @@ export class GroupDelivery {
     return this.#anyRefuses(shared, publication) || (remote !== null && this.#anyRefuses(remote.groups, publication));
   }
 
+  /** Returns true if messages of the group wait on this shard. */
+  hasBacklog(group: GroupName): boolean {
+    return (this.#backlogs.get(group)?.size ?? 0) > 0;
+  }
+
   #anyRefuses(groups: readonly GroupName[], publication: Publication): boolean {
     for (const group of groups) if (this.#backlogs.get(group)?.refuses(publication) === true) return true;
     return false;

@@ -34,6 +34,8 @@ export interface DurableClusterOptions extends Pick<ClusterOptions, "hooks" | "a
   readonly leaseMilliseconds?: number;
   /** The clock for the waits of the initial journals. Default: the system clock. */
   readonly pace?: Clock;
+  /** The clock for the store's maintenance and retries. Default: the system clock. */
+  readonly storePace?: Clock;
   /** Time since the first broker on this directory started. */
   readonly secondsLater?: number;
 }
@@ -73,7 +75,7 @@ export class DurableCluster extends MemoryCluster {
     const writer = new StoreWriter(
       options.store ?? (await DiskStore.open(options.folder)),
       { storeBytesMax: 1e12 },
-      { pace: systemClock, logger: silentLogger },
+      { pace: options.storePace ?? systemClock, logger: silentLogger },
     );
     const clock = new ManualClock(1_700_000_000_000 + (options.secondsLater ?? 0) * 1000);
     const lease = options.leaseMilliseconds === undefined ? null : new Lease(clock);
@@ -163,7 +165,10 @@ export class DurableCluster extends MemoryCluster {
   }
 
   protected override isQuiet(): boolean {
-    if (!super.isQuiet() || this.journals.some(({ isQuiet }) => !isQuiet)) return false;
+    // A single shard never reads its inbox.
+    const isBusy = ({ isQuiet, pending, committed }: SharedJournal): boolean =>
+      this.#shardCount === 1 ? pending > committed : !isQuiet;
+    if (!super.isQuiet() || this.journals.some(isBusy)) return false;
     return this.shards.every(({ sessions }) =>
       [...sessions.queues()].every(({ durable }) => durable?.loading !== true),
     );

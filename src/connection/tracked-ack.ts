@@ -1,0 +1,31 @@
+import { PacketType, type ReasonCode } from "../protocol/mod.ts";
+import { DropReason, type AckTracker } from "../session/mod.ts";
+import type { Connection } from "./connection.ts";
+import type { PendingAck } from "./pending-acks.ts";
+
+/** Returns a PUBACK that waits for the subscribers of an unstored message, and becomes a refusal if they fail. */
+export function trackedAck(
+  connection: Connection,
+  packetId: number,
+  reasonCode: ReasonCode,
+  tracker: AckTracker,
+): PendingAck {
+  // A retained message that replaces another is still written.
+  const { ticket, refusal } = connection.context.dependencies.journal;
+  return {
+    get ticket() {
+      return tracker.state === "open" ? Infinity : ticket;
+    },
+    type: PacketType.puback,
+    packetId,
+    reasonCode,
+    write() {
+      if (tracker.state === "confirmed") return connection.writeAck(PacketType.puback, packetId, reasonCode);
+      const { messagesDropped } = connection.context.statistics;
+      messagesDropped[DropReason.storeRefused] = (messagesDropped[DropReason.storeRefused] as number) + 1;
+      // Older versions have no negative acknowledgement, and resend the message after reconnecting.
+      return connection.version === 5 ? connection.writeAck(PacketType.puback, packetId, refusal) : undefined;
+    },
+    next: null,
+  };
+}
