@@ -86,6 +86,12 @@ export class SubscriptionSet {
     return this.#tables !== null && this.#tables.shared.size > 0;
   }
 
+  get sharedCount(): number {
+    let count = this.#tables?.shared.size ?? 0;
+    for (let each = this.#first; each !== null; each = each.next) if (each.group !== null) count++;
+    return count;
+  }
+
   /** The shared subscriptions. The set must not change during iteration. */
   get shared(): Iterable<Subscription> {
     if (!this.hasShared) return none;

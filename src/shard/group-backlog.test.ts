@@ -240,3 +240,15 @@ for (const kind of kinds) {
     });
   });
 }
+
+it("a client cannot multiply its queue limit by joining many groups", async () => {
+  await using pool = await Pool.start({ shards: 1, isDurable: false }, { max_in_mem_pending_messages: 10 });
+  const greedy = await pool.join("greedy", 0, kept);
+  greedy.unsubscribe(filter);
+  for (const name of jobs(40)) greedy.subscribe(`$share/${name}/t`);
+  await pool.leave(greedy);
+  await pool.leave(await pool.join("bystander", 0, kept));
+  await pool.publish(jobs(10));
+  assert.deepEqual(pool.dropped, { queue_full: 400 - 80 });
+  assert.deepEqual(await pool.work(await pool.join("bystander", 0, kept), 10), jobs(10));
+});

@@ -1,8 +1,12 @@
 // The backlog of a shared group in a real process, with members that leave, hang or have a small packet limit.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { prop, type Property, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa, type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
+import { eventually } from "./cluster-processes.ts";
+import { persistent } from "./persistent.ts";
+import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
 const filter = "$share/pool/t";
@@ -90,5 +94,26 @@ scenario("the backlog of a shared group survives an export and an import", async
     );
   } finally {
     await second.stop();
+  }
+});
+
+scenario("a backlog that has filled the store is counted, and members on any shard drain it", async () => {
+  const settings = { durability: "local", data_dir: temporaryFolder("backlog"), max_store_bytes: 2 ** 21 } as const;
+  await using running = await startRunningBroker({ ...settings, shards: 2 });
+  const connected = (clientId: string): Promise<RawClient> => RawClient.connected(running, 5, persistent(5, clientId));
+  const away = await connected("away");
+  await away.subscribe("$share/pool/jobs/#", { qos: 1 });
+  await away.disconnect();
+  const publisher = await RawClient.connected(running, 5);
+  for (const kind of ["persistent", "clean", "persistent"]) {
+    let count = 0;
+    while ((await publisher.publishAcked(`jobs/${count}`, randomBytes(50_000))).reasonCode === 0) count++;
+    assert.ok(count > 0);
+    await eventually(async () => assert.equal((await running.broker.stats()).queued.messages, count));
+    const worker = await (kind === "clean" ? RawClient.connected(running, 5) : connected("away"));
+    if (kind === "clean") await worker.subscribe("$share/pool/jobs/#", { qos: 1 });
+    for (let job = 0; job < count; job++) assert.equal((await worker.receive()).topic, `jobs/${job}`);
+    await worker.disconnect();
+    await eventually(async () => assert.equal((await running.broker.stats()).gauges.storeRefuses, false));
   }
 });

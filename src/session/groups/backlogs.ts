@@ -97,11 +97,22 @@ export class Backlogs {
   /** Call when a session may have room again. Returns true if one of its groups has a backlog. */
   onRoom(session: Session): boolean {
     if (this.#active.size === 0 || !session.subscriptions.hasShared) return false;
+    const { subscriptions, writer } = session;
+    const isWritable = writer?.congested === false;
     let hasBacklog = false;
-    for (const { group } of session.subscriptions.shared) {
+    // This runs for each acknowledgement, so it iterates over the shorter list.
+    if (this.#active.size <= subscriptions.sharedCount) {
+      for (const backlog of this.#active) {
+        if (subscriptions.get(backlog.name) === null) continue;
+        if (isWritable) this.#wake(backlog);
+        hasBacklog = true;
+      }
+      return hasBacklog;
+    }
+    for (const { group } of subscriptions.shared) {
       const backlog = group === null ? null : this.get(group);
       if (backlog === null) continue;
-      if (session.writer?.congested === false) this.#wake(backlog);
+      if (isWritable) this.#wake(backlog);
       hasBacklog = true;
     }
     return hasBacklog;

@@ -23,6 +23,13 @@ export interface GroupBacklogDependencies {
 /** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
 const queuesMax = 32;
 
+/** A member adds its full limits to this many groups. With more groups, one client could fill the store. */
+const fullGroupsMax = 8;
+
+function contributionOf({ queueLimits, subscriptions }: Session, limit: keyof QueueLimits): number {
+  return Math.ceil(queueLimits[limit] * Math.min(1, fullGroupsMax / subscriptions.sharedCount));
+}
+
 /** Holds a group's messages until a member can send them. Usually it has a single `waiting` queue. */
 export class GroupBacklog {
   readonly name: GroupName;
@@ -161,7 +168,7 @@ export class GroupBacklog {
     const others = Math.max(this.crossShard?.remoteCount ?? 0, subscribers.length === 0 ? 1 : 0);
     const sum = (limit: keyof QueueLimits): number =>
       subscribers.reduce(
-        (total, each) => total + (each instanceof Session ? each.queueLimits : context.settings)[limit],
+        (total, each) => total + (each instanceof Session ? contributionOf(each, limit) : context.settings[limit]),
         others > 0 ? others * context.settings[limit] : 0,
       );
     const limits = {
