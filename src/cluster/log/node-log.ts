@@ -211,6 +211,7 @@ export class NodeLog {
       // An attempt that timed out may have been committed anyway.
       if (!succeeded && found?.value.equals(value) !== true) return "fenced";
       this.#last = found?.revision ?? revision;
+      this.#progressed();
       this.#padding.add(record.length, value[0] === Kind.parts ? 1 + value.readUInt16BE(1) : 1);
       return "safe";
     }
