@@ -79,7 +79,8 @@ function renewalOf(database: DatabaseSync, path: string): StoreLock["renew"] {
   const select = database.prepare("SELECT count(*) FROM sqlite_schema");
   try {
     const { atime, mtimeMs } = statSync(path);
-    utimesSync(path, atime, mtimeMs / 1000 + 2);
+    // Backwards, because the newest file tells a cluster recovery when the data last changed.
+    utimesSync(path, atime, Math.abs(mtimeMs / 1000 - 2));
   } catch {
     // Only the file's owner may do this.
   }
