@@ -185,7 +185,8 @@ export class BatchMesh implements Mesh {
       clock: this.#clock,
       reachability: this.#reachability,
     });
-    this.#unstored = new UnstoredForwarding({ ...ofLinks, dispatcher, router });
+    this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
+    this.#unstored = new UnstoredForwarding({ ...ofLinks, upgraded: this.#backlogs.shards, dispatcher, router });
     const ofClaims = { ...ofLinks, unstored: this.#unstored, peers, receipts: this.#receipts, buffers };
     this.#confirmations = new RouteConfirmations(ofClaims);
     this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#announcements.roundTrip() });
@@ -238,7 +239,6 @@ export class BatchMesh implements Mesh {
       router,
       dispatcher,
     });
-    this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
     this.#attach(dependencies);
   }
 

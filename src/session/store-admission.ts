@@ -17,7 +17,7 @@ export type WhenFull = "refuse" | "deliver" | "take";
 /** From this size on, finding the receivers first costs little in comparison. */
 const largeBytes = 64 * 1024;
 
-/** Asks the other shards of the process whether their stored subscribers can take a message without the store. */
+/** Asks the other shards whether their stored subscribers can take a message without the store. */
 export interface UnstoredPeers {
   /** Resolves when {@link refuses} knows the result. Returns null if it already does. */
   probe(topic: Topic, shards: readonly number[]): Promise<void> | null;
@@ -39,7 +39,7 @@ export class StoreAdmission {
   readonly #router: Router;
   readonly #retained: RetainedStore;
   readonly #levels: DurabilityLevels;
-  /** Null with a single shard, and in a cluster. */
+  /** Null with a single shard. */
   #peers: UnstoredPeers | null = null;
 
   constructor(
@@ -53,15 +53,16 @@ export class StoreAdmission {
     this.#levels = levels;
   }
 
-  /** Enables unstored messages for other shards. A node of an older release could not track them. */
+  /** Enables unstored messages for other shards. */
   extend(peers: UnstoredPeers): void {
-    if (this.#journal.isReplicated !== true) this.#peers = peers;
+    this.#peers = peers;
   }
 
   /** Call before a client's QoS 1 message, and wait for the result. A refused message then reaches no subscriber. */
   probe(topic: Topic): Promise<void> | null {
     if (this.#peers === null || this.#journal.admit("add") === "admitted" || !this.#levels.isDurable(topic))
       return null;
+    if (this.#lacksQuorum) return null;
     const { remote } = this.#router.route(topic);
     return remote === null || remote.persistent.length === 0 ? null : this.#peers.probe(topic, remote.persistent);
   }
@@ -86,9 +87,7 @@ export class StoreAdmission {
    */
   unstoredReceiversOf(publication: Publication, topic: Topic): readonly Session[] | null {
     const journal = this.#journal;
-    if (journal.admit("add") === "admitted") return null;
-    // Without commits, a node cannot tell whether other nodes have new subscribers.
-    if (journal.isReplicated === true && journal.admit("replace") !== "admitted") return null;
+    if (journal.admit("add") === "admitted" || this.#lacksQuorum) return null;
     if (publication.qos !== 1 || !this.#levels.isDurable(topic) || this.freesFullStore(publication)) return null;
     if (publication.retain && !this.#fitsFullStore(publication)) return null;
     const route = this.#router.route(topic);
@@ -98,6 +97,11 @@ export class StoreAdmission {
     if (remote !== null && remote.groups.length > 0) return null;
     const sessions = this.unstored.receiversOf(publication, route);
     return sessions?.length === 0 && !isRemote ? null : sessions;
+  }
+
+  /** Without commits, a node cannot tell whether other nodes have new subscribers. */
+  get #lacksQuorum(): boolean {
+    return this.#journal.isReplicated === true && this.#journal.admit("replace") !== "admitted";
   }
 
   /** Returns true if the store is full and the message deletes a retained message. Such a message is never refused. */

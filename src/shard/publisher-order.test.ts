@@ -252,7 +252,7 @@ describe("while a message waits for the disk", () => {
     assert.ok(published() < 70, `${published()} messages were read`);
     assert.deepEqual(take(setup.reader), ["other"]);
     await setup.resume();
-    await run(setup.cluster);
+    for (let round = 0; round < 100 && published() < 83; round++) await run(setup.cluster);
     assert.equal(published(), 83);
   });
 });

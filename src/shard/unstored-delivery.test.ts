@@ -7,7 +7,7 @@ import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
 
 /** A full store, a publisher on the first shard, and two persistent subscribers on the last shard. */
-async function start(shards: number, filter = "t", receiveMaximum = 500) {
+async function start(shards: number, filter = "t", receiveMaximum = 500, node: { leaseMilliseconds?: number } = {}) {
   const stack = new AsyncDisposableStack();
   const folder = stack.use(testFolder()).path;
   const store = await BreakableStore.open(folder);
@@ -19,6 +19,7 @@ async function start(shards: number, filter = "t", receiveMaximum = 500) {
       storePace,
       shards,
       seed: 1,
+      ...node,
       settings: { newest_value_only: ["level"] },
     }),
   );
@@ -121,6 +122,8 @@ for (const shards of [1, 2]) {
     it("keeps at most 16 MB for a subscriber", async () => {
       await using site = await start(shards);
       for (let count = 0; count < 20; count++) site.publisher.publish("t", Buffer.alloc(1_000_000), { qos: 1 });
+      // Large packets take an unknown number of turns.
+      while ((site.cluster.shards[0]?.statistics.messagesPublished ?? 0) < 20) await site.cluster.pass();
       await site.cluster.settled();
       assert.equal(site.cluster.shards[shards - 1]?.sessions.get("subscriber")?.load, 16);
     });
@@ -186,4 +189,12 @@ it("a full store acknowledges a shared group's message only if its member does",
   await site.cluster.settled();
   await site.cluster.advance(0.2);
   assert.deepEqual(site.publisher.words(), ["puback #1", "puback #2 0x97"]);
+});
+
+it("a full replicated store waits for the PUBACK of a subscriber on another node", async () => {
+  await using site = await start(2, "t", 500, { leaseMilliseconds: 1e9 });
+  await site.publish("t");
+  assert.deepEqual(site.publisher.words(), []);
+  assert.deepEqual(await site.acknowledge(), ["m"]);
+  assert.deepEqual(site.publisher.words(), ["puback #1"]);
 });

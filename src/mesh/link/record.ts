@@ -87,13 +87,12 @@ export const Record = {
    * sender. Nodes that do not know this record read it as `online` for a client that cannot exist.
    */
   after: 44,
-  /** U+0000, 0(8): the sender reads the next two records. 0.3.0 reads this as `online` for no client. */
+  /** U+0000, 0(8): the sender reads the next five records. 0.3.0 reads this as `online` for no client. */
   backlogSupport: 60,
   /** ShareName, filter, sender's number of the group(4), 1 if it has messages(1), messages moved(4). */
   backlogStatus: 61,
   /** ShareName, filter, count(4): the sender's members have room for messages from the receiver's backlog. */
   backlogRequest: 62,
-  // The next three records are sent only within one process; see `UnstoredForwarding`.
   /** request(8), topic: asks whether the topic's stored subscribers can take a message without the store. */
   probe: 56,
   /** request(8), message: a QoS 1 message whose publisher waits for the stored subscribers. */
