@@ -134,9 +134,12 @@ class Job {
     const { sentAt, qos } = this.#message;
     const since = trace.settledBefore(sentAt);
     const { to } = this.#broker.routingOf(this.#message);
-    return this.#members.some(({ session, qos: granted, possible }) => {
+    // The backlog survives a restart if a member's session does.
+const hasStoredMember = this.#members.some(({ certain, session, qos: granted }) => granted > 0 && certain.from < since && certain.to === Infinity && session.connections.every(({ options }) => options.expirySeconds > 0));
+const isStored = hasStoredMember && qos > 0 && this.#isBalanced && this.#deliveries.length === 0 && !trace.had(stops, sentAt, to);
+return this.#members.some(({ session, qos: granted, possible }) => {
       const { end, connections } = session;
-      if (end.from < Infinity && trace.had(stops, sentAt, end.to)) return true;
+      if (!isStored && end.from < Infinity && trace.had(stops, sentAt, end.to)) return true;
       const level = Math.min(qos, granted);
       if (level === 2) return end.from < Infinity && connections.some((each) => each.end === "reset");
       if (level === 1 || (qos === 0 && possible.from > to)) return false;
