@@ -1,5 +1,5 @@
 import { PacketType, type ReasonCode } from "../protocol/mod.ts";
-import { DropReason, type AckTracker } from "../session/mod.ts";
+import { DropReason, dropUnhandled, type AckTracker } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 import type { PendingAck } from "./pending-acks.ts";
 
@@ -21,8 +21,7 @@ export function trackedAck(
     reasonCode,
     write() {
       if (tracker.state === "confirmed") return connection.writeAck(PacketType.puback, packetId, reasonCode);
-      const { messagesDropped } = connection.context.statistics;
-      messagesDropped[DropReason.storeRefused] = (messagesDropped[DropReason.storeRefused] as number) + 1;
+      dropUnhandled(connection.context.dependencies, connection.clientId, 1, DropReason.storeRefused);
       // Older versions have no negative acknowledgement, and resend the message after reconnecting.
       return connection.version === 5 ? connection.writeAck(PacketType.puback, packetId, refusal) : undefined;
     },

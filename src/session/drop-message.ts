@@ -46,13 +46,18 @@ export function dropQueued({ statistics, hooks }: DropReports, clientId: string,
   countUnread({ statistics, hooks }, DropReason.sessionEnded, clientId, count);
 }
 
-/** Reports a client's own messages as dropped: they were waiting for a rate limit when the connection ended. */
-export function dropUnhandled({ statistics, hooks }: DropReports, publisherId: string, count: number): void {
+/** Reports a client's own messages as dropped. By default, they were throttled when the connection ended. */
+export function dropUnhandled(
+  { statistics, hooks }: DropReports,
+  publisherId: string,
+  count: number,
+  cause: DropReason = DropReason.rateLimited,
+): void {
   if (count === 0) return;
   const { logger, dropped } = hooks;
-  const reason = dropReasonNames[DropReason.rateLimited] as string;
+  const reason = dropReasonNames[cause] as string;
   if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, publisherId, count });
-  countDropped(statistics, DropReason.rateLimited, publisherId, count);
+  countDropped(statistics, cause, publisherId, count);
   if (dropped !== null) hooks.observe(dropped, { clientId: null, reason, count, message: null }, null);
 }
 
