@@ -312,7 +312,8 @@ export class SendQueue {
     const wasSent = durable.taken(message);
     if (wasSent) this.#policies?.forget(message.sequence);
     // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
-    const isSpent = wasSent && qos === 0 && publication !== null;
+    // Receive Maximum does not limit how many of these messages were sent.
+    const isSpent = (wasSent || message.sequence <= durable.unsureTo) && qos === 0 && publication !== null;
     if (isSpent) this.#session.drop(DropReason.slowConsumer, publication);
     if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
     const options = deliveryOptionsOf(this.#session, message);
