@@ -9,6 +9,7 @@ export {
 } from "./delayed-messages.ts";
 export { type Appender, Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";
 export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
+export { burst as queueBurst } from "./queue-admission.ts";
 export { FullQueues } from "./full-queues.ts";
 export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 export { admitted } from "./hooked-delivery.ts";

@@ -25,7 +25,7 @@ export const dropReasonOf: Readonly<Record<QueueLimit, DropReason>> = {
 };
 
 /** What may arrive before a sweep has read the store, or before other shards know of a full queue. */
-const burst = { messages: 65_536, bytes: 64 * 1024 * 1024 } as const;
+export const burst: Readonly<Record<"messages" | "bytes", number>> = { messages: 65_536, bytes: 64 * 1024 * 1024 };
 const nothing = { messages: 0, bytes: 0 } as const;
 
 /** Returns the limit that a queue would exceed after this change of its size, or null. */
@@ -87,7 +87,7 @@ function isBelowCeiling(
   session: Session,
   { settings, statistics }: SessionContext,
   bytes: number,
-  extra: typeof burst | typeof nothing,
+  extra: typeof burst,
 ): boolean {
   const { tenant } = session;
   const sent = sentPartOf(session);

@@ -1,6 +1,13 @@
 import { assert } from "../../base/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
-import { dropMessage, DropReason, type Receiver, type Session, isReservedClientId } from "../../session/mod.ts";
+import {
+  dropMessage,
+  DropReason,
+  queueBurst,
+  type Receiver,
+  type Session,
+  isReservedClientId,
+} from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import { storeSource } from "../routing/durable-forwarding.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
@@ -26,6 +33,8 @@ export class Arrival implements Receiver {
   /** Parallel to the subscriptions of the request. */
   readonly #subscriptions: (Subscription | undefined)[] = [];
   readonly #held = new HeldMessages();
+  /** Bytes of the messages that were held beyond the limit of the queue. */
+  #excessBytes = 0;
 
   constructor(request: HandoffRequest, dependencies: ClaimsDependencies) {
     this.clientId = request.clientId;
@@ -73,7 +82,10 @@ export class Arrival implements Receiver {
       sessions.settings.queuesQos0 === true ||
       isReservedClientId(this.clientId);
     const mayBeStored = this.persistent && isQueued;
-    if (this.#held.size >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0)) {
+    if (
+      this.#held.size >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0) &&
+      !this.#holdsExcess(publication)
+    ) {
       dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);
       return;
     }
@@ -83,6 +95,14 @@ export class Arrival implements Receiver {
     if (this.#entry !== "none" && forwarding?.takes(publication) === true) {
       forwarding.hold(publication, this.request.timestamp);
     }
+  }
+
+  /** With a policy other than dropping the newest message, the session's queue decides once it has arrived. */
+  #holdsExcess({ keptBytes }: Publication): boolean {
+    const { whenQueueFull, newestValueFilters } = this.#dependencies.sessions.settings;
+    if (whenQueueFull === undefined && newestValueFilters === undefined) return false;
+    this.#excessBytes += keptBytes;
+    return this.#excessBytes <= queueBurst.bytes;
   }
 
   /** Mesh messages for the old shard never get here; see `UnswitchedSources`. */
