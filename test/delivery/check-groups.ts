@@ -135,9 +135,16 @@ class Job {
     const since = trace.settledBefore(sentAt);
     const { to } = this.#broker.routingOf(this.#message);
     // The backlog survives a restart if a member's session does.
-const hasStoredMember = this.#members.some(({ certain, session, qos: granted }) => granted > 0 && certain.from < since && certain.to === Infinity && session.connections.every(({ options }) => options.expirySeconds > 0));
-const isStored = hasStoredMember && qos > 0 && this.#isBalanced && this.#deliveries.length === 0 && !trace.had(stops, sentAt, to);
-return this.#members.some(({ session, qos: granted, possible }) => {
+    const hasStoredMember = this.#members.some(
+      ({ certain, session, qos: granted }) =>
+        granted > 0 &&
+        certain.from < since &&
+        certain.to === Infinity &&
+        session.connections.every(({ options }) => options.expirySeconds > 0),
+    );
+    const isStored =
+      hasStoredMember && qos > 0 && this.#isBalanced && this.#deliveries.length === 0 && !trace.had(stops, sentAt, to);
+    return this.#members.some(({ session, qos: granted, possible }) => {
       const { end, connections } = session;
       if (!isStored && end.from < Infinity && trace.had(stops, sentAt, end.to)) return true;
       const level = Math.min(qos, granted);

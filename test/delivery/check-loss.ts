@@ -103,6 +103,8 @@ export function mayRepeat(trace: Trace, first: Delivery, again: Delivery): boole
   // The crash has undone the routing, which only stored QoS 2 deliveries wait for.
   const isStored = first.qos === 2 && first.connection.options.expirySeconds > 0;
   if (hasCrashed && !isStored && (isWill || resentAt !== null)) return true;
+  // [MQTT-3.8.4-8] A QoS 1 message may be repeated to a subscription with QoS 0.
+  if (hasCrashed && first.qos === 0 && first.message?.qos === 1) return true;
   if (first.qos === 0 || isConfirmed(trace, first)) return false;
   return first.qos === 2 ? again.isRecognized : again.dup || again.group !== null || hasCrashed;
 }
@@ -149,10 +151,13 @@ function mayNeedDisk(broker: ReferenceBroker, message: Message): boolean {
   const { trace } = broker;
   const { from, to } = broker.routingOf(message);
   const since = trace.settledBefore(from);
+  // A group stores the messages that wait for a member, or that may move to another shard.
+  const groupsNeedDisk = trace.shardsMax > 1 || trace.setup.settings.max_inflight_shared !== undefined;
   // Other shards learn of a change with a delay.
   if (trace.changes.some(({ sentAt }) => sentAt > since && sentAt < to)) return true;
   if (trace.connections.some(({ openedAt }) => openedAt > since && openedAt < to)) return true;
-  return broker.copies.some(({ message: copied, session }) => {
+  return broker.copies.some(({ message: copied, session, group }) => {
+    if (copied === message && group !== null && groupsNeedDisk) return true;
     if (copied !== message || session.connections.every(({ options }) => options.expirySeconds === 0)) return false;
     const connection = session.connections.find((each) => isResponsive(each, since, to));
     const recent = session.deliveries.filter(({ at, qos }) => qos > 0 && at > since && at < to);

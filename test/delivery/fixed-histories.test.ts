@@ -147,6 +147,25 @@ history("a takeover counts the messages that wait for a retained replay", {}, [
   connect("a", { cleanStart: true }),
 ]);
 
+history("a refusal after a subscriber's silence reaches the dropped hook", {}, [
+  subscriber("a", "#", slow),
+  { do: "store", state: "full" },
+  wait,
+  publish("t/0"),
+  wait,
+  wait,
+]);
+
+history(
+  "a moving session loses no accepted message with `refuse`",
+  { max_in_mem_pending_messages: 2, when_queue_full: "refuse" },
+  [
+    subscriber("a", "#"),
+    connect("a", { shard: 0 }),
+    repeat(15, ...repeat(3, publish("t/0")), { do: "run", passes: 2 }),
+  ],
+);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

@@ -48,6 +48,7 @@ class HistoryRun {
 
   #newBroker(setup: Setup, database: MemoryDatabase, startedAt: number): SimulatedBroker {
     const { trace } = this;
+    trace.shardsMax = Math.max(trace.shardsMax, setup.shards);
     return new SimulatedBroker(setup, {
       database,
       startedAt,

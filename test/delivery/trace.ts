@@ -75,6 +75,8 @@ export interface Violation {
 
 export class Trace {
   readonly setup: Setup;
+  /** A restart can change the number of shards. */
+  shardsMax = 1;
   readonly connections: Connection[] = [];
   readonly messages: Message[] = [];
   readonly changes: SubscriptionChange[] = [];
