@@ -19,6 +19,8 @@ export interface BacklogMessage extends BacklogEntry {
   readonly identifiers: readonly number[] | null;
   /** True if the message came through a shared subscription. */
   readonly isShared: boolean;
+  /** The shared group, if the session still knows it. */
+  readonly group: Subscription["group"];
 }
 
 /** Selects up to `count` messages with sequence numbers in (after, last]. */
@@ -113,6 +115,7 @@ export class MemoryBacklog implements Backlog {
         publication,
         identifiers,
         isShared: group !== null,
+        group,
       });
       if (messages.length === count) return { messages, end: sequence };
     }

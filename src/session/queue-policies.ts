@@ -327,6 +327,14 @@ export class QueuePolicies implements Sweepable {
   }
 
   #overflow(message: BacklogMessage, limit: QueueLimit): void {
+    const { group, publication } = message;
+    if (
+      group !== null &&
+      publication !== null &&
+      this.#context.returnToGroup(this.#session, group, publication, "overflow")
+    ) {
+      return this.#remove(message, publication);
+    }
     const { tenant } = this.#session;
     if (limit === "quota" && tenant !== null) tenant.quotaRejections++;
     this.#drop(message, dropReasonOf[limit], message.publication);
@@ -335,11 +343,15 @@ export class QueuePolicies implements Sweepable {
   /** @param read the message, if the caller has read it */
   #drop(entry: BacklogEntry, reason: DropReason, read: Publication | null): void {
     const publication = read ?? this.#backlog.peek(entry);
+    this.#remove(entry, publication);
+    this.#report(reason, publication);
+  }
+
+  #remove(entry: BacklogEntry, publication: Publication | null): void {
     this.#backlog.remove(entry);
     this.forget(entry.sequence);
     this.#session.discarded(publication, entry.sequence);
     this.#changed();
-    this.#report(reason, publication);
   }
 
   #changed(): void {

@@ -100,6 +100,7 @@ export class SessionRegistry {
       onUnreadable: dependencies.onUnreadable,
       noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
       onTimer: (session) => this.#onTimer(session),
+      returnToGroup: (...message) => this.groups.returns.undeliverable(...message),
       sweeps: new SweepScheduler(dependencies.loop),
       fullSessions: dependencies.dispatcher.fullQueues.sessions,
       storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },

@@ -340,9 +340,11 @@ export class SendQueue {
     if (maySend === null) return false;
     this.dequeued(position);
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
-    if (!maySend || outbox.qos(position) === 0) {
+    const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
+    if (isReturned || !maySend || outbox.qos(position) === 0) {
       session.removing(outbox, position);
       outbox.dropNext();
+      if (isReturned) return true;
       if (maySend) session.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
       else session.drop(expired ? DropReason.expired : DropReason.denied, publication);
       return true;
@@ -369,8 +371,10 @@ export class SendQueue {
       writer.sendPubrel(packetId);
       return true;
     }
-    if (!maySend) {
-      this.#session.drop(DropReason.denied, publication);
+    // [MQTT-4.8.2-5] A QoS 2 message that was sent never goes to another member.
+    const isReturned = outbox.qos(position) === 1 && this.#returnsToGroup(writer, outbox, position);
+    if (isReturned || !maySend) {
+      if (!isReturned) this.#session.drop(DropReason.denied, publication);
       this.#finish(outbox, outbox.find(packetId));
       return true;
     }
@@ -378,6 +382,16 @@ export class SendQueue {
     const flags = PublishFlag.dup | (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     this.#transmit(publication, outbox.subscription(position), flags, packetId);
     return true;
+  }
+
+  /** Returns true if this connection cannot receive a message of a shared group, and the group has taken it back. */
+  #returnsToGroup(writer: ClientWriter, outbox: Outbox, position: number): boolean {
+    const options = outbox.subscription(position);
+    if (options.group === null) return false;
+    const publication = outbox.publication(position) as Publication;
+    const fits = writer.canSend?.(publication, options, outbox.qos(position)) !== false;
+    if (fits && this.#maySend(writer, publication) !== false) return false;
+    return this.#context.returnToGroup(this.#session, options.group, publication, "unable");
   }
 
   #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {

@@ -1,5 +1,6 @@
 import type { HookRunner } from "../hooks/mod.ts";
-import { messageMemoryBytes } from "../store/mod.ts";
+import type { SharedGroup } from "../router/mod.ts";
+import { messageMemoryBytes, type Publication } from "../store/mod.ts";
 import type { FullSessions } from "./full-sessions.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import type { Session } from "./session.ts";
@@ -28,6 +29,13 @@ export interface SessionContext {
   readonly fullSessions: FullSessions;
   /** Receives the store's keys for a message that enters no outbox. */
   readonly storeOnly: { readonly name: StoredName };
+  /** See `MemberReturns.undeliverable`. */
+  readonly returnToGroup: (
+    session: Session,
+    group: SharedGroup,
+    publication: Publication,
+    cause: "overflow" | "unable",
+  ) => boolean;
   /** Runs when a session's timer is due. */
   readonly onTimer: (session: Session) => void;
 }

@@ -152,7 +152,9 @@ export class Session implements Receiver {
 
   get sharedRoom(): number {
     if (!this.isReady) return 0;
-    const windowRoom = this.#context.settings.sharedInflightMax - (this.outbox?.shared ?? 0);
+    // Messages that are only in the store may belong to a group too.
+    const held = (this.outbox?.shared ?? 0) + (this.durable?.messages ?? 0);
+    const windowRoom = this.#context.settings.sharedInflightMax - held;
     return Math.max(0, Math.min(windowRoom, (this.writer as ClientWriter).sendQuota - this.load));
   }
 

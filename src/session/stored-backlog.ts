@@ -13,6 +13,7 @@ import type { DurableQueue } from "./durable-queue.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { Limit } from "./statistics.ts";
+import { deliveryOptionsOf } from "./stored-delivery-options.ts";
 import { windowOf } from "./window-sizes.ts";
 
 const pageBytes = 256 * 1024;
@@ -126,11 +127,13 @@ export class StoredBacklog extends MemoryBacklog {
     if (durable.redeliveries > 0) return take(null);
     if (durable.revision !== revision || durable.loadedTo > after) return take({ messages: [], end: after });
     const messages: BacklogMessage[] = [];
-    for (const { sequence, publication, body, storedBytes, identifiers, shared } of stored) {
+    for (const read of stored) {
+      const { sequence, publication, body, storedBytes, identifiers, shared } = read;
       const change = changed.get(sequence);
       if (change === null || publication === null || sequence > last || sequence <= durable.sentTo) continue;
       const isShared = shared !== "";
-      const message = { sequence, handle: durableHandle, body, storedBytes, publication, identifiers, isShared };
+      const { group } = deliveryOptionsOf(this.session, read);
+      const message = { sequence, handle: durableHandle, body, storedBytes, publication, identifiers, isShared, group };
       messages.push(change === undefined ? message : { ...message, ...change, publication: null });
     }
     return take({ messages, end: Math.min(last, stored.at(-1)?.sequence ?? last) });

@@ -160,6 +160,30 @@ for (const kind of kinds) {
       });
     }
 
+    it("get the jobs that are too large for a member's new connection", async () => {
+      await using pool = await Pool.start(kind, { shared_subscription_mode: "sticky" });
+      await pool.join("changing", 1, { ...kept, receiveMaximum: 5 });
+      await pool.publish(large);
+      const worker = await pool.join("worker", 0);
+      await pool.join("changing", 1, { ...kept, maximumPacketSize: 100 });
+      assert.deepEqual([(await pool.work(worker, 30)).toSorted(), pool.dropped], [large.toSorted(), {}]);
+    });
+
+    it("get a job that other messages evict from a member's queue", async () => {
+      const limits = { max_in_mem_pending_messages: 2, max_in_db_pending_messages: 0 };
+      await using pool = await Pool.start(kind, {
+        ...limits,
+        shared_subscription_mode: "sticky",
+        when_queue_full: "drop_oldest",
+      });
+      const slow = await pool.join("slow", 1, { ...kept, receiveMaximum: 1 });
+      slow.subscribe("own");
+      await pool.publish(jobs(2));
+      const worker = await pool.join("worker", 0);
+      for (const text of jobs(2)) slow.publish("own", text, { qos: 1 });
+      assert.deepEqual([await pool.work(worker, 1), pool.dropped], [["j1"], {}]);
+    });
+
     it("are not blocked by jobs that only an offline member can receive", async () => {
       await using pool = await Pool.start(kind);
       await pool.leave(await pool.join("away", 0, kept));

@@ -79,7 +79,7 @@ function give(
       deliverTo(member, publication);
       return true;
     }
-    shard = isBound ? -1 : (exchange?.requester(backlog, queue.excluded) ?? -1);
+    shard = exchange?.requester(backlog, queue.excluded) ?? -1;
   }
   if (shard < 0 || exchange === null || crossShard === null) return false;
   queue.shift();

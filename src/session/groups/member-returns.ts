@@ -1,8 +1,8 @@
 // Returns the messages in a member's session to their groups. A session holds its messages in flight, the messages that
 // a strategy with affinity has bound to it, and the queues that earlier releases stored.
 import { parseFilter } from "../../protocol/mod.ts";
-import { GroupName, type Router } from "../../router/mod.ts";
-import type { Journal } from "../../store/mod.ts";
+import { GroupName, Readiness, type Router, type SharedGroup } from "../../router/mod.ts";
+import type { Journal, Publication } from "../../store/mod.ts";
 import { dropQueued } from "../drop-message.ts";
 import type { DurableQueue } from "../durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
@@ -58,6 +58,22 @@ export class MemberReturns {
       isWanted: ({ key }) => key === group.key,
       shouldContinue: () => this.#dependencies.isCurrent(session) && session.subscriptions.get(group) === null,
     });
+  }
+
+  /**
+   * Takes a message that a member's queue is about to drop. Returns false if no other member could get the message.
+   * @param cause `unable` if the member's new connection cannot receive the message
+   */
+  undeliverable(session: Session, group: SharedGroup, publication: Publication, cause: "overflow" | "unable"): boolean {
+    const hasOther =
+      cause === "unable"
+        ? group.size + (group.crossShard?.remoteCount ?? 0) > 1
+        : group.crossShard?.hasOnlineOnOtherShards === true || group.find(publication, Readiness.busy) !== null;
+    if (!hasOther) return false;
+    session.durable?.log.requireWrite();
+    // An overflow can go on indefinitely, so it is subject to the backlog's limits.
+    this.#dependencies.backlogs.obtain(group).add(publication, cause === "unable" ? "returned" : "waiting");
+    return true;
   }
 
   /** Returns the number of stored messages that have to be read before the session is deleted from the store. */
