@@ -62,7 +62,7 @@ export class StoreAdmission {
   probe(topic: Topic): Promise<void> | null {
     if (this.#peers === null || this.#journal.admit("add") === "admitted" || !this.#levels.isDurable(topic))
       return null;
-    if (this.#lacksQuorum) return null;
+    if (this.#isSharedStoreFailing) return null;
     const { remote } = this.#router.route(topic);
     return remote === null || remote.persistent.length === 0 ? null : this.#peers.probe(topic, remote.persistent);
   }
@@ -87,7 +87,7 @@ export class StoreAdmission {
    */
   unstoredReceiversOf(publication: Publication, topic: Topic): readonly Session[] | null {
     const journal = this.#journal;
-    if (journal.admit("add") === "admitted" || this.#lacksQuorum) return null;
+    if (journal.admit("add") === "admitted" || this.#isSharedStoreFailing) return null;
     if (publication.qos !== 1 || !this.#levels.isDurable(topic) || this.freesFullStore(publication)) return null;
     if (publication.retain && !this.#fitsFullStore(publication)) return null;
     const route = this.#router.route(topic);
@@ -99,9 +99,13 @@ export class StoreAdmission {
     return sessions?.length === 0 && !isRemote ? null : sessions;
   }
 
-  /** Without commits, a node cannot tell whether other nodes have new subscribers. */
-  get #lacksQuorum(): boolean {
-    return this.#journal.isReplicated === true && this.#journal.admit("replace") !== "admitted";
+  /**
+   * Without commits, a message would overtake its publisher's unwritten inbox entries, even those of an earlier
+   * connection on another shard. A node also cannot tell whether other nodes have new subscribers.
+   */
+  get #isSharedStoreFailing(): boolean {
+    const isShared = this.#peers !== null || this.#journal.isReplicated === true;
+    return isShared && this.#journal.admit("replace") !== "admitted";
   }
 
   /** Returns true if the store is full and the message deletes a retained message. Such a message is never refused. */
