@@ -163,7 +163,13 @@ class Job {
     const allows = ({ session }: Member): boolean => mayDrop(this.#broker, session, message, drop);
     switch (drop.reason) {
       case "session_ended":
-        return !this.#members.some(({ certain, qos }) => certain.from < from && certain.to >= to && qos > 0);
+        return !this.#members.some(
+          ({ certain, qos, session }) =>
+            certain.from < from &&
+            certain.to >= to &&
+            qos > 0 &&
+            !mayDrop(this.#broker, session, message, { ...drop, reason: "too_large" }),
+        );
       case "too_large":
       case "queue_full":
         return (

@@ -122,7 +122,8 @@ export function* checkResponses(broker: ReferenceBroker): Generator<Violation> {
     if (message.isWill || message.qos === 0 || message.size === "empty" || message.acknowledgedAt < to) continue;
     const isRefused = message.refusedAt < Infinity;
     if ((!isRefused && message.connection.leftAt < to) || trace.had(["failing"], from, to)) continue;
-    if (mayMeetFullQueue(broker, message)) continue;
+    if (mayMeetFullQueue(broker, message) || (!isRefused && trace.mayDelayResponse(message.connection, from, to)))
+      continue;
     if (trace.had(["full"], from, to)) {
       // Responses keep the order of their messages.
       const isWaiting = !isRefused && !trace.drops.some((drop) => drop.message === message && drop.client === null);

@@ -36,8 +36,12 @@ function ruleOf(early: Identified, late: Identified): string {
 
 function mayPass(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
   const isNewest = broker.isNewestValue(early.topic);
-  // Neither QoS 0 nor a will waits for a failing store.
-  if ((early.qos === 0 || early.message.isWill) && broker.trace.had(["failing"], late.message.sentAt, early.at))
+  // A failing store holds up neither QoS 0, nor wills, nor the messages for sessions that are not stored.
+  const isUnstored = early.connection.options.expirySeconds === 0 && late.message.acknowledgedAt > early.at;
+  if (
+    (early.qos === 0 || early.message.isWill || isUnstored) &&
+    broker.trace.had(["failing"], late.message.sentAt, early.at)
+  )
     return true;
   if (isNewest && early.topic === late.topic) return false;
   // A topic that changes during a replay is listed with its new value. The live copy follows in its place.

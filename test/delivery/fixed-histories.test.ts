@@ -166,6 +166,15 @@ history(
   ],
 );
 
+history("QoS 1 does not overtake a message that waits for a failing store", {}, [
+  subscriber("a", "#"),
+  { do: "store", state: "failing" },
+  publish("t/0", { qos: 2 }),
+  settle,
+  publish("t/0"),
+  settle,
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

@@ -64,7 +64,7 @@ export function* checkSessions(trace: Trace): Generator<Violation> {
   for (const { connection, filter, sentAt, acknowledgedAt, isRefused } of trace.changes) {
     const settledAt = trace.settledAfter(sentAt);
     if (connection.leftAt <= settledAt || trace.had(storeFaults, sentAt, settledAt)) continue;
-    if (isRefused || acknowledgedAt > settledAt)
+    if (isRefused || (acknowledgedAt > settledAt && !trace.mayDelayResponse(connection, sentAt, settledAt)))
       yield { rule: "no-suback", detail: `${connection.options.client} for ${filter}` };
   }
 }

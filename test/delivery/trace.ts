@@ -116,6 +116,18 @@ export class Trace {
     return this.settled.findLast((at) => at <= time) ?? 0;
   }
 
+  /** Returns true if a response may wait behind the PUBACK of an unstored message, which waits for its subscribers. */
+  mayDelayResponse(connection: Connection, from: number, to: number): boolean {
+    return this.messages.some(
+      (earlier) =>
+        earlier.connection === connection &&
+        earlier.qos === 1 &&
+        earlier.sentAt < from &&
+        Math.min(earlier.acknowledgedAt, earlier.refusedAt) > to &&
+        this.had(storeFaults, earlier.sentAt, from),
+    );
+  }
+
   /** Returns true if an outage of one of these kinds overlaps the period. */
   had(kinds: readonly Trace["outages"][number]["kind"][], from: number, to: number): boolean {
     return this.outages.some((outage) => outage.from <= to && outage.to >= from && kinds.includes(outage.kind));
