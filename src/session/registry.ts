@@ -311,6 +311,7 @@ export class SessionRegistry {
     this.#context.readAhead.onTick(now);
     if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
     this.#context.sweeps.onTick();
+    for (const session of this.#held) session.queue.checkFollowers();
   }
 
   #indexQueues(now: number): void {

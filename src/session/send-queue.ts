@@ -4,6 +4,7 @@ import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.t
 import { durableHandle, type Publication } from "../store/mod.ts";
 import { type Backlog, MemoryBacklog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+import { CommitFollowers, mayHaveUnsent } from "./commit-followers.ts";
 import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { notifyAcknowledged } from "./hooked-delivery.ts";
@@ -29,6 +30,7 @@ export class SendQueue {
   #account: QueueAccount | null = null;
   #backlog: Backlog | null = null;
   #policies: QueuePolicies | null = null;
+  #followers: CommitFollowers | null = null;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
@@ -99,6 +101,43 @@ export class SendQueue {
       durable.loadedTo = durable.lastSequence;
     }
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
+  }
+
+  /** Returns true if a QoS 0 message now waits, because its publisher's earlier messages wait for a commit. */
+  follows(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const outbox = this.#outbox;
+    if (outbox === null || (outbox.queued === 0 && this.#followers === null)) return false;
+    this.checkFollowers();
+    const { publisherId } = publication;
+    if (this.#followers?.has(publisherId) !== true) {
+      if (!this.#awaitsCommit(writer, outbox) || !mayHaveUnsent(outbox, publisherId)) return false;
+    }
+    const since = this.#context.now();
+    this.#followers ??= new CommitFollowers(this.#session, writer);
+    this.#followers.add({ publication: publication.keep(), subscription, retain, after: outbox.lastSequence, since });
+    writer.pumpLater();
+    return true;
+  }
+
+  /** Returns true if the next message has QoS 2, and needs nothing from the client. */
+  #awaitsCommit(writer: ClientWriter, outbox: Outbox): boolean {
+    const { next } = outbox;
+    if (next < 0 || outbox.qos(next) !== 2 || outbox.state(next) !== OutState.queued) return false;
+    if (outbox.inflight >= writer.sendQuota || this.isWindowFull()) return false;
+    return this.#session.durable?.admit("replace") === "admitted";
+  }
+
+  /** Ends the wait of the messages from {@link follows} if the store fails or hangs. */
+  checkFollowers(): void {
+    if (this.#followers === null) return;
+    const isFailing = this.#session.durable?.admit("replace") !== "admitted";
+    if (isFailing || this.#followers.isOverdue(this.#context.now())) this.#releaseFollowers();
+  }
+
+  #releaseFollowers(): void {
+    const followers = this.#followers;
+    this.#followers = null;
+    followers?.sendBefore(Infinity, this.#context.now());
   }
 
   #canSendNow(): boolean {
@@ -240,6 +279,11 @@ export class SendQueue {
     const outbox = this.#outbox;
     if (writer === null || outbox === null) return false;
     const unfinished = this.#pump(writer, outbox);
+    if (this.#followers !== null && !unfinished) {
+      const { next } = outbox;
+      if (this.#awaitsCommit(writer, outbox) && this.#isHeld(outbox, next)) this.#context.pumpWhenCommitted(session);
+      else this.#releaseFollowers();
+    }
     this.account();
     return unfinished;
   }
@@ -247,6 +291,11 @@ export class SendQueue {
   #pump(writer: ClientWriter, outbox: Outbox): boolean {
     let unfinished = false;
     for (let sent = 0; sent < pumpedMax; sent++) {
+      if (this.#followers !== null && outbox.next >= 0) {
+        this.#followers.sendBefore(outbox.sequence(outbox.next), this.#context.now());
+        // Sending may have closed the connection.
+        if (this.#session.writer !== writer) return false;
+      }
       const position = outbox.next;
       if (position < 0 || (outbox.inflight >= writer.sendQuota && outbox.qos(position) > 0) || writer.congested) break;
       if (outbox.state(position) !== OutState.queued) {
@@ -481,6 +530,7 @@ export class SendQueue {
 
   /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
   evict(kept: number): void {
+    this.#releaseFollowers();
     if (this.#session.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
     this.#session.durable.evict(this.#outbox, kept);
@@ -502,6 +552,7 @@ export class SendQueue {
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */
   adopt(outbox: Outbox | null): void {
+    this.#releaseFollowers();
     this.#outbox = outbox;
     this.#policies?.close();
     this.#policies = null;

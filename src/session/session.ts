@@ -296,9 +296,11 @@ export class Session implements Receiver {
     if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
     const { writer } = this;
     if (writer === null) return;
-    const flags = retain ? PublishFlag.retain : 0;
-    if (!writer.congested) this.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
-    else if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
+    if (writer.congested) {
+      if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
+    } else if (this.durable === null || this.#queue?.follows(writer, publication, subscription, retain) !== true) {
+      this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
+    }
   }
 
   /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */

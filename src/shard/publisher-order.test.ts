@@ -257,6 +257,42 @@ describe("while a message waits for the disk", () => {
   });
 });
 
+describe("QoS 0 behind a QoS 2 delivery that waits for its commit", () => {
+  async function stalled() {
+    const setup = await start({ shards: 1 });
+    const subscriber = await setup.cluster.persistent(0, "exact");
+    subscriber.subscribe("#", { qos: 2 });
+    await setup.cluster.settled();
+    setup.stall();
+    for (const [index, qos] of ([2, 0, 1, 0] as const).entries()) setup.publisher.publish("t/a", `${index}`, { qos });
+    await run(setup.cluster);
+    return { ...setup, subscriber };
+  }
+
+  it("keeps its place, while other publishers do not wait", async () => {
+    await using setup = await stalled();
+    connect(setup.cluster, 0, "bystander").publish("t/b", "other");
+    await run(setup.cluster);
+    await setup.resume();
+    assert.deepEqual(take(setup.subscriber), ["other", ...numbers(4)]);
+  });
+
+  it("continues if the disk hangs", async () => {
+    await using setup = await stalled();
+    await run(setup.cluster, 70);
+    assert.deepEqual(take(setup.subscriber), ["1", "3"]);
+  });
+
+  it("is not kept for the next connection", async () => {
+    await using setup = await stalled();
+    const next = setup.cluster.stream(0);
+    next.connect("exact", resumes);
+    await run(setup.cluster);
+    await setup.resume();
+    assert.deepEqual(take(next), ["0", "2"]);
+  });
+});
+
 it("shards become idle once all entries have a receipt", async () => {
   await using setup = await start();
   setup.publisher.publish("t/a", "on", { qos: 1 });

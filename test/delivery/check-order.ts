@@ -50,7 +50,8 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
   // A newest value takes the place of the value that it replaces, and QoS 0 does not enter the queue.
   if (!isNewest && early.qos > 0) return false;
   const isQueued = late.qos > 0 || broker.isNewestValue(late.topic) || broker.trace.setup.settings.queue_qos0_messages;
-  return isQueued === true && mayHaveWaited(broker, session, late);
+  // QoS 0 also waits behind a stored QoS 2 value, whose place a newer value can take.
+  return (isQueued === true || (isNewest && broker.trace.setup.durable)) && mayHaveWaited(broker, session, late);
 }
 
 /** Returns true if a broker with one shard might not have sent the message immediately. */
