@@ -31,7 +31,9 @@ export function saveSession(session: Session, now: number): SessionState {
     let index = known.get(delivery);
     if (index === undefined) {
       index = options.length;
-      const subscription = subscriptions.findIndex((each) => each === delivery);
+      const subscription = subscriptions.findIndex(
+        (each) => each === delivery || (each.group !== null && each.group.key === delivery.group?.key),
+      );
       options.push({ subscription, identifiers: delivery.identifiers });
       known.set(delivery, index);
     }

@@ -540,6 +540,7 @@ export class SessionRegistry {
     const will = session.will;
     // MQTT 5.0 section 3.1.3.2.2. A takeover counts as the end of the connection.
     if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.wills.publish(session);
+    if (then === "resume") this.groups.returns.takenOver(session);
     if (then !== "wait") return;
     this.groups.returns.offline(session);
     recordLeave(session);

@@ -50,6 +50,13 @@ export class MemberReturns {
     this.#return(session, groups, { which: "all", isWanted, shouldContinue });
   }
 
+  /** A takeover returns the messages of groups that the client has left, because a handoff would lose their group. */
+  takenOver(session: Session): void {
+    if ((session.outbox?.shared ?? 0) === 0) return;
+    const isWanted = (group: GroupName): boolean => session.subscriptions.get(group) === null && this.#exists(group);
+    this.#returnLoaded(session, { ...everything, isWanted });
+  }
+
   /** [MQTT-3.10.4-3] A connected client completes the messages that it has been sent. */
   unsubscribed(session: Session, group: GroupName | null): void {
     if (group === null || !this.#exists(group)) return;
