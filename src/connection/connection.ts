@@ -601,7 +601,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** Sends a response once its ticket is committed, after all earlier responses. */
   respond(ack: PendingAck): void {
-    if (ack.ticket <= this.context.dependencies.journal.committed && this.#acks === null) return this.#write(ack);
+    if (ack.ticket <= this.context.dependencies.journal.committed && this.#acks?.isPassedBy(ack) !== false)
+      return this.#write(ack);
     if (this.#acks === null) this.context.waitingForCommit.add(this);
     (this.#acks ??= new PendingAcks()).add(ack);
     return undefined;

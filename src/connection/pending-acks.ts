@@ -28,6 +28,7 @@ export class PendingAcks {
   #size = 0;
   #pubacks = 0;
   #subacks = 0;
+  #pubrels = 0;
 
   /** Number of pending PUBACKs, which count towards the Receive Maximum. */
   get pubacks(): number {
@@ -55,10 +56,12 @@ export class PendingAcks {
     this.#size++;
     if (ack.type === PacketType.puback) this.#pubacks++;
     if (ack.type === PacketType.suback) this.#subacks++;
+    if (ack.type === PacketType.pubrel) this.#pubrels++;
   }
 
   /** Removes and returns the first entry if its ticket is committed. */
   take(committed: number): PendingAck | null {
+    if (this.#pubrels > 0 && this.#first?.ticket === Infinity) this.#advancePubrel(committed);
     const ack = this.#first;
     if (ack === null || ack.ticket > committed) return null;
     this.#first = ack.next;
@@ -68,6 +71,27 @@ export class PendingAcks {
     this.#size--;
     if (ack.type === PacketType.puback) this.#pubacks--;
     if (ack.type === PacketType.suback) this.#subacks--;
+    if (ack.type === PacketType.pubrel) this.#pubrels--;
     return ack;
+  }
+
+  /**
+   * Returns true if a response need not wait for the entries. The PUBACK of an unstored message waits for subscribers,
+   * which may include this client, and its window may stay full until it gets a PUBREL.
+   */
+  isPassedBy({ type }: PendingAck): boolean {
+    return type === PacketType.pubrel && this.#pubrels === 0 && this.#first?.ticket === Infinity;
+  }
+
+  /** Moves the first PUBREL to the front if it is committed; see {@link isPassedBy}. */
+  #advancePubrel(committed: number): void {
+    let before = this.#first as PendingAck;
+    while (before.next !== null && before.next.type !== PacketType.pubrel) before = before.next;
+    const pubrel = before.next;
+    if (pubrel === null || pubrel.ticket > committed) return;
+    before.next = pubrel.next;
+    if (this.#last === pubrel) this.#last = before;
+    pubrel.next = this.#first;
+    this.#first = pubrel;
   }
 }
