@@ -5,6 +5,7 @@ import { groups } from "./history.ts";
 import { matches, overlaps, type ReferenceBroker } from "./reference-broker.ts";
 import type { Session, Subscription } from "./reference-sessions.ts";
 import {
+  type Connection,
   type Delivery,
   type Drop,
   isResponsive,
@@ -81,6 +82,12 @@ class Job {
       return null;
     if (this.#isKeptFromIdleMember()) return "backlog";
     if (this.#deliveries.some(({ acknowledgedAt, qos }) => acknowledgedAt < Infinity || qos === 2)) return null;
+    // A message in flight counts as delivered if its group ends.
+    const leftAt = Math.max(
+      ...this.#members.filter(({ certain }) => certain.from < from).map(({ certain }) => certain.to),
+    );
+    const lasts = this.#members.some(({ certain }) => certain.from < leftAt && certain.to === Infinity);
+    if (this.#deliveries.length > 0 && !lasts) return null;
     if (this.#mayVanish() || ledger.explain(message, (drop) => this.#mayDrop(drop))) return null;
     const reason = trace.drops.findLast((drop) => drop.message === message)?.reason;
     return reason === undefined ? "lost" : `dropped-${reason}`;
@@ -123,7 +130,10 @@ class Job {
     return trace.settled.some((to) => {
       const from = to - patienceMilliseconds;
       if (from < routedAt || to > first.at || trace.had(storeFaults, from, to)) return false;
-      if (!this.#isBalanced && first.connection.openedAt < to) return false;
+      const connections = this.#members.flatMap(({ session }) => session.connections);
+      const isSlow = (each: Connection): boolean =>
+        each.openedAt < to && each.leftAt > from && !isResponsive(each, from, to);
+      if (!this.#isBalanced && connections.some(isSlow)) return false;
       return this.#available(from, to).length > 0;
     });
   }

@@ -51,11 +51,12 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
   if (!isNewest && early.qos > 0) return false;
   const isQueued = late.qos > 0 || broker.isNewestValue(late.topic) || broker.trace.setup.settings.queue_qos0_messages;
   // QoS 0 also waits behind a stored QoS 2 value, whose place a newer value can take.
-  return (isQueued === true || (isNewest && broker.trace.setup.durable)) && mayHaveWaited(broker, session, late);
+  return (isQueued === true || (isNewest && broker.trace.setup.durable)) && mayHaveWaited(broker, session, early, late);
 }
 
 /** Returns true if a broker with one shard might not have sent the message immediately. */
-function mayHaveWaited({ trace }: ReferenceBroker, session: Session, late: Identified): boolean {
+function mayHaveWaited(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+  const { trace } = broker;
   const { options, acceptedAt, sessionPresent } = late.connection;
   const since = trace.settledBefore(late.message.sentAt);
   if (sessionPresent && acceptedAt > since) return true;
@@ -64,6 +65,9 @@ function mayHaveWaited({ trace }: ReferenceBroker, session: Session, late: Ident
   );
   if (open.filter((each) => each !== late).length >= (options.receiveMaximum ?? 128)) return true;
   if (!trace.setup.durable || session.connections.every((each) => each.options.expirySeconds === 0)) return false;
+  // QoS 0 waits for the commit of a QoS 2 delivery, unless the queue continues on disk.
+  const maySpill = trace.setup.settings.max_in_mem_pending_messages !== undefined;
+  if (!broker.isNewestValue(early.topic) && !maySpill) return false;
   const dropped = trace.drops.filter(({ client, at }) => client === session.client && at > since && at < late.at);
   return open.some(({ qos }) => qos === 2) || dropped.some(({ message }) => (message?.qos ?? 2) === 2);
 }

@@ -175,6 +175,31 @@ history("QoS 1 does not overtake a message that waits for a failing store", {}, 
   settle,
 ]);
 
+history("a job in flight returns to its group after its former member has moved", {}, [
+  subscriber("a", pool, slow),
+  publish("job/0"),
+  settle,
+  subscriber("b", pool),
+  { do: "unsubscribe", client: "a", filter: pool },
+  settle,
+  connect("a", { ...slow, shard: 0 }),
+  settle,
+  connect("a", { cleanStart: true }),
+]);
+
+history("PUBREL does not wait behind the PUBACK of an unstored message", {}, [
+  subscriber("p", "t/0", slow),
+  { do: "subscribe", client: "p", filter: "#", qos: 2 },
+  settle,
+  publish("t/0", { qos: 2 }),
+  publish("t/0"),
+  settle,
+  { do: "store", state: "full" },
+  wait,
+  publish("t/0"),
+  settle,
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

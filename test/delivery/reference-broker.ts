@@ -75,7 +75,10 @@ export class ReferenceBroker {
     if (message.refusedAt < Infinity) return { from, to, accepted: mayBeSent ? "maybe" : "no" };
     if (message.acknowledgedAt < Infinity) return { from, to, accepted: "yes" };
     const isRead = connection.leftAt > to || connection.end === "disconnect" || connection.end === "close";
-    const mayBeRefused = qos > 0 && (mayBeSent || trace.drops.some((drop) => drop.message === message));
+    const mayBeRefused =
+      qos > 0 &&
+      (mayBeSent ||
+        trace.drops.some((drop) => drop.message === message || (drop.count === 0 && message.size === "empty")));
     return { from, to, accepted: isRead && !mayBeRefused && !trace.had(stops, from, to) ? "yes" : "maybe" };
   }
 
