@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, rmSync, statSync, truncateSync } from "node:fs";
+import { appendFileSync, cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa, type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
@@ -79,7 +79,8 @@ scenario("inspect and export say that the last write to a data folder was interr
     cpSync(data, killed, { recursive: true });
     await broker.stop();
     const log = join(killed, "store", "log-00000001");
-    truncateSync(log, statSync(log).size - 5);
+    // The beginning of a record that was never acknowledged.
+    appendFileSync(log, Buffer.from([1, 2, 3, 4, 5]));
     for (const command of ["inspect", "export"]) {
       const { exitCode, errors } = await akasa(command, killed).finished;
       assert.equal(exitCode, 0);

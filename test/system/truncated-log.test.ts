@@ -4,7 +4,8 @@ import { cpSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { DiskStore } from "../../src/store/mod.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
-import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
+import { RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -48,3 +49,10 @@ for (const shards of [1, 2]) {
     assert.deepEqual(await reportsAfterStart(data_dir, shards), { status: "ok", warnings: undefined, lostBytes: 0 });
   });
 }
+
+scenario("export fails if acknowledged writes are missing from the commit log", async () => {
+  const { data_dir } = await truncated();
+  const { exitCode, errors } = await run(process.execPath, [akasaMain, "export", data_dir]).finished;
+  assert.equal(exitCode, 1);
+  assert.match(errors, /incomplete/);
+});
