@@ -122,7 +122,9 @@ export class SendQueue {
   /** Returns true if the next message has QoS 2, and needs nothing from the client. */
   #awaitsCommit(writer: ClientWriter, outbox: Outbox): boolean {
     const { next } = outbox;
-    if (next < 0 || outbox.qos(next) !== 2 || outbox.state(next) !== OutState.queued) return false;
+    if (next < 0 || outbox.state(next) !== OutState.queued) return false;
+    // A policy may have replaced or removed the QoS 2 message, and the rest waits for the next pump.
+    if (outbox.qos(next) !== 2 && this.#policies === null) return false;
     if (outbox.inflight >= writer.sendQuota || this.isWindowFull()) return false;
     return this.#session.durable?.admit("replace") === "admitted";
   }

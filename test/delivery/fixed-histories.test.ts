@@ -200,6 +200,15 @@ history("PUBREL does not wait behind the PUBACK of an unstored message", {}, [
   settle,
 ]);
 
+history("QoS 0 does not overtake a value that has replaced a QoS 2 value", { newest_value_only: ["newest/#"] }, [
+  connect("a"),
+  { do: "subscribe", client: "a", filter: "#", qos: 2 },
+  settle,
+  publish("newest/0", { qos: 2 }),
+  publish("newest/0"),
+  publish("t/0", { qos: 0 }),
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),
