@@ -84,7 +84,11 @@ export class GroupDelivery {
   /** Routes a message from another shard. Drops the message if no member may receive it. */
   take(group: CrossShardGroup, publication: Publication, progress: GroupProgress): void {
     if (progress.kind === "moved") return this.#takeMoved(group, publication, progress);
-    if (!this.#tryHere(group, publication, progress) && !this.#route(group, publication, progress)) {
+    if (this.#tryHere(group, publication, progress) || this.#route(group, publication, progress)) return;
+    if (publication.qos > 0 && group.local === null && group.hasOnlineOnOtherShards) {
+      // The other shards have passed the message on for a member that has left meanwhile.
+      this.#backlogs.obtain(group).add(publication, "returned");
+    } else {
       this.#drop(group.local?.hasOnline === true ? DropReason.denied : DropReason.sessionEnded, null, publication);
     }
   }
