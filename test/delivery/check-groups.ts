@@ -173,13 +173,7 @@ class Job {
     const allows = ({ session }: Member): boolean => mayDrop(this.#broker, session, message, drop);
     switch (drop.reason) {
       case "session_ended":
-        return !this.#members.some(
-          ({ certain, qos, session }) =>
-            certain.from < from &&
-            certain.to >= to &&
-            qos > 0 &&
-            !mayDrop(this.#broker, session, message, { ...drop, reason: "too_large" }),
-        );
+        return !this.#members.some(({ certain, qos }) => certain.from < from && certain.to >= to && qos > 0);
       case "too_large":
       case "queue_full":
         return (

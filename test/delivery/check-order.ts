@@ -43,6 +43,7 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
     broker.trace.had(["failing"], late.message.sentAt, early.at)
   )
     return true;
+  if (early.retain && isUncommittedValue(broker, session, early.message)) return true;
   if (isNewest && early.topic === late.topic) return false;
   // A topic that changes during a replay is listed with its new value. The live copy follows in its place.
   if (early.retain && early.topic !== late.topic && mayReplay(broker.trace, session, broker.routingOf(early.message)))
@@ -52,6 +53,17 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
   const isQueued = late.qos > 0 || broker.isNewestValue(late.topic) || broker.trace.setup.settings.queue_qos0_messages;
   // QoS 0 also waits behind a stored QoS 2 value, whose place a newer value can take.
   return (isQueued === true || (isNewest && broker.trace.setup.durable)) && mayHaveWaited(broker, session, early, late);
+}
+
+/** Returns true if the session subscribed while a failing store held the retained value on its way between shards. */
+function isUncommittedValue({ trace }: ReferenceBroker, { subscriptions }: Session, value: Message): boolean {
+  return (
+    trace.shardsMax > 1 &&
+    subscriptions.some(
+      ({ possible: { from } }) =>
+        from > value.sentAt && from < value.acknowledgedAt && trace.had(["failing"], from, from),
+    )
+  );
 }
 
 /** Returns true if a broker with one shard might not have sent the message immediately. */
