@@ -22,10 +22,10 @@ export function plainMessage(message: ReadonlyMessage): PlainMessage {
     publisherId,
     ...(tenant === undefined ? {} : { tenant }),
     topic,
-    payload,
+    payload: unpooled(payload),
     qos,
     retain,
-    properties: { ...properties },
+    properties: plainProperties(properties),
   };
 }
 
@@ -42,11 +42,21 @@ export function plainOutgoing(message: OutgoingMessage): OutgoingMessage {
   return {
     topic,
     ...(tenant === undefined ? {} : { tenant }),
-    ...(payload === undefined ? {} : { payload }),
+    ...(payload === undefined ? {} : { payload: payload instanceof Uint8Array ? unpooled(payload) : payload }),
     ...(qos === undefined ? {} : { qos }),
     ...(retain === undefined ? {} : { retain }),
-    ...(properties === undefined ? {} : { properties: { ...properties } }),
+    ...(properties === undefined ? {} : { properties: plainProperties(properties) }),
     ...(publisherId === undefined ? {} : { publisherId }),
     ...(userName === undefined ? {} : { userName }),
   };
+}
+
+function plainProperties(properties: Readonly<Properties>): Properties {
+  const { correlationData: data } = properties;
+  return data instanceof Uint8Array ? { ...properties, correlationData: unpooled(data) } : { ...properties };
+}
+
+/** Posting a view clones its whole backing store, which for a small Buffer is the pool. */
+function unpooled(bytes: Uint8Array): Uint8Array {
+  return bytes.byteLength === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
