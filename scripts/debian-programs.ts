@@ -87,6 +87,11 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/bin/mvn"),
   },
   {
+    debianPackage: "redis-server",
+    usedFor: "tests of the Redis Streams plugin",
+    isInstalled: () => existsSync("/usr/bin/redis-server"),
+  },
+  {
     debianPackage: "strace",
     usedFor: "tests that count system calls or make them fail",
     isInstalled: () => existsSync("/usr/bin/strace"),

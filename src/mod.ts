@@ -146,5 +146,27 @@ export {
   loadConfig,
   type LoadedConfig,
 } from "./config/mod.ts";
+export {
+  definePlugin,
+  defineSink,
+  type DeviceRequest,
+  type DeviceResponse,
+  type Plugin,
+  type PluginClient,
+  type PluginClientOptions,
+  type PluginContext,
+  type PluginMessage,
+  type PluginMetric,
+  type PluginOption,
+  type PluginRequest,
+  type PluginResponse,
+  type PluginRoute,
+  type Sink,
+  type SinkDriver,
+  type SinkRow,
+  type SinkServer,
+  testSink,
+} from "./plugins/mod.ts";
+export { SetupError } from "./outbound/mod.ts";
 export { type Job, workQueue, type WorkQueueOptions } from "./worker/mod.ts";
 export { type BrokerReading, type FlowReading, type WordsOf, WorldError, type WorldErrorCode } from "./deprecated.ts";

@@ -436,6 +436,14 @@ groups:
         annotations:
           summary: A rule is failing.
           description: By default, its messages are refused. `akasa rules` shows the latest error, and any limit to raise.
+      - alert: AkasaPluginProblem
+        expr: akasa_problems{problem="pluginProblem"} > 0
+        labels:
+          severity: warning
+          problem: pluginProblem
+        annotations:
+          summary: A plugin reports a problem.
+          description: See the log and the plugin's documentation.
       - alert: AkasaEventLoopLate
         expr: akasa_problems{problem="eventLoopLate"} > 0
         for: 5m

@@ -140,9 +140,11 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
     return this.#running.on(point, listener);
   }
 
-  reloadHooks(modules?: readonly HookReference[]): Promise<void> {
-    return this.#running.reloadHooks(modules);
+  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void> {
+    return this.#running.reloadHooks(modules, plugins);
   }
+
+  readonly request: Broker["request"] = (request) => this.#running.request(request);
 
   reload(): Promise<void> {
     return this.#running.reload();

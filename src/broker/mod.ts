@@ -29,7 +29,7 @@ export type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "../s
 export type { BrokerState } from "../shard/mod.ts";
 export { isLiveKey, renewedConfig } from "../shard/mod.ts";
 export { type ListenerStats, readListener } from "../shard/mod.ts";
-export { openOfflineAccess, problemsInFiles, settleStore } from "../shard/mod.ts";
+export { openOfflineAccess, openPlugins, problemsInFiles, settleStore } from "../shard/mod.ts";
 export { createBroker, type EmbeddedBroker } from "./embedded-broker.ts";
 export type { QueuedTotals } from "../shard/mod.ts";
 export { startBroker } from "./start-broker.ts";

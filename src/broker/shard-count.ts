@@ -22,10 +22,13 @@ export function shardCountOf(config: Config, services: BrokerServices): ShardCou
 }
 
 /** Returns why shards cannot run in threads, or null if they can. */
-export function whyNoThreads({ hooks, clock, random }: BrokerServices): string | null {
+export function whyNoThreads({ hooks, plugins = [], clock, random }: BrokerServices): string | null {
   if (runtimeName() !== "Node.js") return `shard threads need Node.js, and this is ${runtimeName()}`;
   if (hooks !== undefined && [hooks].flat().length > 0) {
     return "hook objects cannot be passed to other threads; list their module under `hooks` instead";
+  }
+  if (plugins.some((use) => ("plugin" in use ? use.plugin : use).hooks !== undefined)) {
+    return "the hooks of a plugin object cannot be passed to other threads; list its module under `plugins` instead";
   }
   if (clock !== undefined && clock !== systemClock) return "a custom clock cannot be passed to other threads";
   if (random !== undefined) return "a custom random number generator cannot be passed to other threads";

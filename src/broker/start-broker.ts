@@ -4,6 +4,7 @@ import {
   type Broker,
   type BrokerServices,
   type ClusterFiles,
+  openPlugins,
   requireAuthentication,
   startShard,
 } from "../shard/mod.ts";
@@ -12,6 +13,7 @@ import { checkRuntime } from "./check-runtime.ts";
 import type { ClusterNodeConfig } from "../cluster/mod.ts";
 import { whyNoThreads, shardCountOf } from "./shard-count.ts";
 import { checkAddresses, portsCanBeShared } from "./shared-addresses.ts";
+import type { LoadedPlugin } from "../plugins/mod.ts";
 
 /**
  * Starts a broker, and resolves when its listeners are open. With more than one shard, the shards run in worker threads
@@ -23,6 +25,22 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   const config = completeConfig(input);
   checkOwnHooks(config, services);
   await checkRuntime(config);
+  const plugins = await openPlugins(config.plugins, services.plugins);
+  const broker = await startShards(config, services, plugins);
+  try {
+    if (plugins.length > 0) await (await broker.plugins?.open())?.start(plugins);
+  } catch (error) {
+    await broker.stop();
+    throw error;
+  }
+  return broker;
+}
+
+async function startShards(
+  config: Config,
+  services: BrokerServices,
+  loadedPlugins: readonly LoadedPlugin[],
+): Promise<Broker> {
   const blocker = config.cluster === null ? null : whyNoThreads(services);
   if (blocker !== null) throw new AkasaError("config_invalid", `cluster: not supported here: ${blocker}`);
   const { count: wanted, reason } = shardCountOf(config, services);
@@ -43,7 +61,12 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   if (config.cluster !== null) return startNode({ ...config, cluster: config.cluster }, count, { ...services, logger });
   const certificates = new BrokerCertificates(config, { clock: services.clock ?? systemClock, logger });
   if (count === 1) {
-    const shard = await startShard(config, { ...services, logger: new FaultLogger(logger), certificates });
+    const shard = await startShard(config, {
+      ...services,
+      logger: new FaultLogger(logger),
+      certificates,
+      loadedPlugins,
+    });
     await certificates.start(null);
     return shard;
   }
@@ -66,8 +89,8 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
  * Checks the application's hooks against the configuration. Hook modules are checked once a shard has loaded them.
  * @throws AkasaError `config_invalid`
  */
-export function checkOwnHooks(config: Config, { hooks = [] }: BrokerServices): void {
-  if (config.hooks.length === 0) requireAuthentication(config, [hooks].flat());
+export function checkOwnHooks(config: Config, { hooks = [], plugins = [] }: BrokerServices): void {
+  if (config.hooks.length + config.plugins.length + plugins.length === 0) requireAuthentication(config, [hooks].flat());
 }
 
 /**

@@ -31,7 +31,7 @@ export async function loadHookModules(
       // A reload may load hundreds of rules, so yield to the event loop between modules.
       await nextTurn();
     } catch (error) {
-      const text = `${locationOf(reference, error)}hooks: ${reference.module}: ${reasonOf(error)}`;
+      const text = `${locationOf(reference, error)}hooks: ${reference.module}: ${loadErrorText(error)}`;
       throw new AkasaError("hook_invalid", text, { cause: error });
     }
   }
@@ -43,7 +43,8 @@ function locationOf({ places }: HookReference, error: unknown): string {
   return location === undefined ? "" : `${location}: `;
 }
 
-function reasonOf(error: unknown): string {
+/** Describes an error from importing or calling a user's module. */
+export function loadErrorText(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if ("code" in error && error.code === "ERR_MODULE_NOT_FOUND" && error.message.startsWith("Cannot find package")) {
     return `${error.message}; the path of a file begins with ./, ../ or /`;

@@ -22,5 +22,5 @@ export {
   type TopicRewriteOptions,
   type TopicSchema,
 } from "./builtin-hooks.ts";
-export { type HookReference, loadHookModules } from "./hook-loader.ts";
+export { type HookReference, loadErrorText, loadHookModules } from "./hook-loader.ts";
 export { RuleTrial, type Trial, type TrialStep } from "./rule-trial.ts";

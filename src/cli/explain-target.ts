@@ -9,6 +9,7 @@ export async function predictConfiguredTopic(
   client: TopicPublisher,
 ): Promise<TopicPrediction> {
   const hooks = allHooksOf(config);
+  if (config.plugins.length > 0 && config.hook.enable_publish) return { kind: "unknown" };
   if (hooks.length === 0 || !config.hook.enable_publish) return { kind: "known", topic };
   if (hooks.some(({ module }) => !module.startsWith("akasa:"))) return { kind: "unknown" };
   // Imported here so that other commands start without the hook library.

@@ -39,6 +39,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["pub", async () => (await import("./commands/publish.ts")).addPublish],
     ["sub", async () => (await import("./commands/subscribe.ts")).addSubscribe],
     ["publish", async () => (await import("./commands/publish-by-api.ts")).addPublishByApi],
+    ["request", async () => (await import("./commands/request.ts")).addRequest],
     ["retained", async () => (await import("./commands/retained.ts")).addRetained],
     ["streams", async () => (await import("./commands/streams.ts")).addStreams],
     ["queues", async () => (await import("./commands/queues.ts")).addQueues],
@@ -86,7 +87,10 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["import-mosquitto", async () => (await import("./commands/import-mosquitto.ts")).addImportMosquitto],
     ["import-emqx-rule", async () => (await import("./commands/import-emqx-rule.ts")).addImportEmqxRule],
   ],
-  Other: [["completion", async () => completionOfAll((await import("./commands/completion.ts")).addCompletion)]],
+  Other: [
+    ["plugin", async () => (await import("./commands/plugin.ts")).addPlugin],
+    ["completion", async () => completionOfAll((await import("./commands/completion.ts")).addCompletion)],
+  ],
 };
 
 function startWith(add: (program: Command, signals: BrokerSignals | null) => void, signals: BrokerSignals | null): Add {

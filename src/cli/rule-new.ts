@@ -1,9 +1,7 @@
-import { cpSync, existsSync, readdirSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { type Command, Option } from "commander";
 
-import { AkasaError, withoutSystemEntries } from "../base/mod.ts";
+import { copyTemplate } from "./copy-template.ts";
 
 interface Language {
   /** The build command, run in the project directory. */
@@ -38,8 +36,6 @@ const ruleLanguages = {
   },
 } as const satisfies Readonly<Record<string, Language>>;
 
-const templates = fileURLToPath(new URL("../../templates", import.meta.url));
-
 /** `akasa rule new` */
 export function addRuleNew(rule: Command): void {
   rule
@@ -58,10 +54,7 @@ export function addRuleNew(rule: Command): void {
 
 /** @throws AkasaError `usage` if the folder is not empty */
 function createRule(folder: string, language: keyof typeof ruleLanguages): string {
-  if (existsSync(folder) && withoutSystemEntries(readdirSync(folder)).length > 0) {
-    throw new AkasaError("usage", `${folder}: is not empty; expected a new folder`);
-  }
-  cpSync(join(templates, language), folder, { recursive: true });
+  copyTemplate(language, folder);
   const { build, module, needs } = ruleLanguages[language];
   // Without a name, every rule would be named after its module, which has the same file name in all projects.
   const name = JSON.stringify(

@@ -165,12 +165,13 @@ export interface ConfigInput extends TopLevel {
   readonly sasl_mechanisms: Static<typeof saslMechanisms>;
   readonly authenticators: readonly AuthenticatorConfig[];
   readonly hooks: readonly HookReference[];
+  readonly plugins: readonly HookReference[];
   readonly hook: Values<typeof hookKeys>;
   /** Null: a standalone broker. */
   readonly cluster: ClusterConfig | null;
 }
 
-/** A module of hooks. */
+/** A module of hooks, or a plugin. */
 export interface HookReference {
   /** A path that begins with `./`, `../` or `/`, the name of a package, or `akasa:NAME`. */
   readonly module: string;
@@ -188,7 +189,7 @@ interface ClusterSettings extends Partial<Omit<ClusterConfig, "nodes" | "etcd">>
 
 /** Programmatic configuration: any subset of {@link Config}. Omitted keys get their defaults. */
 export type ConfigSettings = Partial<
-  Omit<ConfigInput, "listeners" | "acme" | "auth" | "acl" | "authenticators" | "hook" | "hooks" | "cluster">
+  Omit<ConfigInput, "listeners" | "acme" | "auth" | "acl" | "authenticators" | "hook" | "hooks" | "plugins" | "cluster">
 > & {
   readonly listeners?: {
     readonly [Name in keyof ListenersConfig]?: Loose<NonNullable<ListenersConfig[Name]>> | null;
@@ -203,6 +204,7 @@ export type ConfigSettings = Partial<
   /** A list is shorthand for `{ nodes }`. */
   readonly cluster?: ClusterSettings | readonly string[] | null;
   readonly hooks?: readonly (string | (Partial<HookReference> & Pick<HookReference, "module">))[];
+  readonly plugins?: readonly (string | (Partial<HookReference> & Pick<HookReference, "module">))[];
 };
 
 /**

@@ -27,7 +27,7 @@ const urlParameters: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** The sections of the configuration whose keys the user names. */
-const freeSections: ReadonlySet<string> = new Set(["hooks", "scram_users", "otlp_headers"]);
+const freeSections: ReadonlySet<string> = new Set(["hooks", "plugins", "scram_users", "otlp_headers"]);
 
 /** Returns every string in a document, with its key. */
 export function stringsIn(value: unknown, key: readonly string[] = []): (readonly [readonly string[], string])[] {

@@ -164,7 +164,8 @@ export function createConfig(settings: ConfigSettings = {}): Config {
 export function completeConfig(config: ChangedConfig): Config {
   const problems = aliasProblems(config);
   if (problems.length > 0) throw invalid("configuration", problems, described);
-  const complete = withImpliedKeys(withDefaults(configSchema, config) as Config, config);
+  const plugins = referencesOf(config, "plugins", process.cwd(), () => undefined);
+  const complete = withImpliedKeys(withDefaults(configSchema, { ...config, plugins }) as Config, config);
   return withMemoryDefaults(withAliases(withManagedFiles(complete), config));
 }
 
@@ -244,16 +245,19 @@ function variableAt(
   return isSwitchedOn ? variableOf(path) : undefined;
 }
 
-/** Removes the source positions from hooks that were loaded from a file, because the schema does not allow them. */
+/** Removes the source positions from loaded hooks and plugins, because the schema does not allow them. */
 function withoutPlaces(settings: ConfigSettings): unknown {
-  const { hooks } = settings;
-  if (!Array.isArray(hooks)) return settings;
-  const written = hooks.map((entry: unknown) => {
-    if (!isMapping(entry)) return entry;
-    const { places: _, ...others } = entry;
-    return others;
-  });
-  return { ...settings, hooks: written };
+  const written: Record<string, unknown> = { ...settings };
+  for (const key of ["hooks", "plugins"]) {
+    const modules = written[key];
+    if (!Array.isArray(modules)) continue;
+    written[key] = modules.map((entry: unknown) => {
+      if (!isMapping(entry)) return entry;
+      const { places: _, ...others } = entry;
+      return others;
+    });
+  }
+  return written;
 }
 
 function problemsOf(given: unknown, use: ConfigUse): Problem[] {
@@ -277,16 +281,26 @@ type PlaceOf = (path: readonly string[]) => string | undefined;
 
 function completed(given: unknown, directory: string, placeOf: PlaceOf): Config {
   const config = structuredClone(withDefaults(configSchema, given)) as ConfigSettings & Config;
-  const hooks = (config.hooks as NonNullable<ConfigSettings["hooks"]>).map((entry, index) => {
-    const reference = typeof entry === "string" ? { module: entry } : entry;
-    const places = placesOf(reference.options ?? {}, ["hooks", String(index)], placeOf);
-    return { options: {}, from: directory, ...reference, ...(places === null ? {} : { places }) };
-  });
+  const hooks = referencesOf(config, "hooks", directory, placeOf);
+  const plugins = referencesOf(config, "plugins", directory, placeOf);
   const flows_dir = config.flows_dir === null ? null : resolve(directory, config.flows_dir);
   const rules_dir = config.rules_dir === null ? null : resolve(directory, config.rules_dir);
-  const withFiles = withManagedFiles(withAnonymousFile({ ...config, hooks, flows_dir, rules_dir }, given));
+  const withFiles = withManagedFiles(withAnonymousFile({ ...config, hooks, plugins, flows_dir, rules_dir }, given));
   const sized = withBufferDefaults(withFiles, isMapping(given) ? given : {});
   return deepFreeze(withAliases(withImpliedKeys(withMemoryDefaults(sized), given), given)) as Config;
+}
+
+function referencesOf(
+  config: ConfigSettings,
+  key: "hooks" | "plugins",
+  from: string,
+  placeOf: PlaceOf,
+): Config["hooks"] {
+  return (config[key] ?? []).map((entry, index) => {
+    const reference = typeof entry === "string" ? { module: entry } : entry;
+    const places = placesOf(reference.options ?? {}, [key, String(index)], placeOf);
+    return { options: {}, from, ...reference, ...(places === null ? {} : { places }) };
+  });
 }
 
 function placesOf(options: object, path: readonly string[], placeOf: PlaceOf): Record<string, string> | null {

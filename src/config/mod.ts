@@ -111,5 +111,5 @@ export { expectation } from "./expectation.ts";
 export { dotted } from "./problem.ts";
 export { chapters, configSchema } from "./schema.ts";
 export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.ts";
-export { keyPaths } from "./validate.ts";
+export { keyPaths, schemaProblems } from "./validate.ts";
 export { withPathsRelativeTo } from "./relative-paths.ts";

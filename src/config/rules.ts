@@ -178,7 +178,7 @@ function accessProblems(acl: RulesConfig, path: readonly string[]): Problem[] {
 
 function authenticationProblems(config: Config, given: unknown, use: ConfigUse): Problem[] {
   // The broker checks at startup that one of the hooks authenticates.
-  const mayHaveHook = use === "embedded" || config.hooks.length > 0;
+  const mayHaveHook = use === "embedded" || config.hooks.length > 0 || config.plugins.length > 0;
   if (config.auth.enable && !mayHaveHook && namedAuthenticators(config).length === 0) {
     const message = "expected a file, because auth.enable is true (or set auth.enable: false to let everyone connect)";
     return [{ path: ["auth", "password_file"], message }];

@@ -206,6 +206,19 @@ export const chapters: readonly Chapter[] = [
   { title: "Process", keys: processKeys },
   { title: "Cluster", keys: { cluster } },
   { title: "Hooks", keys: { hooks: hookModules, hook: section("How hooks are called.", hookKeys) } },
+  {
+    title: "Plugins",
+    keys: {
+      plugins: {
+        ...hookModules,
+        expects: "a list of modules: each a path (./my-plugin.ts), a package, or { module, options }",
+        description: [
+          "Plugins, started in this order: a path that begins with `./`, relative to this file, or a package.",
+          "`{ module, options }` passes options. Plugins are trusted code. SIGHUP reloads them.",
+        ],
+      },
+    },
+  },
   { title: "Ignored keys of the Rust original", keys: unusedKeys },
 ];
 

@@ -100,7 +100,7 @@ export class ConfigReload implements ConfigControl {
     this.#current = renewedConfig(started.config, config);
     setLevel(config.log_level);
     try {
-      await broker.reloadHooks(config.hooks);
+      await broker.reloadHooks(config.hooks, config.plugins);
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
       throw new AkasaError("hook_invalid", message, { cause: error });

@@ -2,6 +2,8 @@
  * Flows move messages between the broker and databases, files and other servers. A flow is an in-process client with a
  * persistent session, which acknowledges a message once the sink has stored it.
  */
+import type * as suite from "./suite/delivery-contract.ts";
+
 export { checkFlowChange, type FlowChange } from "./host/change-flow.ts";
 export { letsClientChooseTopic } from "./definition/client-chosen-topic.ts";
 export type { DeadLetter } from "./host/dead-letters.ts";
@@ -44,3 +46,9 @@ export type { Row } from "./driver.ts";
 export { FlowSteps } from "./steps/flow-steps.ts";
 export { completeSettings, expressionsOf, openDriver, type SinkType } from "./sinks/mod.ts";
 export { topicFilterOf } from "./definition/stream-address.ts";
+export { registerSink } from "./sinks/mod.ts";
+
+/** Imports the contract tests for the sinks of plugins. */
+export function loadSinkSuite(): Promise<typeof suite> {
+  return import("./suite/delivery-contract.ts");
+}

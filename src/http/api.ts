@@ -4,6 +4,7 @@ import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from
 import { Type } from "typebox";
 import { defaultValuesMax, type LogFeed, type Logger, randomToken, AkasaError } from "../base/mod.ts";
 import type { Broker } from "../broker/mod.ts";
+import { RequestError } from "../plugins/mod.ts";
 import { AllowedMethods } from "./allowed-methods.ts";
 import { ApiAccess, type AccessDependencies } from "./auth/api-access.ts";
 import { apiDocument } from "./document/api-document.ts";
@@ -41,7 +42,7 @@ import { waitingMessage } from "./schemas/message-schema.ts";
 import { addMetricRoutes } from "./routes/metric-routes.ts";
 import { addNodeRoutes } from "./routes/node-routes.ts";
 import { PasswordTests } from "./auth/password-tests.ts";
-import { Problem, type ProblemKind, problemKinds } from "./problem.ts";
+import { Problem, type ProblemKind, problemKinds, wrongField } from "./problem.ts";
 import { addRateRoutes } from "./routes/rate-routes.ts";
 import { addRetainedRoutes } from "./routes/retained-routes.ts";
 import { documentRole } from "./auth/route-role.ts";
@@ -59,6 +60,8 @@ import { addUserRoutes } from "./routes/user-routes.ts";
 import { addTenantParameter, checkTenantActive, checkTenantParameter } from "./auth/tenant-scope.ts";
 import { addTenantChangeRoutes } from "./routes/tenant-change-routes.ts";
 import { addTenantRoutes } from "./routes/tenant-routes.ts";
+import { addPluginRoutes } from "./routes/plugin-routes.ts";
+import { addRequestRoute } from "./routes/request-route.ts";
 
 /** Dependencies of the API under /api/v1. */
 export interface ApiDependencies extends Omit<AccessDependencies, "audit"> {
@@ -161,6 +164,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addClientProblemRoutes(api, broker);
       addOfflineSessionRoutes(api, broker, clock);
       addMessageRoutes(api, broker, clock);
+      addRequestRoute(api, broker);
       addFlowRoutes(api, broker);
       await api.register((part) => addRuleRoutes(part, broker, control));
       await api.register((part) => addFlowFileRoutes(part, broker));
@@ -202,6 +206,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       api.addHook("onClose", async () => history.stop());
       addMetricRoutes(api, history, clock);
       addLogRoutes(api, log);
+      addPluginRoutes(api, broker.plugins?.host);
     },
     { prefix: "/api/v1" },
   );
@@ -309,6 +314,7 @@ async function sendProblem(problem: Problem, reply: FastifyReply): Promise<Fasti
 /** @param types the content types that the route accepts */
 function problemOf(error: unknown, logger: Logger, types: readonly string[] = ["application/json"]): Problem {
   if (error instanceof Problem) return error;
+  if (error instanceof RequestError) return wrongField(`body.${error.field}`, error.expected);
   if (error instanceof AkasaError) return problemOfOperationalError(error);
   const { statusCode = 500, validation, validationContext, message } = error as FastifyError;
   if (validation !== undefined) {

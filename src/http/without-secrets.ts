@@ -1,17 +1,28 @@
 import { type Config, configSchema, isMapping, itemOf, type KeySchema } from "../config/mod.ts";
+import type { LoadedPlugin } from "../plugins/mod.ts";
 
 const hidden = "***";
 
 /**
  * Returns the configuration with `***` in place of possible secrets: keys marked as secret, `scram_users`, options of
- * third-party modules, and credentials in URLs.
+ * third-party hook modules, plugin options that are secret or unknown, and credentials in URLs.
  */
-export function withoutSecrets(config: Config): Readonly<Record<string, unknown>> {
-  const { scram_users: users, hooks, ...others } = config;
+export function withoutSecrets(
+  config: Config,
+  loaded: readonly LoadedPlugin[] = [],
+): Readonly<Record<string, unknown>> {
+  const { scram_users: users, hooks, plugins, ...others } = config;
   const shown = shownBy(configSchema, others) as Record<string, unknown>;
   return {
     ...shown,
     scram_users: Object.fromEntries(Object.keys(users).map((name) => [name, hidden])),
+    plugins: plugins.map(({ module, options }) => {
+      const schemas = loaded.find(({ reference }) => reference?.module === module)?.plugin.options ?? {};
+      const entries = Object.entries(options).map(
+        ([name, value]) => [name, Object.hasOwn(schemas, name) ? shownBy(schemas[name], value) : hidden] as const,
+      );
+      return { module, options: Object.fromEntries(entries) };
+    }),
     hooks: hooks.map(({ module, options }) => {
       const isOwn = module.startsWith("akasa:");
       return {

@@ -5,6 +5,7 @@ import type { ClientConflicts } from "./client-conflicts.ts";
 import type { StreamOperations } from "./streams/stream-operations.ts";
 import type { DeletedData, TenantStep } from "./tenant-change-args.ts";
 import type { Watches } from "./watches.ts";
+import type { Commands } from "./commands.ts";
 
 /** The shard that an operation runs on. */
 export interface OperationShard {
@@ -23,6 +24,8 @@ export interface OperationShard {
   readonly conflicts: ClientConflicts;
   /** Runs a step of a change to a tenant on all shards. */
   readonly callTenantStep: (step: TenantStep) => Promise<readonly DeletedData[] | null>;
+  /** The commands of device calls, loaded on first use. */
+  readonly commands: () => Promise<Commands>;
   /** Live event watches, loaded on first use. */
   readonly watches: () => Promise<Watches>;
   /**
@@ -114,16 +117,25 @@ export function onAllShards<Args, Part, Result>(
 
 /** Repeats a call that no shard has handled, because the flow may have been moving between two nodes. */
 async function followFlow<Args, Result>(shards: Shards<Args, Result | null>, args: Args): Promise<Result | null> {
+  const result = await firstResultOr<Args, Result | undefined>(undefined, shards, args);
+  // A call that has timed out may have taken effect.
+  if (result !== null || shards.count === 1) return result ?? null;
+  return (await shards.flowsSettled()) ? firstResult(shards, args) : null;
+}
+
+/** Returns the result of the shard that handles the call, or `unknown` if a shard that may have done so is silent. */
+export async function firstResultOr<Args, Result>(
+  unknown: NoInfer<Result>,
+  shards: Shards<Args, Result | null>,
+  args: Args,
+): Promise<Result | null> {
   let timeouts = 0;
   const at: typeof shards.at = async (...call) => {
     const result = await shards.at(...call);
     if (result === undefined) timeouts++;
     return result;
   };
-  const result = await firstResult({ ...shards, at }, args);
-  // A call that has timed out may have taken effect.
-  if (result !== null || shards.count === 1 || timeouts > 0) return result;
-  return (await shards.flowsSettled()) ? firstResult(shards, args) : null;
+  return (await firstResult({ ...shards, at }, args)) ?? (timeouts > 0 ? unknown : null);
 }
 
 async function firstResult<Args, Result>(shards: Shards<Args, Result | null>, args: Args): Promise<Result | null> {

@@ -124,11 +124,17 @@ async function isInTime(ready: Promise<void>, loop: Loop): Promise<boolean> {
 }
 
 /** Returns why a topic exceeds the limits, or null. Reserved topics are exempt. */
-function limitOf(router: Router, topic: Topic): string | null {
+export function limitOf(router: Router, topic: Topic): string | null {
   return topic.isReserved ? null : (router.refusalOf(topic)?.reason ?? null);
 }
 
-function publicationOf(message: OutgoingMessage, topic: Topic, now: number, dispatcher: Dispatcher): Publication {
+/** @throws TypeError if the message is invalid */
+export function publicationOf(
+  message: OutgoingMessage,
+  topic: Topic,
+  now: number,
+  dispatcher: Dispatcher,
+): Publication {
   const { payload = "", qos = 0, retain = false, properties = noProperties, publisherId = "" } = message;
   if (![0, 1, 2].includes(qos)) throw new TypeError(`not a QoS: ${String(qos)}`);
   const { userName = publisherId === "" ? "" : null } = message;

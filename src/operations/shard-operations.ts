@@ -8,6 +8,7 @@ import { StepTimes } from "./step-times.ts";
 import type { StreamOperations } from "./streams/stream-operations.ts";
 import { type CallOperation, operationOf, type OperationName } from "./table.ts";
 import type { Watches } from "./watches.ts";
+import type { Commands } from "./commands.ts";
 
 /** Request/response calls between shards. */
 export interface ShardCalls {
@@ -55,6 +56,9 @@ export class ShardOperations implements OperationShard {
   openFlows: OperationShard["openFlows"] = () => Promise.resolve(this.flows);
   onFlowAssignment: OperationShard["onFlowAssignment"] = null;
   streams: OperationShard["streams"] = () => Promise.resolve(null);
+  readonly commands: () => Promise<Commands> = () =>
+    (this.#commands ??= import("./commands.ts").then(({ Commands }) => new Commands(this)));
+  #commands: Promise<Commands> | null = null;
   readonly watches: () => Promise<Watches> = () => (this.#watches ??= this.#openWatches());
   #watches: Promise<Watches> | null = null;
   readonly streamOperations: () => Promise<StreamOperations> = () =>

@@ -85,6 +85,7 @@ import {
 } from "./failures.ts";
 import { joinSamples, type SampleArgs, sampleMessages, sampleMillisecondsMax } from "./samples.ts";
 import {
+  firstResultOr,
   onAllShards,
   onAnyShard,
   onClientsShard,
@@ -212,6 +213,7 @@ import {
 } from "./watch-args.ts";
 import { type TenantOperations, tenantOperations } from "./tenant-lifecycle.ts";
 import { joinTenants, listTenants, routedTopicOf, type TenantArgs, type TenantReport } from "./tenants.ts";
+import type { CommandArgs, CommandOutcome, Reachability } from "./commands.ts";
 
 /**
  * The operations on a running broker, with their argument and result types. Embedding applications, hooks, the HTTP API
@@ -268,6 +270,10 @@ export interface Operations extends TenantOperations {
   readonly subscribers: Listing<SubscribersArgs, SubscriberReport>;
   /** Checks whether a client, application or hook subscribes to a topic. Also true if a shard does not respond. */
   readonly hasSubscribers: Operation<{ readonly topic: string } & TenantArgs, boolean, boolean>;
+  /** The state of a topic's most reachable subscriber. */
+  readonly reachability: Operation<{ readonly topic: string } & TenantArgs, Reachability, Reachability>;
+  /** Sends a message to a single client. Returns null if the client has no session. */
+  readonly sendCommand: Single<CommandArgs, CommandOutcome | null>;
   /** Explains whether a client would receive a message. Returns null if the client has no session. */
   readonly explainDelivery: Single<DeliveryArgs, DeliveryExplanation | null>;
   /** Explains whether a client may connect, publish or subscribe. Returns null if the broker has stopped. */
@@ -487,6 +493,20 @@ const operations: Operations = {
   ),
   subscribers: inPages(listSubscribers),
   hasSubscribers: onAllShards(true, hasSubscribers, (parts, missing) => missing > 0 || parts.includes(true)),
+  reachability: onAllShards(
+    "online",
+    async (shard, args) => (await shard.commands()).reachability(args),
+    (parts, missing): Reachability =>
+      missing > 0
+        ? "online"
+        : ((["online", "offline", "denied"] as const).find((state) => parts.includes(state)) ?? "noSubscriber"),
+  ),
+  sendCommand: {
+    otherwise: "timedOut",
+    run: async (shard, args) => (await shard.commands()).send(args),
+    spread: (shards, args) => firstResultOr("timedOut", shards, args),
+    answerMilliseconds: 70_000,
+  },
   // Both are loaded on first use.
   explainDelivery: onClientsShard((shard, args: DeliveryArgs) => {
     // An invalid topic throws synchronously.

@@ -6,7 +6,7 @@ import type { StoreView } from "../store/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
 import { warnOfUnboundIssuers } from "./listener-limits.ts";
-import { loadModules } from "./hook-set.ts";
+import { loadModules, openPlugins, pluginHooks } from "./hook-set.ts";
 import { Authenticators, type ReconnectReport } from "./authenticators.ts";
 import { requireAuthentication } from "./require-authentication.ts";
 import type { AssumedClient, OfflineAccess } from "./offline-access.ts";
@@ -46,6 +46,7 @@ export async function problemsInFiles(
       return checkTlsFiles({ ...tls, ticketSecret: null }, { ...services, name });
     }),
     () => typeof config.acme?.ca_file === "string" && readPemFile(config.acme.ca_file),
+    async () => modules.push(...(await pluginHooks(await openPlugins(config.plugins)))),
     ...allHooksOf(config).map((module) => async () => modules.push(...(await loadModules([module])))),
     () =>
       problems.length === 0 &&

@@ -14,6 +14,7 @@ import {
   stopHooks,
   updateHooks,
 } from "../hooks/mod.ts";
+import { type LoadedPlugin, pluginLoader, type PluginUse } from "../plugins/mod.ts";
 
 /** Returns the limits for asynchronous hooks. */
 export function hookLimitsOf({ hook }: Config): HookLimits {
@@ -37,6 +38,23 @@ export async function loadModules(references: readonly HookReference[]): Promise
   return loadHookModules(references, randomToken());
 }
 
+/** Loads plugins, and registers their sinks on this thread. */
+export async function openPlugins(
+  references: readonly HookReference[],
+  own: readonly PluginUse[] = [],
+): Promise<readonly LoadedPlugin[]> {
+  if (references.length + own.length === 0) return [];
+  const { loadPlugins, registerSinks } = await pluginLoader();
+  const plugins = await loadPlugins(references, own);
+  await registerSinks(plugins);
+  return plugins;
+}
+
+/** Creates the hooks of plugins. */
+export async function pluginHooks(plugins: readonly LoadedPlugin[]): Promise<readonly HookModule[]> {
+  return plugins.length === 0 ? [] : (await pluginLoader()).hooksOf(plugins);
+}
+
 /** An invalid rule prevents the start, because the broker would otherwise accept messages that the rule refuses. */
 async function loadRules(directory: string | null): Promise<ReadonlyMap<string, HookModule>> {
   const files = ruleFilesIn(directory);
@@ -47,10 +65,11 @@ async function loadRules(directory: string | null): Promise<ReadonlyMap<string, 
 /** The hooks of one shard: the configured modules, the rules in `rules_dir`, and the embedding application's hooks. */
 export class HookSet {
   readonly #runner: HookRunner;
-  readonly #own: readonly HookModule[];
+  #own: readonly HookModule[];
   readonly #logger: Logger;
   readonly #onLoaded: () => void;
   #references: readonly HookReference[] = [];
+  #plugins: readonly HookReference[] = [];
   #configured: readonly HookModule[] = [];
   #rulesDirectory: string | null = null;
   /** The rules in the directory, by path. Each rule watches its own file for changes. */
@@ -73,9 +92,16 @@ export class HookSet {
     }));
   }
 
-  async start({ hooks, rules_dir }: Pick<Config, "hooks" | "rules_dir">, clock: Clock): Promise<void> {
+  async start(
+    { hooks, rules_dir }: Pick<Config, "hooks" | "rules_dir">,
+    clock: Clock,
+    plugins: readonly LoadedPlugin[] = [],
+  ): Promise<void> {
     this.#references = hooks;
-    this.#configured = await loadModules(hooks);
+    this.#plugins = plugins.flatMap(({ reference }) => reference ?? []);
+    const ofPlugins = await pluginHooks(plugins.filter(({ reference }) => reference !== null));
+    this.#configured = [...(await loadModules(hooks)), ...ofPlugins];
+    this.#own = [...(await pluginHooks(plugins.filter(({ reference }) => reference === null))), ...this.#own];
     this.#rules = await loadRules(rules_dir);
     const modules = [...this.#configured, ...this.#rules.values(), ...this.#own];
     this.#warnOfSwitches(modules);
@@ -123,8 +149,11 @@ export class HookSet {
   }
 
   /** Reloads the modules. The embedding application's hooks cannot be reloaded and stay in place. */
-  reload(references: readonly HookReference[] = this.#references): Promise<void> {
-    const reloaded = this.#last.then(() => this.#reload(references));
+  reload(
+    references: readonly HookReference[] = this.#references,
+    plugins: readonly HookReference[] = this.#plugins,
+  ): Promise<void> {
+    const reloaded = this.#last.then(() => this.#reload(references, plugins));
     this.#last = reloaded.catch(() => {});
     return reloaded;
   }
@@ -146,10 +175,12 @@ export class HookSet {
     }
   }
 
-  async #reload(references: readonly HookReference[]): Promise<void> {
-    const modules = await loadModules(references);
+  async #reload(references: readonly HookReference[], plugins: readonly HookReference[]): Promise<void> {
+    const loaded = plugins.length === 0 ? [] : await (await pluginLoader()).loadPlugins(plugins);
+    const modules = [...(await loadModules(references)), ...(await pluginHooks(loaded))];
     await replaceHooks(this.#runner, modules, [...this.#rules.values(), ...this.#own]);
     this.#references = references;
+    this.#plugins = plugins;
     this.#configured = modules;
     this.#warnOfSwitches(modules);
     this.#onLoaded();

@@ -1,8 +1,9 @@
+import type { MessagePort } from "node:worker_threads";
 import type { RuleAuthorizer } from "../access/mod.ts";
 import { AkasaError, type Clock, type Fault, FaultLogger, type Logger } from "../base/mod.ts";
 import { type AcmeFiles, type ClientListener, clientListeners, type Config, tlsConfigOf } from "../config/mod.ts";
 import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
-import type { Transport } from "../transport/mod.ts";
+import { MemoryListener, servePort, type Transport } from "../transport/mod.ts";
 import { openFileMarks } from "../listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
@@ -173,6 +174,30 @@ export class ListenerSet {
       if (this.#attached.delete(client)) void this.#remove({ client, open });
     };
     return { name, handleUpgrade: open.handleUpgrade, detach, [Symbol.dispose]: detach };
+  }
+
+  /** Serves an in-process client. Its listener opens on first use, with the broker's global settings. */
+  acceptPort(port: MessagePort, name: string, address: string): Promise<void> {
+    return this.#serialize(async () => {
+      if (this.#closed || this.#config === null) return port.close();
+      const known = this.#entries.get(name)?.open.listener;
+      const listener = known instanceof MemoryListener ? known : await this.#openInMemory(name, this.#config);
+      const peer = listener.connect(address);
+      return peer === null ? port.close() : servePort(port, peer);
+    });
+  }
+
+  async #openInMemory(name: string, config: Config): Promise<MemoryListener> {
+    const client = attachedListenerOf(config, { name }, [...this.#entries.keys()]);
+    const { listener } = await this.#openWith(client, config, async ({ turn, accept, gate }) => ({
+      name,
+      listener: new MemoryListener(turn, accept),
+      counters: gate.counters,
+      certificates: () => [],
+      reload: () => Promise.resolve(),
+    }));
+    this.#attached.add(client);
+    return listener;
   }
 
   async #remove({ client: { name }, open }: Entry): Promise<void> {

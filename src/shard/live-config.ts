@@ -66,6 +66,7 @@ const otherKeys: readonly (keyof Config)[] = [
   "streams",
   "queues",
   "hooks",
+  "plugins",
   "log_level",
 ];
 

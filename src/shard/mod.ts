@@ -69,3 +69,4 @@ export {
   type WebSocketAttachment,
   type WebSocketSettings,
 } from "./websocket-attachment.ts";
+export { openPlugins } from "./hook-set.ts";

@@ -92,7 +92,7 @@ async function identify(
 ): Promise<{ readonly verdict: Verdict; readonly doubt: string | null }> {
   const unknown: Verdict = { kind: "unknown" };
   // A hook may accept a client that no authenticator knows.
-  const checksLogin = isConnecting && config.hooks.length === 0;
+  const checksLogin = isConnecting && config.hooks.length === 0 && config.plugins.length === 0;
   const needsLookup = config.auth.enable && (userName !== null || checksLogin);
   if (password === null && !needsLookup) return { verdict: unknown, doubt: null };
   let authenticators: Authenticators;

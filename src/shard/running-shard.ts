@@ -16,6 +16,8 @@ import type { OpenListener } from "./open-listeners.ts";
 import type { StreamsLoader } from "./open-streams.ts";
 import { countQueued, noneQueued } from "./queued-totals.ts";
 import { readShard, type ShardDependencies } from "./read-shard.ts";
+import type { Logger } from "../base/mod.ts";
+import { NodePlugins } from "../plugins/mod.ts";
 
 /** The components of a {@link RunningShard}. */
 export interface RunningShardDependencies {
@@ -25,7 +27,8 @@ export interface RunningShardDependencies {
   readonly lifetime: Lifetime;
   readonly sources: ShardDependencies;
   readonly listeners: readonly OpenListener[];
-  readonly listenerSet: Pick<ListenerSet, "suspend" | "resume">;
+  readonly listenerSet: Pick<ListenerSet, "suspend" | "resume" | "acceptPort">;
+  readonly logger: Logger;
   readonly choice: TransportChoice;
   readonly hooks: HookRunner;
   readonly hookSet: HookSet;
@@ -41,6 +44,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly nodeId: string;
   readonly call: CallOperation;
   readonly transport: Broker["transport"];
+  readonly plugins: NodePlugins;
   readonly cluster = null;
   readonly changeCluster: Broker["changeCluster"] = noCluster;
   readonly changeClusterBans: Broker["changeClusterBans"] = noCluster;
@@ -50,10 +54,11 @@ export class RunningShard extends BrokerMethods implements OneShard {
 
   constructor(dependencies: RunningShardDependencies) {
     super();
-    const { actions, choice } = dependencies;
+    const { actions, choice, sources, logger } = dependencies;
     this.#dependencies = dependencies;
     this.nodeId = actions.nodeId;
     this.call = actions.call;
+    this.plugins = new NodePlugins({ broker: this, clock: sources.clock, logger, accept: this.acceptPort });
     this.transport = { name: choice.name, wanted: choice.wanted, reason: choice.reason };
   }
 
@@ -63,7 +68,9 @@ export class RunningShard extends BrokerMethods implements OneShard {
 
   get listeners(): readonly BrokerListener[] {
     const { listeners } = this.#dependencies;
-    return listeners.map(({ name, listener }) => ({ name, address: listener.address, port: listener.port }));
+    return listeners
+      .filter(({ listener }) => listener.address !== "memory")
+      .map(({ name, listener }) => ({ name, address: listener.address, port: listener.port }));
   }
 
   drain(): boolean {
@@ -118,7 +125,16 @@ export class RunningShard extends BrokerMethods implements OneShard {
     [Symbol.dispose]: this.#dependencies.hooks.listen(point, (event) => listener(eventData(point, event))),
   });
 
-  readonly reloadHooks: Broker["reloadHooks"] = (modules) => this.#dependencies.hookSet.reload(modules);
+  readonly reloadHooks: Broker["reloadHooks"] = (modules, plugins) => {
+    const { hookSet, sources } = this.#dependencies;
+    const reload = (): Promise<void> => hookSet.reload(modules, plugins);
+    // With several shards, the supervisor runs the services.
+    return sources.shard.mesh === null ? this.plugins.reload(plugins, reload) : reload();
+  };
+
+  readonly request: Broker["request"] = (request) => this.plugins.request(request);
+
+  readonly acceptPort: OneShard["acceptPort"] = (...args) => this.#dependencies.listenerSet.acceptPort(...args);
 
   readonly reload: Broker["reload"] = async () => {
     const { listeners, reloadFiles, sources } = this.#dependencies;
@@ -126,7 +142,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
     sources.shard.context.rechecks?.sourcesSettled();
   };
 
-  readonly stop: Broker["stop"] = () => this.#dependencies.lifetime.end();
+  readonly stop: Broker["stop"] = () => this.plugins.stop(() => this.#dependencies.lifetime.end());
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { MessagePort } from "node:worker_threads";
 import { RuleAuthorizer } from "../access/mod.ts";
 import {
   type Clock,
@@ -29,7 +30,7 @@ import { Authenticators } from "./authenticators.ts";
 import type { BanChange } from "./ban-change.ts";
 import type { OperatorBans } from "./kept-bans.ts";
 import type { ShardNode } from "./cluster-flows.ts";
-import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
+import { disabledPoints, hookLimitsOf, HookSet, openPlugins } from "./hook-set.ts";
 import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
 import type {
   ClusterAddresses,
@@ -71,6 +72,7 @@ import { formatFile, StoreTime } from "../store/mod.ts";
 import { Shard } from "./shard.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./websocket-attachment.ts";
+import type { DeviceRequest, DeviceResponse, LoadedPlugin, NodePlugins, PluginUse } from "../plugins/mod.ts";
 
 /** Optional dependencies of a broker. */
 export interface BrokerServices {
@@ -82,6 +84,8 @@ export interface BrokerServices {
   readonly random?: Random;
   /** The embedding application's hooks. They run after the configured hook modules. */
   readonly hooks?: Hooks | readonly Hooks[];
+  /** The embedding application's plugins. They start after the configured plugins, and are never reloaded. */
+  readonly plugins?: readonly PluginUse[];
   /**
    * Called when this node has been removed from its cluster; must stop the broker. Default: the broker stops itself.
    */
@@ -97,6 +101,8 @@ export interface BrokerServices {
 export interface OneShardDependencies extends BrokerServices {
   /** The link to the broker's other shards. Default: this is the only shard. */
   readonly carrier?: Carrier;
+  /** Default: the shard loads the configured plugins. */
+  readonly loadedPlugins?: readonly LoadedPlugin[];
   /** Shards in this process. Default: `config.shards`, which is the number of slots. */
   readonly localShards?: number;
   /** Absent if this is one of several shards, whose supervisor has it. */
@@ -191,10 +197,18 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
   on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable;
   /**
    * Reloads the hook modules, or replaces them with `modules`. The new modules start before the old ones stop, so no
-   * packet is lost. The embedding application's hooks stay in place.
-   * @throws AkasaError `hook_invalid`; the previous hooks stay active
+   * packet is lost. The embedding application's hooks stay in place. Also reloads the configured plugins, or replaces
+   * them with `plugins`.
+   * @throws AkasaError `hook_invalid`, or `config_invalid` for a plugin; the previous versions stay active
    */
-  reloadHooks(modules?: readonly HookReference[]): Promise<void>;
+  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void>;
+  /**
+   * Sends a command to a device, and waits for its reply or acknowledgement.
+   * @throws AkasaError `usage` for an invalid request
+   */
+  request(request: DeviceRequest): Promise<DeviceResponse>;
+  /** @internal For the HTTP API and telemetry. */
+  readonly plugins?: NodePlugins | undefined;
   /**
    * Reloads changed files immediately instead of at the next poll: users, keys, access rules, and TLS certificates,
    * keys, CAs and revocation lists. An invalid file is logged, and its previous content stays in use.
@@ -214,6 +228,8 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
 
 /** One shard, as its supervisor sees it. */
 export interface OneShard extends Broker {
+  /** Serves the MQTT connection of a plugin's in-process client. */
+  acceptPort(port: MessagePort, listener: string, address: string): Promise<void>;
   /** Like {@link Broker.read}, but reports zero queue totals, which would require visiting every session. */
   readCounters(): Promise<BrokerStats>;
   /** Replaces the cluster's bans: see {@link OneShardDependencies.clusterBans}. */
@@ -296,6 +312,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     bans?.close();
   };
   try {
+    const plugins = services.loadedPlugins ?? (await openPlugins(config.plugins));
     await openClientEvents(config, shard);
     bans = await openBans(config, shard, { clock, logger });
     await bans?.setOfCluster(services.clusterBans ?? "");
@@ -304,16 +321,11 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await restoreShard(shard, journal, logger);
     await streams.start(config);
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
-    await hookSet.start(config, clock);
+    await hookSet.start(config, clock, plugins);
     hooksStarted(hooks);
     const allHooks = hooks.modules.map((module) => module.hooks);
     requireAuthentication(config, allHooks);
-    if (warns) {
-      warnOfUnboundIssuers(config, logger);
-      await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
-        // The flows report an unreadable folder themselves, and it does not prevent the start.
-      });
-    }
+    if (warns) await warnOfConfig(config, hooks, logger);
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
     if (opened !== null) await listenerSet.start(opened, config);
     // After the listeners, which know the revoked certificates.
@@ -353,7 +365,14 @@ export async function startShard(config: Config, services: OneShardDependencies 
   };
   const parts = { actions, lifetime, sources, listeners, listenerSet, choice, hooks, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
-  return new RunningShard({ ...parts, certificates, applyConfig, reloadFiles, attachWebSocket });
+  return new RunningShard({ ...parts, logger, certificates, applyConfig, reloadFiles, attachWebSocket });
+}
+
+async function warnOfConfig(config: Config, hooks: HookRunner, logger: Logger): Promise<void> {
+  warnOfUnboundIssuers(config, logger);
+  await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
+    // The flows report an unreadable folder themselves, and it does not prevent the start.
+  });
 }
 
 /** Loads the mesh, which a broker with a single shard does not need. */

@@ -48,14 +48,16 @@ export class BrokerReader {
     const { broker, build, listener, faults } = this.#dependencies;
     const stats = await broker.read();
     const { gauges } = stats;
+    const plugins = broker.plugins?.host?.read();
     const own = listener?.() ?? null;
     return {
       ...stats,
       gauges: {
         ...gauges,
         listeners: own === null ? gauges.listeners : [...gauges.listeners, own],
-        faults: [...(gauges.faults ?? []), ...(faults?.() ?? [])],
+        faults: [...(gauges.faults ?? []), ...(faults?.() ?? []), ...(plugins?.faults ?? [])],
       },
+      pluginMetrics: plugins?.metrics ?? [],
       memory: process.memoryUsage(),
       cpu: process.cpuUsage(),
       processStart: performance.timeOrigin / 1000,

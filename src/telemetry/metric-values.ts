@@ -34,6 +34,7 @@ export function metricValues(reading: Reading): MetricValues {
     if (typeof value === "number") values[name] = value;
     else for (const sample of value) values[`${name}{${labelText(sample.labels)}}`] = sample.value;
   }
+  for (const { name, value } of reading.pluginMetrics ?? []) values[name] = value;
   return values;
 }
 

@@ -53,6 +53,7 @@ export class Metrics {
   readonly #sources: MetricsDependencies;
   readonly #update: ((reading: Reading) => void)[];
   readonly #observers: readonly { stop(): void }[];
+  #ofPlugins: readonly ReadMetric[] = [];
   #scraping: Promise<string> | null = null;
 
   constructor(sources: MetricsDependencies) {
@@ -81,10 +82,9 @@ export class Metrics {
 
   /** Returns the metrics as structured values. */
   async values(): Promise<FamilyValues[]> {
-    const reading = await this.#sources.read();
-    for (const update of this.#update) update(reading);
+    await this.#refresh();
     const all = new Map((await this.#registry.getMetricsAsJSON()).map(({ name, values }) => [name, values]));
-    return metricChapters.flatMap(({ metrics }) =>
+    return [...metricChapters, { metrics: this.#ofPlugins }].flatMap(({ metrics }) =>
       metrics.map(({ name, help, unit, type }) => ({
         name,
         help,
@@ -100,9 +100,24 @@ export class Metrics {
     for (const observer of this.#observers) observer.stop();
   }
 
-  async #scrape(): Promise<string> {
+  async #refresh(): Promise<void> {
     const reading = await this.#sources.read();
     for (const update of this.#update) update(reading);
+    // A reload can add and remove the metrics of plugins.
+    for (const { name } of this.#ofPlugins) this.#registry.removeSingleMetric(name);
+    this.#ofPlugins = (reading.pluginMetrics ?? []).map(({ name, type, help, value }) => ({
+      name,
+      type,
+      help,
+      unit: "",
+      labels: {},
+      read: () => value,
+    }));
+    for (const metric of this.#ofPlugins) register(metric, this.#registry)(reading);
+  }
+
+  async #scrape(): Promise<string> {
+    await this.#refresh();
     return this.#registry.metrics();
   }
 }

@@ -1,5 +1,6 @@
 import type { Broker, BrokerStats, CertificateStats } from "../broker/mod.ts";
 import type { CurrentProblem } from "./problems/tracker.ts";
+import type { PluginMetricValue } from "../plugins/mod.ts";
 
 /** All values that one scrape reports. */
 export interface Reading extends Snapshot {
@@ -11,6 +12,7 @@ export interface Reading extends Snapshot {
 
 /** The state of a broker and its process at one moment. */
 export interface Snapshot extends BrokerStats {
+  readonly pluginMetrics?: readonly PluginMetricValue[];
   readonly certificates?: CertificateStats;
   readonly memory: NodeJS.MemoryUsage;
   /** CPU time since process start, in microseconds. */

@@ -82,7 +82,8 @@ export class ShardThread {
   }
 
   send(message: ToThread): void {
-    this.worker.postMessage(message);
+    const ports = message.kind === "call" && message.name === "acceptPort" ? [message.words[0] as Transferable] : [];
+    this.worker.postMessage(message, ports);
   }
 
   /**

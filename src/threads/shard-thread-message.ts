@@ -44,8 +44,9 @@ export interface ThreadCalls {
   drain(): Promise<boolean>;
   moveClients(step: DrainStep | null): Promise<DrainProgress>;
   applyConfig(config: Config): Promise<readonly BrokerListener[]>;
-  reloadHooks(modules?: readonly HookReference[]): Promise<void>;
+  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void>;
   subscribe(subscription: number, filter: string, options?: SubscribeOptions): Promise<void>;
+  acceptPort(port: MessagePort, listener: string, address: string): Promise<void>;
   unsubscribe(subscription: number): Promise<void>;
   /** Calls an operation for the whole broker. */
   operate(name: OperationName, words: unknown): Promise<unknown>;

@@ -287,7 +287,7 @@ export class ShardThreads {
   /** Applies the reloadable settings of a configuration to all shards, including shards that start later. */
   async applyConfig(config: Config): Promise<readonly BrokerListener[]> {
     const { count, listeners } = this.#options;
-    this.#config = renewedConfig(this.#config, config);
+    this.#config = { ...renewedConfig(this.#config, config), plugins: this.#config.plugins };
     const byIndex = [...this.#threads].toSorted(([one], [other]) => (one % count) - (other % count));
     let open: readonly BrokerListener[] = [];
     for (const [shard, thread] of byIndex) {
@@ -297,6 +297,11 @@ export class ShardThreads {
     }
     this.#listeners = open;
     return open;
+  }
+
+  /** Sets the plugins of shards that start later. Call this only after a reload has succeeded. */
+  setPlugins(plugins: Config["plugins"]): void {
+    this.#config = { ...this.#config, plugins };
   }
 
   /** Sends the cluster-wide bans to all shards. Resolves when the shards that are listening have applied them. */

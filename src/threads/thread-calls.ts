@@ -48,7 +48,8 @@ export class ShardCalls implements ThreadCalls {
     this.#onConfig(config);
     return this.#broker.applyConfig(config);
   };
-  readonly reloadHooks: ThreadCalls["reloadHooks"] = (modules) => this.#broker.reloadHooks(modules);
+  readonly reloadHooks: ThreadCalls["reloadHooks"] = (...args) => this.#broker.reloadHooks(...args);
+  readonly acceptPort: ThreadCalls["acceptPort"] = (...args) => this.#broker.acceptPort(...args);
   readonly operate: ThreadCalls["operate"] = (name, words) =>
     this.#broker.call(name, words as OperationArgs<typeof name>);
 

@@ -37,6 +37,7 @@ import { ShardGone } from "./shard-thread-handle.ts";
 import { type ClusterPeers, ShardThreads, type ThreadsOptions } from "./shard-threads.ts";
 import { sumStats } from "./sum-stats.ts";
 import { ThreadAudience } from "./thread-audience.ts";
+import { type HostDependencies, NodePlugins } from "../plugins/mod.ts";
 
 /** Options of a {@link ThreadedBroker}. */
 export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
@@ -49,6 +50,7 @@ export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
 export class ThreadedBroker extends BrokerMethods implements Broker {
   readonly nodeId: string;
   readonly clusterFiles: ClusterFiles | null;
+  readonly plugins: NodePlugins;
   readonly #threads: ShardThreads;
   readonly #audience: ThreadAudience;
   readonly #lifetime: Lifetime;
@@ -64,6 +66,12 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     this.clusterFiles = options.filesOf?.(this) ?? null;
     this.#threads = threads;
     this.#audience = audience;
+    let accepted = 0;
+    const accept: HostDependencies["accept"] = (...args) => {
+      const started = threads.running.filter(({ isStarted }) => isStarted);
+      return started[accepted++ % started.length]?.call("acceptPort", ...args) ?? Promise.reject(new ShardGone());
+    };
+    this.plugins = new NodePlugins({ broker: this, clock, logger: options.logger, accept });
     const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats() };
     const systemTopics = openSystemTopics(config, { actions: { publish, call: this.call }, clock, read });
     this.#lifetime = new Lifetime(async () => {
@@ -145,11 +153,16 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     return this.#threads.applyConfig(complete);
   }
 
-  async reloadHooks(modules?: readonly HookReference[]): Promise<void> {
-    // Reload in sequence: if the first shard rejects the modules, all shards keep the previous hooks.
-    for (const thread of this.#threads.running) await orNothing(thread.call("reloadHooks", modules));
-    if (modules !== undefined) this.clusterFiles?.setHooks(modules);
+  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void> {
+    return this.plugins.reload(plugins, async () => {
+      // Reload in sequence: if the first shard rejects the modules, all shards keep the previous hooks.
+      for (const thread of this.#threads.running) await orNothing(thread.call("reloadHooks", modules, plugins));
+      if (modules !== undefined) this.clusterFiles?.setHooks(modules);
+      if (plugins !== undefined) this.#threads.setPlugins(plugins);
+    });
   }
+
+  readonly request: Broker["request"] = (request) => this.plugins.request(request);
 
   readonly call: CallOperation = (name, words) => {
     const files = this.#lifetime.state === "running" ? this.clusterFiles : null;
@@ -190,7 +203,7 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   }
 
   stop(): Promise<void> {
-    return this.#lifetime.end();
+    return this.plugins.stop(() => this.#lifetime.end());
   }
 
   [Symbol.asyncDispose](): Promise<void> {

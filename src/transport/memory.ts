@@ -9,6 +9,8 @@ export interface MemoryPeer {
   onBytes: (bytes: Buffer) => void;
   /** The server has closed its direction, or destroyed the stream. */
   onClosed: () => void;
+  /** Called when the server has read the bytes of one `send`. */
+  onRead?: () => void;
   /** Sends bytes to the server. They are always delivered asynchronously. */
   send(bytes: Uint8Array): void;
   /** While true, the server's output is buffered, as if the peer were not reading. */
@@ -36,9 +38,9 @@ export class MemoryListener implements ListeningSocket {
   }
 
   /** Opens a stream to the server. Returns null if the server rejects it. */
-  connect(): MemoryPeer | null {
+  connect(address = "memory"): MemoryPeer | null {
     if (!this.#open) return null;
-    const channel = new MemoryChannel(++this.#count, this.#turn);
+    const channel = new MemoryChannel(++this.#count, this.#turn, address);
     const owner = this.#accept(channel);
     if (owner === null) return null;
     channel.owner = owner;
@@ -54,6 +56,7 @@ export class MemoryListener implements ListeningSocket {
 class MemoryChannel extends Channel {
   readonly client: MemoryPeer;
   readonly #number: number;
+  readonly #address: string;
   readonly #turn: Turn;
   readonly #toServer: Buffer[] = [];
   #toPeer: Buffer[] = [];
@@ -68,8 +71,9 @@ class MemoryChannel extends Channel {
   #destroyed = false;
   #closed = false;
 
-  constructor(number: number, turn: Turn) {
+  constructor(number: number, turn: Turn, address: string) {
     super();
+    this.#address = address;
     this.#number = number;
     this.#turn = turn;
     this.client = {
@@ -95,7 +99,7 @@ class MemoryChannel extends Channel {
 
   protected describePeer(): Peer {
     const nothing = { proxy: null, tls: null, certificate: null, identity: null };
-    return { address: "memory", port: this.#number, ...nothing };
+    return { address: this.#address, port: this.#number, ...nothing };
   }
 
   pause(): void {
@@ -166,6 +170,7 @@ class MemoryChannel extends Channel {
     while (!this.#paused && !this.#closed && this.#toServer.length > 0) {
       const bytes = this.#toServer.shift() as Buffer;
       if (!this.ending) this.owner.onBytes(bytes, 0, bytes.length);
+      this.client.onRead?.();
     }
     // Like a socket, a paused channel does not see the end of the stream.
     if (!this.#peerEnded || this.#paused || this.#toServer.length > 0 || this.#closed) return;

@@ -33,3 +33,4 @@ export { listenWith } from "./server-listener.ts";
 export { BatchingNodeTransport, nodeTransport, type Transport } from "./transport.ts";
 export { chunkBytes, Turn, type TurnSink } from "./turn.ts";
 export { socketOptions } from "./socket-options.ts";
+export { portStream, servePort } from "./port-stream.ts";

@@ -22,6 +22,8 @@ const optionalFeatures = [
   "daemon/logging/{log-file,syslog}.ts",
   "listener/{psk-file,tls-material,tls-reload,websocket-stage}.ts",
   "operations/streams/**",
+  "operations/commands.ts",
+  "plugins/!(mod|node-plugins|plugin|request-error|sink).ts",
   "store/folder/{repair-store,salvage-replica}.ts",
   "store/leveldb/**",
   "store/streams/stream-store.ts",

@@ -69,7 +69,8 @@ export class CollectedFiles {
       this.references.push(...this.#follow(reference, process.cwd(), null));
     }
     this.#noteVariables(values["authenticators"]);
-    this.#addHooks(config, values);
+    this.#addModules("hooks", config, values);
+    this.#addModules("plugins", config, values);
     if (config.rules_dir !== null) {
       this.#addFolder(config.rules_dir, values, "rules_dir");
       for (const path of filesIn(config.rules_dir, yamlName)) this.#addRule(path);
@@ -153,11 +154,11 @@ export class CollectedFiles {
     );
   }
 
-  #addHooks({ hooks }: Config, values: Values): void {
-    const given = values["hooks"] as readonly (string | Values)[] | undefined;
-    for (const [index, { module, options, from: written }] of hooks.entries()) {
+  #addModules(list: "hooks" | "plugins", config: Config, values: Values): void {
+    const given = values[list] as readonly (string | Values)[] | undefined;
+    for (const [index, { module, options, from: written }] of config[list].entries()) {
       const from = resolve(written);
-      const key = ["hooks", String(index)];
+      const key = [list, String(index)];
       const follow = (reference: FileReference): void =>
         void this.references.push(...this.#follow(reference, from, null));
       if (isModulePath(module))

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import type { FlowTrialResult } from "../../flow/mod.ts";
 import { isObject, type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
 import { printTrial, type TriedMessage } from "../output/print-trial.ts";
+import { loadConfigFile } from "../load-config-file.ts";
 
 const more = `
   akasa flows test flows/readings.yaml messages.ndjson
@@ -27,8 +28,13 @@ export function addFlowTest(flows: Command): void {
     .description("Run a flow on sample messages and check the results, without a broker.")
     .argument("<flow>", "the file of the flow")
     .argument("<messages>", "NDJSON file with one message per line")
+    .option("--config <file>", "load the plugins of this configuration, for a flow to a plugin's sink")
     .addHelpText("after", more)
-    .action((file: string, messages: string) => printTrial(tryFlow(file, messages)));
+    .action(async (file: string, messages: string, { config }: { readonly config?: string }) => {
+      if (config !== undefined)
+        await (await import("../../broker/mod.ts")).openPlugins(loadConfigFile(config).config.plugins);
+      await printTrial(tryFlow(file, messages));
+    });
 }
 
 /** Runs the steps of a flow on the messages of a file. */

@@ -31,7 +31,7 @@ export class ConnectionSecrets {
   resolve(): Settings {
     const { system, settings } = this.#connection;
     const resolved = withSecrets(settings, this.#sources);
-    const keys: Readonly<Record<string, KeySchema>> = connectionSchema.properties?.[system]?.properties ?? {};
+    const keys: Readonly<Record<string, KeySchema>> = connectionSchema().properties?.[system]?.properties ?? {};
     const { user, password } = resolved;
     if (typeof user === "string" && typeof password === "string") this.#redactor.addLogin(user, password);
     for (const [name, value] of Object.entries(resolved)) {

@@ -117,7 +117,7 @@ export function yamlFiles(directory: string): string[] {
 /** @throws AkasaError if the connection is invalid */
 export function readConnection(file: string | FileDraft): ConnectionDefinition {
   const path = typeof file === "string" ? file : file.path;
-  const settings = readSettingsFile(file, connectionSchema) as Settings;
+  const settings = readSettingsFile(file, connectionSchema()) as Settings;
   const given = Object.entries(settings).filter(([, value]) => value !== null);
   const [system] = given;
   if (system === undefined || given.length > 1 || !isSinkType(system[0])) {

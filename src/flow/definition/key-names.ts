@@ -4,7 +4,7 @@ import { connectionSchema, sinkTypes, targetSchema } from "../sinks/mod.ts";
 
 /** All key names of flow and connection files. Nested keys are listed both with and without their section prefix. */
 export function flowKeyNames(): string[] {
-  return [flowSchema, connectionSchema, ...sinkTypes.map(targetSchema)].flatMap((schema) => namesIn(schema, ""));
+  return [flowSchema, connectionSchema(), ...sinkTypes().map(targetSchema)].flatMap((schema) => namesIn(schema, ""));
 }
 
 function namesIn({ properties = {}, items }: KeySchema, prefix: string): string[] {

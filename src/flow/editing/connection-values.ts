@@ -2,7 +2,7 @@
 import { isMapping, type KeySchema, keyAt } from "../../config/mod.ts";
 import { databasePassword } from "../../outbound/mod.ts";
 import type { Settings } from "../definition/flow-definition.ts";
-import { connectionSchema } from "../sinks/mod.ts";
+import { connectionSchema, sinkOrigins } from "../sinks/mod.ts";
 
 /** Stands for a secret in responses. In a request, it means "keep the current value". */
 export const secretMask = "********";
@@ -65,7 +65,7 @@ export function restoreSecrets(draft: Settings, current: Settings): RestoredConn
 }
 
 function maskOf({ path, value }: Leaf): unknown {
-  const key: KeySchema | undefined = keyAt(connectionSchema, path);
+  const key: KeySchema | undefined = keyAt(connectionSchema(), path);
   const text = String(value);
   if (text === "" || wholeReference.test(text)) return value;
   if (key === undefined || key.properties !== undefined) return secretMask;
@@ -73,7 +73,7 @@ function maskOf({ path, value }: Leaf): unknown {
   if (key.secret !== true) {
     return misplacedSecret.test(text) || (name === "user" && text.includes(":")) ? secretMask : value;
   }
-  if (!name.endsWith("url")) return secretMask;
+  if (!name.endsWith("url") || sinkOrigins().has(system)) return secretMask;
   if ((system === "postgresql" || system === "mysql") && databasePassword(text) === "") return value;
   // An @ anywhere may end a password that has an unescaped slash.
   const origin = text.includes("@") ? undefined : plainOrigin.exec(text)?.[0];

@@ -16,6 +16,6 @@ export interface FlowSchemas {
 
 /** The schemas that validate flow and connection files. */
 export function flowSchemas(): FlowSchemas {
-  const sinks = Object.fromEntries(sinkTypes.map((type) => [type, targetSchema(type)]));
-  return { flow: flowSchema, stepKinds, sinks, connections: connectionSchema.properties ?? {} };
+  const sinks = Object.fromEntries(sinkTypes().map((type) => [type, targetSchema(type)]));
+  return { flow: flowSchema, stepKinds, sinks, connections: connectionSchema().properties ?? {} };
 }

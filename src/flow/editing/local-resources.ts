@@ -3,6 +3,7 @@ import { isAbsolute } from "node:path";
 import { databaseLogin, type DatabaseLogin, type DatabaseSettings } from "../../outbound/mod.ts";
 import type { ConnectionDefinition } from "../definition/flow-definition.ts";
 import { leavesOf } from "./connection-values.ts";
+import { sinkOrigins } from "../sinks/mod.ts";
 
 /** Something that only the configuration can give to a connection. */
 export interface LocalResource {
@@ -86,6 +87,8 @@ export function localResourcesOf(connection: ConnectionDefinition): readonly Loc
 
 /** The servers of a valid connection, as `host` or `host:port`. An address that is ambiguous is returned as "?". */
 export function hostsOf(connection: ConnectionDefinition): readonly string[] {
+  // Only the plugin knows which of its keys name a server.
+  if (sinkOrigins().has(connection.system)) return ["?"];
   const login = loginOf(connection);
   const isDatabase = connection.system === "postgresql" || connection.system === "mysql";
   const named = leavesOf(connection.settings).flatMap(({ path, value }) => {

@@ -44,7 +44,7 @@ const tuningKeys: ReadonlySet<string> = new Set([
 /** The first dotted key in which two connection files differ in their destination, or null. */
 export function changedDestination(before: Settings, after: Settings): string | null {
   const [one, other] = [before, after].map((values) => {
-    const leaves = leavesOf(withDefaults(connectionSchema, values)).filter(
+    const leaves = leavesOf(withDefaults(connectionSchema(), values)).filter(
       ({ path: [, ...key] }) => !tuningKeys.has(key[0] ?? "") && !isCredentialKey(key),
     );
     return new Map(leaves.map(({ path, value }) => [path.join("."), value]));

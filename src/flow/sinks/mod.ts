@@ -1,3 +1,4 @@
+import { AkasaError, assert } from "../../base/mod.ts";
 import { type KeySchema, section, withDefaults } from "../../config/mod.ts";
 import type { ConnectionSettings, Driver, DriverSettings, WriteOverlap } from "../driver.ts";
 import type { ExpressionText, Settings } from "../definition/flow-definition.ts";
@@ -13,44 +14,65 @@ import { s3 } from "./s3.ts";
 import type { Sink } from "./sink.ts";
 
 /** A sink type, which is also its key in a connection file. */
-export type SinkType = "mysql" | "postgresql" | "influxdb" | "kafka" | "mqtt" | "http" | "file" | "s3" | "broker";
+export type SinkType = string;
 
-const sinks: Readonly<Record<SinkType, Sink<never, never>>> = {
-  mysql,
-  postgresql,
-  influxdb,
-  kafka,
-  mqtt,
-  http,
-  file,
-  s3,
-  broker,
-};
-
-/** All sink types. */
-export const sinkTypes: readonly SinkType[] = Object.keys(sinks) as SinkType[];
-
-export function isSinkType(name: string): name is SinkType {
-  return Object.hasOwn(sinks, name);
+/** The module from which another thread can import a plugin's sink. */
+export interface SinkOrigin {
+  readonly plugin: string;
+  readonly module: string;
+  readonly from: string;
 }
 
-/** The casts are safe: each sink's schema validates its settings when they are read. */
+/** The sink types of this thread. Like imported modules, they are shared by its brokers and are never unloaded. */
+const sinks = new Map<SinkType, { readonly sink: object; readonly origin: SinkOrigin | null }>();
+
+for (const [type, sink] of Object.entries({ mysql, postgresql, influxdb, kafka, mqtt, http, file, s3, broker })) {
+  registerSink(type, sink, null);
+}
+
+/**
+ * Adds a sink type. A plugin may replace its own sink.
+ * @param sink implements {@link Sink}
+ * @throws AkasaError `config_invalid` if the type is taken
+ */
+export function registerSink(type: SinkType, sink: object, origin: SinkOrigin | null): void {
+  if (origin !== null && sinks.has(type) && sinks.get(type)?.origin?.plugin !== origin.plugin) {
+    throw new AkasaError("config_invalid", `plugin ${origin.plugin}: the connection type ${type} already exists`);
+  }
+  sinks.set(type, { sink, origin });
+}
+
+/** The origins of the sinks of plugins, by type. */
+export function sinkOrigins(): ReadonlyMap<SinkType, SinkOrigin> {
+  return new Map([...sinks].flatMap(([type, { origin }]) => (origin === null ? [] : [[type, origin]])));
+}
+
+/** All sink types. */
+export function sinkTypes(): readonly SinkType[] {
+  return [...sinks.keys()];
+}
+
+export function isSinkType(name: string): boolean {
+  return sinks.has(name);
+}
+
+/** The cast is safe: each sink's schema validates its settings when they are read. */
 function sinkOf(name: SinkType): Sink<unknown, unknown> {
-  return sinks[name] as unknown as Sink<unknown, unknown>;
+  const entry = sinks.get(name);
+  assert(entry !== undefined, "a valid connection has a registered type");
+  return entry.sink as Sink<unknown, unknown>;
 }
 
 /** The schema of a connection file, which must have exactly one sink type. */
-export const connectionSchema: KeySchema = section(
-  "A connection.",
-  Object.fromEntries(
-    Object.entries(sinks)
-      .filter(([name]) => name !== "broker")
-      .map(([name, { connectionKeys }]) => [
-        name,
-        { ...section(`A connection to ${name}.`, connectionKeys), type: ["object", "null"], default: null },
-      ]),
-  ),
-);
+export function connectionSchema(): KeySchema {
+  const types = sinkTypes()
+    .filter((name) => name !== "broker")
+    .map((name): [string, KeySchema] => [
+      name,
+      { ...section(`A connection to ${name}.`, sinkOf(name).connectionKeys), type: ["object", "null"], default: null },
+    ]);
+  return section("A connection.", Object.fromEntries(types));
+}
 
 /** The schema of a flow's `to` section, without `connection`. */
 export function targetSchema(name: SinkType): KeySchema {

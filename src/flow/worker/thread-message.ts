@@ -10,9 +10,11 @@ import type { MarkTargets } from "./batch-mark.ts";
 import type { SkipOutcome } from "./blocking-rows.ts";
 import type { BatchResult, WriterUpdate } from "./flow-writer.ts";
 import type { HeldRequest, HeldResult } from "./held-rows.ts";
+import type { SinkOrigin } from "../sinks/mod.ts";
 
 /** The `workerData` of the flow thread. */
 export interface FlowThreadData {
+  readonly sinks: ReadonlyMap<string, SinkOrigin>;
   readonly heartbeat: SharedArrayBuffer;
   readonly marks: MarkTargets;
 }

@@ -3,6 +3,7 @@ import { type Clock, errorDetail, errorSummaryWithStack, type Logger } from "../
 import { type BatchMark, markBytes, readMark } from "./batch-mark.ts";
 import type { FlowThreadData, FromFlowThread, ToFlowThread } from "./thread-message.ts";
 import { heartbeatBytes, ThreadHeartbeat } from "./thread-heartbeat.ts";
+import { sinkOrigins } from "../sinks/mod.ts";
 
 /** An unexpected exit of the flow thread. */
 export interface ThreadCrash {
@@ -84,7 +85,9 @@ export class WriterThread {
     const memory = new SharedArrayBuffer(heartbeatBytes);
     const heartbeat = new ThreadHeartbeat(memory);
     const marks = { memory: new SharedArrayBuffer(markBytes), descriptor: openMarkFile() };
-    const worker = new Worker(entryPoint, { workerData: { heartbeat: memory, marks } satisfies FlowThreadData });
+    const worker = new Worker(entryPoint, {
+      workerData: { heartbeat: memory, marks, sinks: sinkOrigins() } satisfies FlowThreadData,
+    });
     let wasBlocked = false;
     // An uncaught error may come from anywhere. A module that exhausts memory or calls process.exit() would do so
     // again.

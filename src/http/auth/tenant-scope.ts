@@ -69,10 +69,18 @@ const tenantParameter = Type.Optional(
 /** Adds the query parameter `tenant` to the routes that are scoped to a tenant. */
 export function addTenantParameter(route: RouteOptions): void {
   if (route.config?.tenants !== "scoped") return;
-  const { properties } = (route.schema?.querystring ?? {}) as { properties?: Parameters<typeof Type.Object>[0] };
+  const { properties, required = [] } = (route.schema?.querystring ?? {}) as {
+    properties?: Parameters<typeof Type.Object>[0];
+    required?: string[];
+  };
   // Routes without query parameters have always ignored unknown parameters.
   const others = { additionalProperties: properties === undefined };
-  route.schema = { ...route.schema, querystring: Type.Object({ ...properties, tenant: tenantParameter }, others) };
+  // TypeBox would make every property of a plugin's plain JSON Schema required.
+  const own = Object.entries(properties ?? {}).map(
+    ([name, schema]) => [name, required.includes(name) ? schema : Type.Optional(schema)] as const,
+  );
+  const querystring = Type.Object({ ...Object.fromEntries(own), tenant: tenantParameter }, others);
+  route.schema = { ...route.schema, querystring };
 }
 
 /** The tenant of a request to a scoped route. Undefined if neither the account nor the query specifies one. */

@@ -4,6 +4,7 @@ export const requestExamples: Readonly<Record<string, unknown>> = {
   postClusterDrain: { clientsPerSecond: 200 },
   postClusterNodes: { name: "node-4.example.com" },
   postMessages: { topic: "home/kitchen/light/set", payload: '{"state":"ON"}', qos: 1 },
+  postRequests: { topic: "valves/7/commands", payload: "open", timeoutSeconds: 1 },
   postFlowsByFlowMove: { to: "readings" },
   postRulesByRuleTry: { text: "refuse_unless: topic != 'legacy/status'\n" },
   postFlowsByFlowTry: { text: `from: ["sensors/#"]\nto: { topic: "'archive/' + topic" }\n` },

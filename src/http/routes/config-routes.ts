@@ -65,7 +65,7 @@ export function addConfigRoutes(
       schema: { summary: "Get the effective configuration", response: { 200: Type.Ref("Settings") } },
     },
     async () => {
-      const config = withoutSecrets(configOf(files));
+      const config = withoutSecrets(configOf(files), broker.plugins?.host?.plugins);
       const lines: Record<string, number> = {};
       // Finding a key's line scans its siblings. With thousands of SCRAM users, that would block clients for seconds.
       for (const path of pathsIn({ ...config, scram_users: null })) {

@@ -16,6 +16,7 @@ type Name =
   | "shardCrashed"
   | "hookErrors"
   | "ruleFailing"
+  | "pluginProblem"
   | "eventLoopLate"
   | "clientIdConflict"
   | "connectionsRefused";
@@ -90,6 +91,13 @@ export const brokerProblems: ProblemRows<Name> = {
     summary: "A rule is failing.",
     remedy: "By default, its messages are refused. `akasa rules` shows the latest error, and any limit to raise.",
     find: faultsOf("ruleFailing", (subject) => `rule ${subject}`),
+  },
+  pluginProblem: {
+    severity: "warning",
+    summary: "A plugin reports a problem.",
+    remedy: "See the log and the plugin's documentation.",
+    // /health is unauthenticated, so it gets only the plugin's name.
+    find: faultsOf("pluginProblem", (subject) => `plugin ${subject.split(":")[0]}: reports a problem`),
   },
   eventLoopLate: {
     severity: "warning",

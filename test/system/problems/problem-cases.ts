@@ -94,6 +94,14 @@ const badConfiguration: ProblemCase = async (site, see) => {
   await site.request("POST", "/reload");
 };
 
+const troubledPlugin: ProblemCase = async (site, see) => {
+  site.write("plugin.mjs", 'export const plugin = { name: "meter", problems: () => ["no signal"] };');
+  await site.start({ plugins: [join(site.folder, "plugin.mjs")] });
+  await see("pluginProblem");
+  site.write("plugin.mjs", 'export const plugin = { name: "meter" };');
+  await site.request("POST", "/reload");
+};
+
 const badKeyFile: ProblemCase = async (site, see) => {
   await site.start();
   const keys = readFileSync(join(site.folder, "keys"), "utf8");
@@ -301,6 +309,7 @@ export const problemCases: Readonly<Record<string, ProblemCase>> = {
   "a failed first certificate order": wrongDnsRecord,
   "a sink outage": sinkOutage,
   "a rejected message": rejectedMessage,
+  "a plugin with a problem": troubledPlugin,
   "a failing rule": failingRule,
   "a CA without a CRL": wrongCrl,
   "a broken flow": brokenFlow,

@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { createBroker, definePlugin, type Plugin, type PluginContext } from "../../../src/mod.ts";
+import { startTestApi } from "../../kit/api-under-test.ts";
+import { RawClient, temporaryFolder } from "../../kit/mod.ts";
+import { tenantFiles } from "../../kit/tenants-under-test.ts";
+
+const listeners = { mqtt: { addr: "127.0.0.1:0" } };
+
+function writePlugin(version: number, overrides = "", module = join(temporaryFolder("plugin"), "plugin.mjs")): string {
+  const source = `export const plugin = {
+    name: "demo",
+    options: {
+      token: { type: "string", secret: true, default: "", description: "A secret." },
+      site: { type: "string", default: "", description: "No secret." },
+    },
+    hooks: () => ({ beforePublish(message) { message.payload = "${version}"; } }),
+    start: ({ broker }) => broker.subscribe("demo", () => {}).then(() => ${version}),
+    metrics: { version: { type: "gauge", help: "The version.", read: (service) => service } },
+    routes: [
+      { method: "GET", path: "/version", summary: "Version", handle: (_, service) => ({ body: { service } }) },
+      { method: "POST", path: "/echo/:id", summary: "Echo", role: "operator", tenantScoped: true,
+        schema: {
+          query: { type: "object", properties: { limit: { type: "integer" } } },
+          body: { type: "object", required: ["text"], properties: { text: { type: "string" } } },
+        },
+        handle: (request) => ({ body: request }) },
+    ],
+    ${overrides}
+  };`;
+  writeFileSync(module, source);
+  return module;
+}
+
+for (const shards of [1, 2]) {
+  it(`a configured plugin with shards: ${shards}`, async (t) => {
+    const module = writePlugin(1);
+    await using api = await startTestApi({
+      shards,
+      plugins: [{ module, options: { token: "CANARY-1", site: "Oslo" } }],
+    });
+    const { broker } = api.admin;
+    const client = await RawClient.connected(api.admin, 5);
+    await client.subscribe("t");
+    const assertVersion = async (version: number): Promise<void> => {
+      client.publish("t", "");
+      assert.equal((await client.receive()).payload.toString(), String(version));
+      assert.deepEqual(await api.json("/plugins/demo/version"), { service: version });
+      assert.equal(await api.admin.metric("akasa_plugin_demo_version"), version);
+    };
+    await t.test("provides hooks, routes and metrics", () => assertVersion(1));
+    await t.test("has routes with roles, validation and OpenAPI entries", async () => {
+      assert.equal((await fetch(`${api.admin.url}/api/v1/plugins/demo/version`)).status, 401);
+      assert.equal((await api.request("/plugins/demo/version", { role: "operator" })).status, 403);
+      assert.equal((await api.request("/plugins/demo/echo/7", { method: "POST", body: {} })).status, 400);
+      assert.ok("/api/v1/plugins/demo/echo/{id}" in ((await api.json("/openapi.json"))["paths"] as object));
+    });
+    await t.test("has its secret options masked", async () => {
+      const { plugins } = (await api.json("/config"))["config"] as { plugins: unknown };
+      assert.deepEqual(plugins, [{ module, options: { token: "***", site: "Oslo" } }]);
+    });
+    for (const [cause, overrides, message] of [
+      ["a syntax error", "}}", /plugin\.mjs: /],
+      ["a failed start", "start({ options }) { throw new Error(options.token); }", /demo: start failed: (?!CANARY)/],
+      ["invalid hooks", "hooks: () => ({ typo() {} })", /demo: hooks failed: typo/],
+      ["changed routes", "routes: []", /demo: .* need a restart/],
+    ] as const) {
+      await t.test(`keeps the old version after a reload with ${cause}`, async () => {
+        writePlugin(2, overrides, module);
+        await assert.rejects(broker.reloadHooks(), { message });
+        await assertVersion(1);
+      });
+    }
+    await t.test("runs the new code after a reload", async () => {
+      writePlugin(3, "", module);
+      assert.equal((await api.request("/reload", { method: "POST" })).status, 200);
+      await assertVersion(3);
+    });
+    await t.test("leaves nothing behind when it is removed", async () => {
+      await broker.reloadHooks([], []);
+      assert.equal((await api.request("/plugins/demo/version")).status, 404);
+      assert.equal((await api.admin.scrape()).has("akasa_plugin_demo_version"), false);
+      assert.equal(await broker.call("reachability", { topic: "demo" }), "noSubscriber");
+    });
+  });
+}
+
+it("a tenant's account reaches only the scoped routes, in its own tenant", async () => {
+  const { http, keys } = await tenantFiles();
+  await using api = await startTestApi({ listeners: { http }, plugins: [writePlugin(1)] });
+  const headers = { authorization: `Bearer ${keys.acme}` };
+  const post = { method: "POST", body: { text: "a" }, headers };
+  assert.equal((await api.request("/plugins/demo/version", { headers })).status, 403);
+  assert.equal((await api.request("/plugins/demo/echo/7?tenant=zeta", post)).status, 403);
+  const expected = { params: { id: "7" }, query: {}, body: post.body, account: "acme", tenant: "acme" };
+  assert.deepEqual(await api.json("/plugins/demo/echo/7", post), expected);
+});
+
+it("a failed start names the plugin, and stops the earlier plugins", async () => {
+  const stopped: string[] = [];
+  const first = definePlugin({ name: "first", start: () => "first", stop: (name) => void stopped.push(name) });
+  const second = definePlugin({ name: "second", start: () => Promise.reject(new Error("no license")) });
+  const broker = createBroker({ listeners }, { plugins: [first, second] });
+  await assert.rejects(broker.start(), { message: "plugin second: start failed: no license" });
+  assert.deepEqual(stopped, ["first"]);
+});
+
+it("a misspelled member of a plugin prevents the start", async () => {
+  const plugin = { name: "a", options: { key: { type: "string", description: "A key.", secert: true } } } as const;
+  const plugins: Plugin[] = [plugin];
+  await assert.rejects(createBroker({ listeners }, { plugins }).start(), /options\.key\.secert: unknown member/);
+});
+
+it("an in-process client", async (t) => {
+  const started = Promise.withResolvers<PluginContext["connect"]>();
+  const plugins = [definePlugin({ name: "local", start: ({ connect }) => started.resolve(connect) })];
+  await using broker = createBroker({ listeners, max_connections_per_address: 1 }, { plugins });
+  await broker.start();
+  const connect = await started.promise;
+  const sizes = [...Array.from({ length: 200 }, (_, index) => index * 50), 600_000];
+  const [received, all] = [[] as number[], Promise.withResolvers<void>()];
+  const client = await connect({
+    address: "127.0.0.2",
+    onMessage: ({ payload }) => (received.push(payload.length) === sizes.length ? all.resolve() : undefined),
+  });
+  await t.test("receives a burst in order", async () => {
+    await client.subscribe("t");
+    await Promise.all([...sizes.map((size) => client.publish({ topic: "t", payload: "x".repeat(size) })), all.promise]);
+    assert.deepEqual(received, sizes);
+  });
+  await t.test("counts towards the limits of its device's address", async () => {
+    await assert.rejects(connect({ address: "::ffff:127.0.0.2" }), /closed/);
+    await (await connect({ address: "127.0.0.3" })).close();
+  });
+  await t.test("closes when the broker stops", async () => {
+    await Promise.all([broker.stop(), client.closed]);
+    await assert.rejects(client.publish({ topic: "t", payload: "" }), /closed/);
+  });
+});
