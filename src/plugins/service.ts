@@ -1,7 +1,7 @@
 import { type MessagePort, MessageChannel } from "node:worker_threads";
 import { isIP } from "node:net";
-import type { Clock, Logger } from "../base/mod.ts";
-import { type LoadedPlugin, pluginError } from "./loader.ts";
+import { type Clock, errorDetail, errorSummaryWithStack, type Logger } from "../base/mod.ts";
+import { type LoadedPlugin, pluginError, redacted } from "./loader.ts";
 import type { PluginContext } from "./plugin.ts";
 
 /** The parts of a broker that services use. */
@@ -22,6 +22,7 @@ export class Service {
   #loaded: LoadedPlugin;
   #value: unknown;
   #isStopped = false;
+  #nextWarningAt = -Infinity;
 
   constructor(loaded: LoadedPlugin, dependencies: ServiceDependencies) {
     this.#loaded = loaded;
@@ -97,6 +98,30 @@ export class Service {
     }
   }
 
+  /** A rejection of an async callback would otherwise end the process, on a message that any client can send. */
+  #guarded<Message>(receive: (message: Message) => unknown): (message: Message) => void {
+    return (message) => {
+      try {
+        const result = receive(message);
+        if (result instanceof Promise) result.catch(this.#onCallbackError);
+      } catch (error) {
+        this.#onCallbackError(error);
+      }
+    };
+  }
+
+  /** Logs at most once a second. The error's text may quote a payload. */
+  readonly #onCallbackError = (error: unknown): void => {
+    const { clock, logger } = this.#dependencies;
+    if (clock.now() < this.#nextWarningAt) return;
+    this.#nextWarningAt = clock.now() + 1000;
+    logger.warn("plugin callback failed", {
+      plugin: this.#loaded.plugin.name,
+      error: errorSummaryWithStack(error),
+      restrictedDetail: redacted(this.#loaded, errorDetail(error)),
+    });
+  };
+
   #broker(): PluginContext["broker"] {
     const { broker } = this.#dependencies;
     return {
@@ -110,7 +135,7 @@ export class Service {
       unsubscribeClient: broker.unsubscribeClient.bind(broker),
       disconnectClient: broker.disconnectClient.bind(broker),
       subscribe: (filter, receive, options) =>
-        broker.subscribe(filter, receive, options).then((subscription) => {
+        broker.subscribe(filter, this.#guarded(receive), options).then((subscription) => {
           const unsubscribe = this.#untilStop(() => subscription.unsubscribe());
           return { filter, unsubscribe, [Symbol.dispose]: unsubscribe };
         }),
@@ -118,7 +143,7 @@ export class Service {
   }
 
   readonly #connect: PluginContext["connect"] = async (options = {}) => {
-    const { accept, logger } = this.#dependencies;
+    const { accept } = this.#dependencies;
     const { address } = options;
     if (address !== undefined && isIP(address) === 0) throw new TypeError("address: expected an IP address");
     const { connectClient } = await import("./client.ts");
@@ -126,12 +151,10 @@ export class Service {
     const { port1, port2 } = new MessageChannel();
     const close = this.#untilStop(() => port1.close());
     port1.once("close", close);
-    const onError = (error: unknown): void =>
-      logger.warn("plugin callback failed", { problem: pluginError(this.#loaded, "onMessage", error).message });
     try {
       const peer = address?.replace(/^::ffff:(?=\d+\.)/i, "") ?? "memory";
       const accepted = accept(port2, `plugin-${this.#loaded.plugin.name}`, peer);
-      return (await Promise.all([connectClient(port1, options, onError), accepted]))[0];
+      return (await Promise.all([connectClient(port1, options, this.#onCallbackError), accepted]))[0];
     } catch (error) {
       close();
       throw error;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
+import { type LogFields, silentLogger } from "../../../src/base/mod.ts";
 import { createBroker, definePlugin, type Plugin, type PluginContext } from "../../../src/mod.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../../kit/mod.ts";
@@ -138,4 +139,21 @@ it("an in-process client", async (t) => {
     await Promise.all([broker.stop(), client.closed]);
     await assert.rejects(client.publish({ topic: "t", payload: "" }), /closed/);
   });
+});
+
+it("a subscription survives an async callback that rejects, and the error omits the payload", async () => {
+  const start = `start: ({ broker, logger }) => broker.subscribe("t", async ({ payload }) => {
+    logger.warn("parsed", JSON.parse(payload));
+  })`;
+  const [warnings, parsed] = [[] as LogFields[], Promise.withResolvers<void>()];
+  const warn = (message: string, fields: LogFields = {}): void => {
+    if (message === "parsed") parsed.resolve();
+    if (message === "plugin callback failed") warnings.push(fields);
+  };
+  const plugins = [writePlugin(1, `hooks: undefined, ${start}`)];
+  await using broker = createBroker({ listeners, plugins }, { logger: { ...silentLogger, warn } });
+  await broker.start();
+  for (const payload of ["CANARY", "{}"]) await broker.publish({ topic: "t", payload });
+  await parsed.promise;
+  assert.match(String(warnings[0]?.["error"]), /^SyntaxError\n/);
 });
