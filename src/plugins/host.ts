@@ -106,19 +106,17 @@ export class PluginHost {
     const stopped = this.#plugins.filter(({ plugin }) => !this.#services.has(plugin.name));
     const problems = stopped.map(({ plugin }) => `${plugin.name}: not running`);
     for (const [owner, { loaded, value: service }] of this.#services) {
-      try {
-        for (const text of loaded.plugin.problems?.(service) ?? [])
-          problems.push(`${owner}: ${redacted(loaded, text)}`);
-        for (const [key, metric] of Object.entries(loaded.plugin.metrics ?? {})) {
-          const { type, help } = metric;
-          const [name, value] = [`akasa_plugin_${owner.replaceAll("-", "_")}_${key}`, metric.read(service)];
-          const isValid = Number.isFinite(value) && (type === "gauge" || value >= 0) && !metrics.has(name);
-          if (isValid) metrics.set(name, { name, type, help, value });
-          else problems.push(`${owner}: the metric ${key} is invalid`);
-        }
-      } catch {
-        // The error's text is not fit for a metric label, and logging it on every scrape would flood the log.
-        problems.push(`${owner}: reading its metrics or problems throws an error`);
+      const texts = readSafely(() => loaded.plugin.problems?.(service) ?? []);
+      if (Array.isArray(texts) && texts.every((text) => typeof text === "string"))
+        for (const text of texts) problems.push(`${owner}: ${redacted(loaded, text)}`);
+      else problems.push(`${owner}: problems() throws, or does not return a list of strings`);
+      for (const [key, metric] of Object.entries(loaded.plugin.metrics ?? {})) {
+        const { type, help } = metric;
+        const name = `akasa_plugin_${owner.replaceAll("-", "_")}_${key}`;
+        const value = readSafely(() => metric.read(service));
+        const isValid = typeof value === "number" && Number.isFinite(value) && (type === "gauge" || value >= 0);
+        if (isValid && !metrics.has(name)) metrics.set(name, { name, type, help, value });
+        else problems.push(`${owner}: the metric ${key} is invalid`);
       }
     }
     return { metrics: [...metrics.values()], faults: problems.map((subject) => ({ kind: "pluginProblem", subject })) };
@@ -170,6 +168,18 @@ export class PluginHost {
     this.#last = changed.catch(() => {});
     return changed;
   }
+}
+
+/** Returns null if `read` throws or is async. Logging its error on every scrape would flood the log. */
+function readSafely(read: () => unknown): unknown {
+  try {
+    const value = read();
+    if (!(value instanceof Promise)) return value;
+    value.catch(() => {});
+  } catch {
+    // The caller reports a problem.
+  }
+  return null;
 }
 
 function declarationsOf({ routes = [], sinks = {} }: Partial<Plugin>): string {

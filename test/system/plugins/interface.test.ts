@@ -157,3 +157,14 @@ it("a subscription survives an async callback that rejects, and the error omits 
   await parsed.promise;
   assert.match(String(warnings[0]?.["error"]), /^SyntaxError\n/);
 });
+
+it("a metric that throws or rejects is a problem, and hides no other metric", async () => {
+  const overrides = `problems: async () => { throw new Error("down"); }, metrics: {
+    throws: { type: "gauge", help: "a", read() { throw new Error("down"); } },
+    rejects: { type: "gauge", help: "b", async read() { throw new Error("down"); } },
+    works: { type: "gauge", help: "c", read: () => 7 },
+  }`;
+  await using api = await startTestApi({ plugins: [writePlugin(1, overrides)] });
+  assert.equal(await api.admin.metric("akasa_plugin_demo_works"), 7);
+  assert.equal(api.admin.broker.plugins?.host?.read().faults.length, 3);
+});
