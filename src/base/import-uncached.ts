@@ -53,6 +53,24 @@ export async function importUncached(
   }
 }
 
+/** Like the modules that need it, this hook stays for the life of the thread. */
+let packageHook: nodeModule.ModuleHooks | null = null;
+
+/**
+ * Imports a plugin's module, and returns the plugin. From then on, "akasa" resolves to the running package on this
+ * thread: also in `require`, in a later `import()` and in dependencies. Most installations have no local copy.
+ */
+export async function importPlugin(module: string, from: string, generation: string): Promise<unknown> {
+  packageHook ??= registerIfSupported({
+    resolve: (wanted, context, next) =>
+      wanted === "akasa" ? { url: akasa, shortCircuit: true } : next(wanted, context),
+  });
+  const { plugin, default: exported } = await importUncached(module, from, generation);
+  // The default export of a CommonJS module is its `exports` object.
+  const inner = exported as { readonly plugin?: unknown; readonly default?: unknown } | null | undefined;
+  return plugin ?? inner?.plugin ?? inner?.default ?? exported;
+}
+
 /** Returns null where module resolution cannot be customized. */
 function registerIfSupported(hooks: nodeModule.RegisterHooksOptions): nodeModule.ModuleHooks | null {
   try {

@@ -8,7 +8,7 @@ export { copyBytes, writeShortText } from "./copy-bytes.ts";
 export { csvLine } from "./csv-line.ts";
 export { type Clock, type MachineUptime, ManualClock, pause, systemClock, type Timer } from "./clock.ts";
 export { ExactNumber, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";
-export { importUncached } from "./import-uncached.ts";
+export { importPlugin, importUncached } from "./import-uncached.ts";
 export { HashedNumbers } from "./hashed-numbers.ts";
 export { Lease } from "./lease.ts";
 export { LineTable } from "./line-table.ts";

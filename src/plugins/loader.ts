@@ -1,5 +1,5 @@
 // Imports plugins and validates their options. Each thread that runs a part of a plugin imports the plugin itself.
-import { AkasaError, importUncached, randomToken, Redactor } from "../base/mod.ts";
+import { AkasaError, importPlugin, randomToken, Redactor } from "../base/mod.ts";
 import { loadErrorText } from "../builtins/mod.ts";
 import { dotted, type HookReference, schemaProblems, section, withDefaults } from "../config/mod.ts";
 import { checkHooks, type HookModule } from "../hooks/mod.ts";
@@ -36,8 +36,7 @@ export async function loadPlugins(
     for (const reference of references) {
       const { module, from, options, places } = reference;
       label = `${places?.[""] === undefined ? "" : `${places[""]}: `}plugins: ${module}`;
-      const namespace = await importUncached(module, from, randomToken());
-      add(namespace["plugin"] ?? namespace["default"], options, reference);
+      add(await importPlugin(module, from, randomToken()), options, reference);
     }
     for (const use of own) {
       const { plugin, options } = "plugin" in use ? use : { plugin: use, options: {} };

@@ -1,4 +1,4 @@
-import { errorSummary, importUncached, randomToken, withSummary } from "../../base/mod.ts";
+import { errorSummary, importPlugin, randomToken, withSummary } from "../../base/mod.ts";
 import { SetupError } from "../driver.ts";
 import { registerSink, type SinkOrigin } from "./mod.ts";
 
@@ -8,8 +8,8 @@ type Exported = { readonly sinks?: Readonly<Record<string, object>> } | undefine
 export async function importSinks(origins: ReadonlyMap<string, SinkOrigin>): Promise<void> {
   for (const [type, origin] of origins) {
     try {
-      const namespace = await importUncached(origin.module, origin.from, randomToken());
-      const sink = ((namespace["plugin"] ?? namespace["default"]) as Exported)?.sinks?.[type];
+      const plugin = await importPlugin(origin.module, origin.from, randomToken());
+      const sink = (plugin as Exported)?.sinks?.[type];
       registerSink(type, sink ?? unavailable(origin, `no sink ${type}`), origin);
     } catch (error) {
       registerSink(type, unavailable(origin, errorSummary(error)), origin);

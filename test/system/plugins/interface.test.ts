@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { type LogFields, silentLogger } from "../../../src/base/mod.ts";
@@ -167,4 +167,19 @@ it("a metric that throws or rejects is a problem, and hides no other metric", as
   await using api = await startTestApi({ plugins: [writePlugin(1, overrides)] });
   assert.equal(await api.admin.metric("akasa_plugin_demo_works"), 7);
   assert.equal(api.admin.broker.plugins?.host?.read().faults.length, 3);
+});
+
+it('"akasa" needs no local copy in compiled CommonJS, in a dependency or in a later import', async () => {
+  const folder = temporaryFolder("plugin");
+  mkdirSync(join(folder, "node_modules/base"), { recursive: true });
+  writeFileSync(join(folder, "node_modules/base/index.mjs"), 'export * from "akasa";');
+  const source = `exports.__esModule = true;
+    exports.default = require("akasa").definePlugin({
+      name: "old",
+      start: () => import("base/index.mjs"),
+      metrics: { code: { type: "gauge", help: "a", read: ({ ReasonCode }) => ReasonCode.notAuthorized } },
+    });`;
+  writeFileSync(join(folder, "plugin.cjs"), source);
+  await using api = await startTestApi({ shards: 2, plugins: [join(folder, "plugin.cjs")] });
+  assert.equal(await api.admin.metric("akasa_plugin_old_code"), 0x87);
 });
