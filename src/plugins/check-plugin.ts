@@ -1,5 +1,5 @@
 import { isMapping } from "../config/mod.ts";
-import type { Plugin } from "./plugin.ts";
+import type { Plugin, PluginResponse } from "./plugin.ts";
 
 /** The type of each member of an object, or a pattern for a string. A name that ends with `?` is optional. */
 type Shape = Readonly<Record<string, "function" | "object" | "list" | "boolean" | "number" | "value" | RegExp>>;
@@ -72,6 +72,15 @@ export function checkPlugin(value: unknown): Plugin {
     seen.add(key);
   }
   return plugin;
+}
+
+/** @throws TypeError if a route's handler has returned its data directly, which would give an empty response */
+export function checkResponse(response: unknown = {}): PluginResponse {
+  if (isMapping(response)) {
+    const { status = 200, body, ...others } = response;
+    if (typeof status === "number" && status >= 200 && Object.keys(others).length === 0) return { status, body };
+  }
+  throw new TypeError("expected the handler to return { status, body }, with the data in body");
 }
 
 function checkEach(path: string, members: object, shape: Shape): void {

@@ -1,5 +1,6 @@
 import { AkasaError, type Fault } from "../base/mod.ts";
 import type { HookReference } from "../config/mod.ts";
+import { checkResponse } from "./check-plugin.ts";
 import type { DeviceCalls, DeviceRequest, DeviceResponse } from "./device-calls.ts";
 import { type LoadedPlugin, loadPlugins, pluginError, redacted } from "./loader.ts";
 import type { Plugin, PluginMetric, PluginRequest, PluginResponse, PluginRoute } from "./plugin.ts";
@@ -93,7 +94,7 @@ export class PluginHost {
     const route = service?.loaded.plugin.routes?.[index];
     if (service === undefined || route === undefined) return null;
     try {
-      return { ...(await route.handle(request, service.value)) };
+      return checkResponse(await route.handle(request, service.value));
     } catch (error) {
       // oxlint-disable-next-line preserve-caught-error -- the cause may quote a secret
       throw new Error(pluginError(service.loaded, `${route.method} ${route.path}`, error).message);

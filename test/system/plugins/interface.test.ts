@@ -183,3 +183,9 @@ it('"akasa" needs no local copy in compiled CommonJS, in a dependency or in a la
   await using api = await startTestApi({ shards: 2, plugins: [join(folder, "plugin.cjs")] });
   assert.equal(await api.admin.metric("akasa_plugin_old_code"), 0x87);
 });
+
+it("a route that returns its data outside of body fails instead of responding with nothing", async () => {
+  const routes = 'routes: [{ method: "GET", path: "/a", summary: "A", handle: () => ({ count: 1 }) }]';
+  await using api = await startTestApi({ plugins: [writePlugin(1, routes)] });
+  assert.equal((await api.request("/plugins/demo/a")).status, 500);
+});
