@@ -74,6 +74,19 @@ export function checkPlugin(value: unknown): Plugin {
   return plugin;
 }
 
+/** The HTTP server compiles a schema only on the route's first request. @throws TypeError */
+export async function checkRouteSchemas({ routes = [] }: Plugin): Promise<void> {
+  if (routes.every(({ schema }) => schema === undefined)) return;
+  const { Ajv } = await import("ajv");
+  const ajv = new Ajv();
+  for (const [index, { schema }] of routes.entries()) {
+    for (const part of ["query", "body", "response"] as const) {
+      if (ajv.validateSchema(schema?.[part] ?? {}) === true) continue;
+      throw new TypeError(ajv.errorsText(ajv.errors?.slice(0, 1), { dataVar: `routes.${index}.schema.${part}` }));
+    }
+  }
+}
+
 /** @throws TypeError if a route's handler has returned its data directly, which would give an empty response */
 export function checkResponse(response: unknown = {}): PluginResponse {
   if (isMapping(response)) {

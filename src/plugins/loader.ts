@@ -4,7 +4,7 @@ import { loadErrorText } from "../builtins/mod.ts";
 import { dotted, type HookReference, schemaProblems, section, withDefaults } from "../config/mod.ts";
 import { checkHooks, type HookModule } from "../hooks/mod.ts";
 import { withSecrets } from "../outbound/mod.ts";
-import { checkPlugin } from "./check-plugin.ts";
+import { checkPlugin, checkRouteSchemas } from "./check-plugin.ts";
 import type { Plugin, PluginContext, PluginUse } from "./plugin.ts";
 
 /** A valid plugin with its complete options. */
@@ -21,8 +21,9 @@ export async function loadPlugins(
   own: readonly PluginUse[] = [],
 ): Promise<LoadedPlugin[]> {
   const loaded: LoadedPlugin[] = [];
-  const add = (exported: unknown, given: object, reference: HookReference | null): void => {
+  const add = async (exported: unknown, given: object, reference: HookReference | null): Promise<void> => {
     const plugin = checkPlugin(exported);
+    await checkRouteSchemas(plugin);
     if (plugin.name === "requests" || loaded.some((other) => other.plugin.name === plugin.name)) {
       throw new TypeError(`another plugin has the name ${plugin.name}`);
     }
@@ -36,12 +37,12 @@ export async function loadPlugins(
     for (const reference of references) {
       const { module, from, options, places } = reference;
       label = `${places?.[""] === undefined ? "" : `${places[""]}: `}plugins: ${module}`;
-      add(await importPlugin(module, from, randomToken()), options, reference);
+      await add(await importPlugin(module, from, randomToken()), options, reference);
     }
     for (const use of own) {
       const { plugin, options } = "plugin" in use ? use : { plugin: use, options: {} };
       label = `plugin ${plugin.name}`;
-      add(plugin, options, null);
+      await add(plugin, options, null);
     }
   } catch (error) {
     throw new AkasaError("config_invalid", `${label}: ${loadErrorText(error)}`, { cause: error });

@@ -189,3 +189,10 @@ it("a route that returns its data outside of body fails instead of responding wi
   await using api = await startTestApi({ plugins: [writePlugin(1, routes)] });
   assert.equal((await api.request("/plugins/demo/a")).status, 500);
 });
+
+it("an invalid schema of a route prevents the start", async () => {
+  const routes =
+    'routes: [{ method: "PUT", path: "/a", summary: "A", schema: { body: { type: "text" } }, handle() {} }]';
+  await using broker = createBroker({ listeners, plugins: [writePlugin(1, routes)] });
+  await assert.rejects(broker.start(), /routes\.0\.schema\.body\/type must be/);
+});
