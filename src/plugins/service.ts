@@ -1,6 +1,6 @@
 import { type MessagePort, MessageChannel } from "node:worker_threads";
 import { isIP } from "node:net";
-import { type Clock, errorDetail, errorSummaryWithStack, type Logger } from "../base/mod.ts";
+import { type Clock, errorDetail, errorSummaryWithStack, type Logger, plainFields } from "../base/mod.ts";
 import { type LoadedPlugin, pluginError, redacted } from "./loader.ts";
 import type { PluginContext } from "./plugin.ts";
 
@@ -40,7 +40,8 @@ export class Service {
 
   async start(): Promise<void> {
     const { plugin, options } = this.#loaded;
-    const { clock, logger } = this.#dependencies;
+    const { clock } = this.#dependencies;
+    const logger = this.#logger();
     try {
       await this.#run("start", this.#loaded, async () => {
         this.#value = await plugin.start?.({ options, clock, logger, broker: this.#broker(), connect: this.#connect });
@@ -121,6 +122,32 @@ export class Service {
       restrictedDetail: redacted(this.#loaded, errorDetail(error)),
     });
   };
+
+  /** Names the plugin in each entry, and masks its secret options. */
+  #logger(): Logger {
+    const { logger } = this.#dependencies;
+    const at =
+      (level: "debug" | "info" | "warn" | "error"): Logger["info"] =>
+      (message: unknown, fields) => {
+        if (level === "debug" && logger.debugEnabled === false) return;
+        const masked = Object.entries(plainFields(fields)).map(
+          ([name, value]) => [name, typeof value === "string" ? redacted(this.#loaded, value) : value] as const,
+        );
+        logger[level](redacted(this.#loaded, String(message)), {
+          plugin: this.#loaded.plugin.name,
+          ...Object.fromEntries(masked),
+        });
+      };
+    return {
+      get debugEnabled() {
+        return logger.debugEnabled ?? true;
+      },
+      debug: at("debug"),
+      info: at("info"),
+      warn: at("warn"),
+      error: at("error"),
+    };
+  }
 
   #broker(): PluginContext["broker"] {
     const { broker } = this.#dependencies;

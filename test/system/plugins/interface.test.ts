@@ -196,3 +196,12 @@ it("an invalid schema of a route prevents the start", async () => {
   await using broker = createBroker({ listeners, plugins: [writePlugin(1, routes)] });
   await assert.rejects(broker.start(), /routes\.0\.schema\.body\/type must be/);
 });
+
+it("the log entries of a service name the plugin, and mask its secrets", async () => {
+  const module = writePlugin(1, 'start: ({ logger, options }) => logger.error("login " + options.token, options)');
+  const entries: unknown[] = [];
+  const logger = { ...silentLogger, error: (...entry: unknown[]) => void entries.push(entry) };
+  await using broker = createBroker({ listeners, plugins: [{ module, options: { token: "CANARY-1" } }] }, { logger });
+  await broker.start();
+  assert.deepEqual(entries, [["login ***", { plugin: "demo", token: "***", site: "" }]]);
+});
