@@ -37,7 +37,9 @@ function replaced(value: unknown, sources: SecretSources): unknown {
   if (typeof value !== "object" || value === null) return value;
   const entries = Object.entries(value).map(([name, inner]): [string, unknown] => {
     const now = replaced(inner, sources);
-    return [name, typeof now === "string" && pathName.test(name) ? resolve(sources.directory, now) : now];
+    // An empty file name means no file, but an empty directory name means the base directory.
+    const isUnset = inner === "" && name.endsWith("_file");
+    return [name, typeof now === "string" && pathName.test(name) && !isUnset ? resolve(sources.directory, now) : now];
   });
   return Object.fromEntries(entries);
 }

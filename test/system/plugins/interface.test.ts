@@ -205,3 +205,15 @@ it("the log entries of a service name the plugin, and mask its secrets", async (
   await broker.start();
   assert.deepEqual(entries, [["login ***", { plugin: "demo", token: "***", site: "" }]]);
 });
+
+it("an empty file option stays empty", async () => {
+  const given: string[] = [];
+  const plugin = definePlugin({
+    name: "a",
+    options: { ca_file: { type: "string", default: "", description: "Optional." } },
+    start: ({ options }) => given.push(options.ca_file),
+  });
+  await using broker = createBroker({ listeners }, { plugins: [plugin] });
+  await broker.start();
+  assert.deepEqual(given, [""]);
+});
