@@ -145,3 +145,15 @@ test("a failed restore removes the folders that it has created", async () => {
   await target.discard();
   assert.deepEqual(readdirSync(parent), []);
 });
+
+test("a plugin keeps its modules and the secret files of its options", async () => {
+  const restored = await roundTrip(
+    folderWith(() => ({
+      "akasa.yaml": 'plugins: [{ module: ./plugin.js, options: { token: "Bearer ${file:token}" } }]',
+      "plugin.js": 'export * from "./inner.js";',
+      "inner.js": "",
+      token: "s3cret",
+    })),
+  );
+  assert.deepEqual(readdirSync(restored).toSorted(), ["inner.js", "plugin.js", "token"]);
+});

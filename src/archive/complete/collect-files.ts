@@ -167,6 +167,11 @@ export class CollectedFiles {
       const pattern = module.startsWith("akasa:")
         ? /^(?:file|wasm|shadow|data|decode\.(?:\d+\.)?protobuf|(?:\w+\.\d+\.)?schema)$/
         : /(?:^|[._])(?:file|dir|path)$|[a-z](?:File|Dir|Path)$/;
+      if (list === "plugins") {
+        this.#noteVariables(options);
+        for (const reference of connectionFileReferences(options))
+          if (reference.syntax === "secret") follow({ ...reference, key: [...key, "options", ...reference.key] });
+      }
       for (const reference of referencesMatching(options, pattern)) {
         const whole = { ...reference, key: [...key, "options", ...reference.key] };
         // Only the module knows what its options mean.
