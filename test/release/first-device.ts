@@ -1,6 +1,6 @@
 // The job that every package has to do: from `akasa init` to a device whose messages survive a crash of the broker.
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type RealClient, run } from "../kit/mod.ts";
 import { onLoopback } from "../system/acme-init.ts";
 import type { UserFolder } from "../system/user-folder.ts";
@@ -31,9 +31,26 @@ export async function portOf(broker: RealClient, listener: string): Promise<stri
   return /:(\d+)"?$/.exec(line)?.[1] ?? assert.fail(line);
 }
 
+/** Adds a plugin that imports "akasa" while it loads, and again when it starts. Returns its removal. */
+async function addPlugin(host: Installation["host"], configFile: string): Promise<() => Promise<unknown>> {
+  const file = join(dirname(configFile), "probe.mjs");
+  const source = `import { definePlugin } from "akasa";
+    export const plugin = definePlugin({
+      name: "probe",
+      async start({ logger }) {
+        logger.info("imported", { same: (await import("akasa")).definePlugin === definePlugin });
+      },
+    });`;
+  // A container's volume is visible only in its namespaces, and the broker may run as another user.
+  const shell = (script: string): Promise<string> =>
+    outputOf(host.client(["sh", "-ec", script, "sh", configFile, file, source]));
+  await shell('echo "$3" >"$2"; chmod 644 "$2"; printf "\\nplugins: [./probe.mjs]\\n" >>"$1"');
+  return () => shell('rm "$2"; sed -i "/^plugins:/d" "$1"');
+}
+
 /**
  * Sets up TLS and a password, queues a message for an offline session, kills the broker, and receives the message from
- * the next broker. Also checks the native transport and the dashboard.
+ * the next broker. Also checks the native transport, the dashboard and a plugin.
  * @param whileStopped runs between the two brokers
  */
 export async function servesFirstDevice(
@@ -42,7 +59,11 @@ export async function servesFirstDevice(
 ): Promise<void> {
   needs("mosquitto-clients", "curl");
   const printed = await outputOf(init(["--host", "localhost", "--user", "pump", "--json"]));
-  const { caFile, user } = JSON.parse(printed) as { caFile: string; user: { password: string } };
+  const { configFile, caFile, user } = JSON.parse(printed) as {
+    configFile: string;
+    caFile: string;
+    user: { password: string };
+  };
   const ca = join(host.folder, caFile);
   const device = async (broker: RealClient, password = user.password): Promise<string[]> => {
     const address = ["-h", "127.0.0.1", "-p", await portOf(broker, "mqtts"), "--cafile", ca];
@@ -58,11 +79,16 @@ export async function servesFirstDevice(
   await first.stop("SIGKILL");
 
   await whileStopped?.();
+  // Only now, because the first broker may be an earlier release.
+  const removePlugin = await addPlugin(host, join(host.folder, configFile));
 
   await using second = start();
   assert.equal(await outputOf(host.client([...subscriber, ...(await device(second)), "-C", "1"])), "queued");
   const dashboard = `https://127.0.0.1:${await portOf(second, "http")}/`;
   assert.match(await outputOf(host.client(["curl", "-fsS", "--noproxy", "*", "--cacert", ca, dashboard])), /<script/);
   await second.stop();
-  assert.match(await outputOf(second), /transport=(?:io_uring|epoll)/);
+  const log = await outputOf(second);
+  assert.match(log, /transport=(?:io_uring|epoll)/);
+  assert.match(log, /imported plugin=probe same=true/);
+  await removePlugin();
 }
