@@ -1,5 +1,6 @@
 import { errorSummary, importPlugin, randomToken, withSummary } from "../../base/mod.ts";
 import { SetupError } from "../driver.ts";
+import { checkedSink } from "./checked-sink.ts";
 import { registerSink, type SinkOrigin } from "./mod.ts";
 
 type Exported = { readonly sinks?: Readonly<Record<string, object>> } | undefined;
@@ -10,7 +11,7 @@ export async function importSinks(origins: ReadonlyMap<string, SinkOrigin>): Pro
     try {
       const plugin = await importPlugin(origin.module, origin.from, randomToken());
       const sink = (plugin as Exported)?.sinks?.[type];
-      registerSink(type, sink ?? unavailable(origin, `no sink ${type}`), origin);
+      registerSink(type, checkedSink(sink ?? unavailable(origin, `no sink ${type}`)), origin);
     } catch (error) {
       registerSink(type, unavailable(origin, errorSummary(error)), origin);
     }

@@ -4,6 +4,7 @@ import type { TestContext } from "node:test";
 import { MessageChannel } from "node:worker_threads";
 import { nextTurn, randomToken } from "../../base/mod.ts";
 import type { Settings } from "../definition/flow-definition.ts";
+import { checkedSink } from "../sinks/checked-sink.ts";
 import { registerSink, type SinkType } from "../sinks/mod.ts";
 import { batchOf, numbered, openWriter, type TestWriter } from "./test-writer.ts";
 
@@ -51,7 +52,7 @@ export async function runDeliveryContract(
   server: ContractServer,
 ): Promise<void> {
   const kind = { ...traits, name: `test_${randomToken()}` };
-  registerSink(kind.name, sink, null);
+  registerSink(kind.name, checkedSink(sink), null);
   const tests: Parameters<DeclareTest>[] = [];
   for (const declare of [testWriting, testRefusals]) declare(kind, (...test) => void tests.push(test));
   // Retry timers do not keep the process alive, but a port with a listener does.
