@@ -5,7 +5,7 @@ import { dotted, type HookReference, schemaProblems, section, withDefaults } fro
 import { checkHooks, type HookModule } from "../hooks/mod.ts";
 import { withSecrets } from "../outbound/mod.ts";
 import { checkPlugin, checkRouteSchemas } from "./check-plugin.ts";
-import type { Plugin, PluginContext, PluginUse } from "./plugin.ts";
+import type { Plugin, PluginContext, PluginOption, PluginUse } from "./plugin.ts";
 
 /** A valid plugin with its complete options. */
 export interface LoadedPlugin {
@@ -51,13 +51,23 @@ export async function loadPlugins(
 }
 
 function optionsOf({ options = {} }: Plugin, given: object, directory: string): LoadedPlugin["options"] {
-  const schema = section("Options.", options);
+  const keys = Object.entries(options).map(([name, option]) => [name, withExpectation(option)] as const);
+  const schema = section("Options.", Object.fromEntries(keys));
   const values = withSecrets(withDefaults(schema, given) as LoadedPlugin["options"], { env: process.env, directory });
   const problems = schemaProblems(schema, values).map(
     ({ path, shownPath = path, message }) => `${dotted(["options", ...shownPath])}: ${message}`,
   );
   if (problems.length > 0) throw new TypeError(problems.join("; "));
   return values;
+}
+
+/** Adds the text for an invalid value. The broker's own keys spell this text out. */
+function withExpectation(option: PluginOption): PluginOption & { readonly expects?: string } {
+  const { type, pattern, minimum, maximum } = option;
+  if (pattern !== undefined) return { ...option, expects: `text that matches ${pattern}` };
+  if (type !== "number" && type !== "integer") return option;
+  const range = (minimum === undefined ? "" : ` from ${minimum}`) + (maximum === undefined ? "" : ` to ${maximum}`);
+  return { ...option, expects: (type === "number" ? "a number" : "an integer") + range };
 }
 
 /** Removes the values of a plugin's secret options from a text. */

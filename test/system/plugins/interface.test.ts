@@ -217,3 +217,12 @@ it("an empty file option stays empty", async () => {
   await broker.start();
   assert.deepEqual(given, [""]);
 });
+
+it("the error for an invalid option states what is expected", async () => {
+  const options = {
+    code: { type: "string", pattern: "^x", description: "A code." },
+    ratio: { type: "number", minimum: 0, description: "A ratio." },
+  } as const;
+  const plugins = [{ plugin: definePlugin({ name: "a", options }), options: { code: "y", ratio: -1 } }];
+  await assert.rejects(createBroker({ listeners }, { plugins }).start(), /matches \^x.*a number from 0/);
+});
