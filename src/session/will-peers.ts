@@ -22,7 +22,7 @@ export interface WillPeers {
   afterSettling(then: () => void): void;
   /** Call before the first message of a session. */
   beginsPublishing(clientId: string): void;
-  /** Call when a connection that has published ends. */
+  /** Call when a connection that has published ends, and after its will. */
   endsPublishing(clientId: string): void;
   /** Asks the other shards to discard the client's announced wills, because its messages cannot wait for them. */
   overtake(clientId: string): void;

@@ -110,7 +110,8 @@ export class WillPublisher {
     if (will === null) return;
     // No other shard accepts a client with a stored session without this shard's response.
     const isOwner = session.durable?.isSafe(session.durable.begunAt) === true;
-    if (will.peers === null || isOwner || this.#isStopping) return this.#authorize(will);
+    // The client's earlier wills go first.
+    if (will.peers === null || isOwner || this.#isStopping) return this.returned(will.clientId);
     this.#keepStored(will);
     return will.peers.afterObjections(() => this.#authorize(will));
   }
@@ -345,6 +346,7 @@ export class WillPublisher {
       dispatcher.publish(asTransient(publication), topic, "take");
     }
     this.#current = null;
+    this.#peers?.endsPublishing(will.clientId);
     if (hooks.willPublished === null) return;
     const message = new HookMessage(publication, null);
     hooks.observe(hooks.willPublished, { ...clientFields(publication.publisherId), message }, message);

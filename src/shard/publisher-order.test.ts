@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SeededRandom } from "../base/mod.ts";
-import type { Qos } from "../protocol/mod.ts";
+import { type Qos, topicName } from "../protocol/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { BreakableStore } from "../store/fuzz/breakable-store.ts";
 import { DurableCluster, type DurableClusterOptions } from "./fuzz/durable-cluster.ts";
@@ -139,6 +139,33 @@ describe("the messages of one publisher stay in order between shards", () => {
     cluster.network.carrier(1).release(0);
     await cluster.settled();
     assert.deepEqual(take(reader), ["on", "off"]);
+  });
+
+  it("when the wills of two connections take different links", async () => {
+    await using cluster = new MemoryCluster({ shards: 3, seed: 1 });
+    const reader = connect(cluster, 1, "reader", "#");
+    const open = async (shard: number, text: string): Promise<void> => {
+      const will = {
+        topic: topicName("t"),
+        payload: Buffer.from(text),
+        qos: 0,
+        retain: false,
+        properties: {},
+      } as const;
+      cluster.stream(shard).connect("device", { will });
+      await cluster.settled();
+    };
+    await open(0, "first");
+    // The link stalls once the first will is past its objections.
+    cluster.network.onSent = () => {
+      if (cluster.shards[0]?.statistics.willsPublished === 1) cluster.network.carrier(1).hold(0);
+    };
+    await open(2, "second");
+    await open(2, "third");
+    cluster.network.onSent = () => {};
+    cluster.network.carrier(1).release(0);
+    await cluster.settled();
+    assert.deepEqual(take(reader), ["first", "second"]);
   });
 
   it("after the receiving shard has been replaced", async () => {

@@ -44,6 +44,7 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
   )
     return true;
   if (early.retain && isUncommittedValue(broker, session, early.message)) return true;
+  if (areWillsOfOneShutdown(broker, early.message, late.message)) return true;
   if (isNewest && early.topic === late.topic) return false;
   // A topic that changes during a replay is listed with its new value. The live copy follows in its place.
   if (early.retain && early.topic !== late.topic && mayReplay(broker.trace, session, broker.routingOf(early.message)))
@@ -64,6 +65,12 @@ function isUncommittedValue({ trace }: ReferenceBroker, { subscriptions }: Sessi
         from > value.sentAt && from < value.acknowledgedAt && trace.had(["failing"], from, from),
     )
   );
+}
+
+/** A shutdown publishes the will of a connection whose input still waits, and shards do not wait for each other. */
+function areWillsOfOneShutdown({ trace }: ReferenceBroker, early: Message, late: Message): boolean {
+  if (trace.setup.shards === 1 || trace.setup.settings.max_messages_per_second === undefined) return false;
+  return early.isWill && late.isWill && early.connection.end === "restart" && late.connection.end === "takeover";
 }
 
 /** Returns true if a broker with one shard might not have sent the message immediately. */
