@@ -143,10 +143,12 @@ export class SendQueue {
   }
 
   #canSendNow(): boolean {
-    const { writer, queued } = this.#session;
+    const { writer, durable } = this.#session;
+    const outbox = this.#outbox;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
-    if (writer === null || queued > 0 || this.isWindowFull()) return false;
-    return (this.#outbox?.inflight ?? 0) < writer.sendQuota && !writer.congested;
+    if (writer === null || (durable !== null && durable.messages > 0)) return false;
+    if (outbox !== null && (outbox.queued > 0 || this.isWindowFull())) return false;
+    return (outbox === null ? 0 : outbox.inflight) < writer.sendQuota && !writer.congested;
   }
 
   /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */

@@ -296,11 +296,16 @@ export class Session implements Receiver {
     if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
     const { writer } = this;
     if (writer === null) return;
-    if (writer.congested) {
-      if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
-    } else if (this.durable === null || this.#queue?.follows(writer, publication, subscription, retain) !== true) {
-      this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
-    }
+    if ((writer.congested || this.durable !== null) && this.#postpones(writer, publication, subscription, retain))
+      return;
+    this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
+  }
+
+  /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
+  #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    if (!writer.congested) return this.#queue?.follows(writer, publication, subscription, retain) === true;
+    if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
+    return true;
   }
 
   /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */

@@ -70,7 +70,7 @@ export class StoreAdmission {
   /** Returns true if the message needs a write that the store does not admit. */
   refuses(publication: Publication, topic: Topic, whenFull: WhenFull): boolean {
     const journal = this.#journal;
-    let bytes = admissionBytes(publication);
+    let bytes = journal.log === null ? 0 : admissionBytes(publication);
     // Admitting a large message reserves disk space for it.
     if (bytes >= largeBytes && !publication.retain && !this.#needsStore(publication, topic)) bytes = 0;
     if (journal.admit("add", bytes) === "admitted") return false;
@@ -86,8 +86,11 @@ export class StoreAdmission {
    * the write. Returns null if the message takes the usual path, on which it may be refused.
    */
   unstoredReceiversOf(publication: Publication, topic: Topic): readonly Session[] | null {
-    const journal = this.#journal;
-    if (journal.admit("add") === "admitted" || this.#isSharedStoreFailing) return null;
+    return this.#journal.admit("add") === "admitted" ? null : this.#findUnstoredReceivers(publication, topic);
+  }
+
+  #findUnstoredReceivers(publication: Publication, topic: Topic): readonly Session[] | null {
+    if (this.#isSharedStoreFailing) return null;
     if (publication.qos !== 1 || !this.#levels.isDurable(topic) || this.freesFullStore(publication)) return null;
     if (publication.retain && !this.#fitsFullStore(publication)) return null;
     const route = this.#router.route(topic);

@@ -96,7 +96,10 @@ export class Backlogs {
 
   /** Call when a session may have room again. Returns true if one of its groups has a backlog. */
   onRoom(session: Session): boolean {
-    if (this.#active.size === 0 || !session.subscriptions.hasShared) return false;
+    return this.#active.size > 0 && session.subscriptions.hasShared && this.#wakeGroupsOf(session);
+  }
+
+  #wakeGroupsOf(session: Session): boolean {
     const { subscriptions, writer } = session;
     const isWritable = writer?.congested === false;
     let hasBacklog = false;
