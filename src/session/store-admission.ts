@@ -103,7 +103,7 @@ export class StoreAdmission {
   }
 
   /**
-   * Without commits, a message would overtake its publisher's unwritten inbox entries, even those of an earlier
+   * Without commits, a message would overtake its publisher's unwritten inbox entries, even from an earlier
    * connection on another shard. A node also cannot tell whether other nodes have new subscribers.
    */
   get #isSharedStoreFailing(): boolean {

@@ -88,14 +88,14 @@ describe("what waits on the disk for a member of a shared group", () => {
     using folder = testFolder();
     {
       await using broker = await DurableBroker.start(folder.path, 0, sticky);
-      await hanging(broker, "anew");
+      await hanging(broker, "replacement");
       const publisher = broker.stream();
       publisher.connect("publisher");
       for (const payload of payloads) publisher.publish("t", payload, { qos: 1 });
       await broker.words(publisher, payloads.length + 1);
       // The process ends before anything is read.
       broker.journal.readQueue = () => new Promise(() => {});
-      const client = await broker.persistent("anew", 1000, { cleanStart: true });
+      const client = await broker.persistent("replacement", 1000, { cleanStart: true });
       assert.deepEqual(client.words(), ["connack"]);
     }
     await using broker = await DurableBroker.start(folder.path);

@@ -9,7 +9,7 @@ interface UncheckedSink {
   ): Promise<{ write(rows: readonly unknown[], signal: AbortSignal): Promise<unknown>; close(): unknown }>;
 }
 
-/** Wraps a plugin's sink, so that a mistake in its driver cannot crash the thread that all flows share. */
+/** Wraps a plugin's sink, so that a bug in its driver cannot crash the thread that all flows share. */
 export function checkedSink(sink: object): UncheckedSink {
   return {
     ...sink,

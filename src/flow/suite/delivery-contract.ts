@@ -22,7 +22,7 @@ export interface ContractServer {
   run?(): Promise<void>;
   /** Ends it in order, as for an upgrade. */
   stop?(): Promise<void>;
-  /** It takes requests and answers none (true), or goes on with them. */
+  /** With true, the sink accepts requests but does not respond. With false, it resumes. */
   hang?(isHung: boolean): Promise<void> | void;
 }
 

@@ -254,7 +254,7 @@ export class Claims {
     const decided = wills.decided(claim.clientId);
     if (decided !== null) return void decided.then(() => this.#answerNone(from, claim));
     // The end of the old session has to be stored before the new one begins, and the new connection's messages
-    // and events must not overtake those of the old one.
+    // and events must not overtake the old connection's.
     const delivered = receipts.ofClient(claim.clientId);
     const ended = sessions.isEnding(claim.clientId) ? journal.settled().then(() => delivered) : delivered;
     if (ended === null) return this.#answer(from, claim, ClaimAnswer.none);

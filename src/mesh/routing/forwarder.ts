@@ -71,7 +71,7 @@ export class Forwarder {
   forwardEvent(event: Publication, { direct, remote }: Route): boolean {
     const { forwarding, receipts, shard } = this.#dependencies;
     const isStored = forwarding?.takesNew(event) === true;
-    // This shard's own events pass through the store too. They would otherwise overtake those of a crashed shard.
+    // This shard's own events pass through the store too. They would otherwise overtake a crashed shard's events.
     if (isStored) forwarding.forward(event, [...(remote?.persistent ?? []), ...(direct.length > 0 ? [shard] : [])]);
     const overMesh = (isStored ? remote?.passing : remote?.shards) ?? [];
     if (overMesh.length > 0) receipts.left(event.publisherId);

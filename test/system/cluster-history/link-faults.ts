@@ -42,6 +42,6 @@ export const linkFaults: Readonly<Record<string, Fault>> = {
   "delay-30": shaped("a round trip takes 30 ms", { roundTripMilliseconds: 30 }),
   "delay-300": shaped("a round trip takes 300 ms", { roundTripMilliseconds: 300 }),
   "slow-links": shaped("the links carry 20 Mbit/s", { megabits: 20 }),
-  "mesh-stalls": stalls("the links stall, except for those of etcd", "mesh"),
+  "mesh-stalls": stalls("all links except etcd's stall", "mesh"),
   "network-stalls": stalls("all links stall", "all"),
 };
