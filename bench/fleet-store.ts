@@ -1,19 +1,19 @@
 // Measures how the cost of a stored message depends on the size of the fleet.
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { connectAsync, type MqttClient } from "mqtt";
 import { SeededRandom } from "../src/base/mod.ts";
 import { type BrokerProcess, startBroker } from "./broker-process.ts";
 import { Bystander } from "./bystander/bystander.ts";
-import { findPeer, flashmqPeer, type Peer } from "./peers.ts";
+import { CostMeter } from "./fleet/cost-meter.ts";
+import { connectDevice, FleetClient, type FleetMessage, inParallel, subscribeTo } from "./fleet/fleet-client.ts";
+import { asBuilt, findPeer, flashmqPeer, type Peer } from "./peers.ts";
 import { memoryOf } from "./process-memory.ts";
-import { threadTimes } from "./thread-times.ts";
 
 const usage = `node bench/fleet-store.ts [options]
 
 One publisher sends 200-byte QoS 1 messages in batches of 1,000, to devices in random order, while a bystander pings.
-Prints the broker's costs for each quarter of the messages (Linux only). TMPDIR must be on a disk.
+Prints the broker's costs for each quarter of the messages and in total (Linux only). TMPDIR must be on a disk.
+Akasa runs from its build if that is current (npm run build). The sources need more memory.
 
   --workload NAME  offline (default): messages for offline sessions
                    retained: updates of one retained topic per device
@@ -38,62 +38,48 @@ const { workload } = values;
 const payload = randomBytes(200);
 const quarters = 4;
 
-function connect({ port }: BrokerProcess, device?: number): Promise<MqttClient> {
-  const session = { clientId: `device-${device}`, clean: false, properties: { sessionExpiryInterval: 86_400 } };
-  // With MQTT 5, a refused message fails the run.
-  const options = { protocolVersion: 5, reconnectPeriod: 0, ...(device !== undefined && session) } as const;
-  return connectAsync(`mqtt://127.0.0.1:${port}`, options);
-}
-
-async function inBatches(count: number, size: number, run: (index: number) => Promise<unknown>): Promise<void> {
-  for (let first = 0; first < count; first += size) {
-    await Promise.all(Array.from({ length: Math.min(size, count - first) }, (_, index) => run(first + index)));
-  }
-}
-
 function topicOf(device: number): string {
   return workload === "broadcast" ? "devices/all" : `devices/${device}`;
 }
 
-async function createSession(broker: BrokerProcess, device: number): Promise<void> {
-  const client = await connect(broker, device);
-  await client.subscribeAsync(topicOf(device), { qos: 1 });
-  await client.endAsync();
+function messageFor(device: number): FleetMessage {
+  return { topic: topicOf(device), payload, retain: workload === "retained" };
 }
 
-function countersOf({ pid }: BrokerProcess): { readonly microseconds: number; readonly bytes: number } {
-  const io = readFileSync(`/proc/${pid}/io`, "utf8");
-  return {
-    microseconds: [...threadTimes(pid).values()].reduce((sum, { microseconds }) => sum + microseconds, 0),
-    bytes: Number(/^write_bytes: (\d+)/m.exec(io)?.[1]),
-  };
+async function createSession({ port }: BrokerProcess, device: number): Promise<void> {
+  const client = new FleetClient(port);
+  await client.send([connectDevice(device)]);
+  await client.send([subscribeTo(topicOf(device))]);
+  await client.close();
 }
 
 async function measure(peer: Peer, devices: number): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
-  const broker = cleanup.adopt(await startBroker(peer), (started) => started.stop());
-  const publisher = cleanup.adopt(await connect(broker), (client) => client.endAsync(true));
+  const broker = cleanup.adopt(await startBroker(asBuilt(peer)), (started) => started.stop());
+  const publisher = cleanup.use(await FleetClient.open(broker.port));
   const bystander = cleanup.adopt(new Bystander(broker.port), (started) => started.stop());
-  const retain = workload === "retained";
-  const publish = (device: number): Promise<unknown> =>
-    publisher.publishAsync(topicOf(device), payload, { qos: 1, retain });
-  await inBatches(devices, 200, retain ? publish : (device) => createSession(broker, device));
+  if (workload === "retained") await publisher.publish(devices, 1000, messageFor);
+  else await inParallel(devices, 200, (device) => createSession(broker, device));
   const random = new SeededRandom(1);
   const [receivers, batch] = workload === "broadcast" ? [devices, 1] : [1, 1000];
   const count = Math.ceil(Number(values.messages) / quarters / receivers);
+  const print = (part: string, costs: string, ping: number): void => {
+    const megabytes = (kind: string): number => Math.round(Number(memoryOf(broker.pid)[kind]) / 1e6);
+    const memory = `RSS ${megabytes("rss_bytes")} MB (peak ${megabytes("rss_peak_bytes")})`;
+    const figures = `${costs}, ${memory}, longest ping ${ping.toFixed(0)} ms`;
+    process.stdout.write(`${peer.name}, ${devices} devices, ${part}: ${figures}\n`);
+  };
   await bystander.latencies();
+  const total = new CostMeter(broker.pid);
+  let longestPing = 0;
   for (let quarter = 1; quarter <= quarters; quarter++) {
-    const before = countersOf(broker);
-    await inBatches(count, batch, () => publish(random.below(devices)));
-    const after = countersOf(broker);
-    const figures = [
-      `${((after.microseconds - before.microseconds) / count / receivers).toFixed(1)} µs of CPU each`,
-      `${Math.round((after.bytes - before.bytes) / count / receivers)} bytes written each`,
-      `RSS ${Math.round(Number(memoryOf(broker.pid)["rss_bytes"]) / 1e6)} MB`,
-      `longest ping ${(await bystander.latencies()).at(-1)?.toFixed(0) ?? "-"} ms`,
-    ];
-    process.stdout.write(`${peer.name}, ${devices} devices, quarter ${quarter}: ${figures.join(", ")}\n`);
+    const meter = new CostMeter(broker.pid);
+    await publisher.publish(count, batch, () => messageFor(random.below(devices)));
+    const ping = (await bystander.latencies()).at(-1) ?? 0;
+    longestPing = Math.max(longestPing, ping);
+    print(`quarter ${quarter}`, meter.each(count * receivers), ping);
   }
+  print("total", total.each(quarters * count * receivers), longestPing);
 }
 
 const sizes = values.devices.split(",").map(Number);
