@@ -1,7 +1,7 @@
 // One table of disk faults, for a real broker on real file systems.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describeLoss, exportLines, repairFolder } from "../../src/archive/mod.ts";
 import { convertToLevelDb } from "../../src/store/contract/leveldb-folder.ts";
@@ -72,6 +72,19 @@ async function assertRecovers(running: RunningBroker): Promise<void> {
   for (const text of ["kept", "new"]) assert.equal(String((await bystander.receive()).payload), text);
 }
 
+function historyTopicOf(number: number): string {
+  return number % 8 === 0 ? "history/kept" : "history/old";
+}
+
+/** Purges most of a history of 320 messages. */
+async function assertPurgeRecovers(running: RunningBroker): Promise<void> {
+  assert.ok((await running.broker.call("purgeStream", { name: "history", filter: "history/old" })).ok);
+  await assertRecovers(running);
+  const reader = await RawClient.connected(running, 5);
+  await reader.subscribe("$stream/history@earliest");
+  for (let number = 0; number < 320; number += 8) assert.ok((await reader.receive()).payload.equals(payloadOf(number)));
+}
+
 function countLines(lines: readonly string[], kind: string): number {
   return lines.filter((line) => line.startsWith(`{"kind":"${kind}"`)).length;
 }
@@ -114,15 +127,10 @@ const faults: Record<string, Fault> = {
 
   "a purge by filter frees a full disk": async (disk, folder) => {
     await using running = await startFirst(folder);
-    assert.equal(await publish(running, 320, (number) => (number % 8 === 0 ? "history/kept" : "history/old")), 320);
+    assert.equal(await publish(running, 320, historyTopicOf), 320);
     disk.fill();
     assert.ok((await publish(running, 100, () => "history/old")) < 100);
-    assert.ok((await running.broker.call("purgeStream", { name: "history", filter: "history/old" })).ok);
-    await assertRecovers(running);
-    const reader = await RawClient.connected(running, 5);
-    await reader.subscribe("$stream/history@earliest");
-    for (let number = 0; number < 320; number += 8)
-      assert.ok((await reader.receive()).payload.equals(payloadOf(number)));
+    await assertPurgeRecovers(running);
   },
 
   "a commit larger than the reserve is written although the disk fills after its admission": async (disk, folder) => {
@@ -154,6 +162,21 @@ const faults: Record<string, Fault> = {
     await fetchQueue(running, 40);
     await assertRecovers(running);
   },
+};
+
+/** The start finds the disk full, and the purge's record still fits, so nothing has released the reserve. */
+const purgesWithReserve: Fault = async (disk, folder) => {
+  {
+    await using first = await startFirst(folder);
+    assert.equal(await publish(first, 320, historyTopicOf), 320);
+  }
+  const spare = join(disk.path, "spare");
+  writeFileSync(spare, payloadOf("spare", 500_000));
+  disk.fill();
+  rmSync(spare);
+  await using running = await start(folder);
+  assert.equal(await publish(running, 1, historyTopicOf), 0);
+  await assertPurgeRecovers(running);
 };
 
 function refusesLargeMessage(shards: number): Fault {
@@ -244,7 +267,11 @@ const quotaFaults: Record<string, Fault> = {
 };
 
 const faultsOf = {
-  ext4: { ...faults, "a message larger than the reserve is refused": refusesLargeMessage(1) },
+  ext4: {
+    ...faults,
+    "a message larger than the reserve is refused": refusesLargeMessage(1),
+    "a purge frees a full disk on which no write has failed": purgesWithReserve,
+  },
   btrfs: { ...faults, ...quotaFaults, "two shards refuse a message larger than the reserve": refusesLargeMessage(2) },
 };
 

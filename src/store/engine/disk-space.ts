@@ -74,9 +74,17 @@ export class DiskSpace {
     return this.#reserveBytes * 0.375;
   }
 
-  /** See `Database.rewriteBytes`. The rest of the free space is left to deletions. */
+  /**
+   * The space for work that frees space. It includes the reserve: only a failed write releases the reserve, so work
+   * that waited for free space alone would wait forever.
+   */
+  get recoveryBytes(): number {
+    return this.freeBytes + (this.#reserved ?? 0);
+  }
+
+  /** See `Database.rewriteBytes`. The rest of the space is left to deletions. */
   get rewriteBytes(): number {
-    return this.isFull ? this.freeBytes - this.#spent - this.#reserveBytes / 4 : this.roomBytes;
+    return this.isFull ? this.recoveryBytes - this.#spent - this.#reserveBytes / 4 : this.roomBytes;
   }
 
   /** Counts written bytes. Returns true if {@link measure} is due. */

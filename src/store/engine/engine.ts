@@ -309,10 +309,11 @@ export class Engine implements Database {
     assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
     if (this.#lostLock !== null) return;
     this.#bytesSinceCheckpoint = 0;
-    const { isFull, freeBytes, failedWrites } = this.#space;
+    const { isFull, freeBytes, recoveryBytes, failedWrites } = this.#space;
     // Values that do not fit would use up the space that the log needs for further deletions.
     const needed = isFull ? valueBytesOf(this.#table) * pageFactor : 0;
-    const fits = needed <= Math.max(this.#tableBytes, freeBytes - this.#tableBytes * 2);
+    const usable = this.#log.bytes - needed >= garbageBytesMin ? recoveryBytes : freeBytes;
+    const fits = needed <= Math.max(this.#tableBytes, usable - this.#tableBytes * 2);
     const changes = fits ? "all" : "deletions";
     try {
       // A checkpoint may become durable in parts, so the log must have all of its changes first. Only an attempt that

@@ -36,9 +36,10 @@ function diskTest(name: string, body: () => Promise<void>): void {
   );
 }
 
-async function open(folder: string): Promise<Engine> {
+async function open(folder: string, limit: "quota" | "disk" = "quota"): Promise<Engine> {
   await createStore(folder);
-  const volume = Object.assign(new FolderVolume(folder), { free: () => Promise.resolve(1e12) });
+  const volume = new FolderVolume(folder);
+  if (limit === "quota") volume.free = () => Promise.resolve(1e12);
   const checkpoint = new VagueCheckpoint(folder, () => assert.fail("a run is corrupt"));
   const files = new FolderLogFiles(folder);
   return Engine.open({ files, checkpoint, space: new DiskSpace(volume), onInterrupted: () => {} });
@@ -88,5 +89,19 @@ diskTest("a store at its quota accepts data again when the quota is raised", asy
   rmSync(other);
   assert.equal((await problemsFor(engine, 7)).at(-1), null);
   assert.ok((await fill(engine)) > count * 2);
+  await engine.close();
+});
+
+diskTest("deleting data that is only in the log frees a full disk, although no write has failed", async () => {
+  using disk = new SmallDisk(256);
+  const engine = await open(disk.path, "disk");
+  const [kept, deleted] = [queuedKey(1, 1), queuedKey(2, 1)];
+  await engine.write(new EntryList().put(kept, Buffer.alloc(200_000)).put(deleted, Buffer.alloc(5_000_000)), "now");
+  disk.fill();
+  assert.deepEqual(await problemsFor(engine, 1), ["disk_full"]);
+  // This record fits into the last block of the log.
+  await engine.write(new EntryList().delete(deleted), "now");
+  assert.equal((await problemsFor(engine, 6)).at(-1), null);
+  assert.equal((await readEntries(engine, allKeys)).length, 1);
   await engine.close();
 });
