@@ -29,7 +29,7 @@ interface Counters {
 function countersOf(pid: number): Counters {
   const times = threadTimes(pid);
   return {
-    microseconds: times.values().reduce((sum, { microseconds }) => sum + microseconds, 0),
+    microseconds: [...times.values()].reduce((sum, { microseconds }) => sum + microseconds, 0),
     mainMicroseconds: times.get(String(pid))?.microseconds ?? 0,
     bytes: Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]),
   };

@@ -44,7 +44,7 @@ export async function inParallel(count: number, width: number, run: (index: numb
 interface ClientOptions {
   readonly localAddress?: string;
   /** Receives each QoS 1 message before its acknowledgement. The bytes are valid during the call. May throw. */
-  readonly onMessage?: (payload: Buffer) => void;
+  readonly onMessage?: (payload: Buffer) => "new" | "duplicate";
 }
 
 /** One connection. After a refusal or an unexpected disconnect, every method rejects. */
@@ -85,7 +85,7 @@ export class FleetClient {
     return client;
   }
 
-  /** Sends packets in one write. Resolves when each has its response, and `messages` messages have arrived. */
+  /** Sends packets in one write. Resolves when each has its response, and `messages` new messages have arrived. */
   send(requests: readonly Buffer[], messages = 0): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure);
     this.#awaitedPackets = requests.length + messages;
@@ -142,7 +142,8 @@ export class FleetClient {
     this.#awaitedPackets--;
     if (type === PacketType.publish) {
       const id = 2 + body.readUInt16BE(0);
-      this.#onMessage?.(body.subarray(id + 3 + body.readUInt8(id + 2)));
+      const payload = body.subarray(id + 3 + body.readUInt8(id + 2));
+      if (this.#onMessage?.(payload) === "duplicate") this.#awaitedPackets++;
       replies.push(PacketType.puback << 4, 2, body.readUInt8(id), body.readUInt8(id + 1));
     } else if (type === PacketType.connack) checkReason("CONNACK", body[1]);
     else if (type === PacketType.puback) checkReason("PUBACK", body[2]);
