@@ -37,6 +37,15 @@ describe("the schema of the configuration", () => {
     assert.equal(configReference().match(/^\| `listeners\.\w+\.limits\.max_qos`/gm)?.length, 1);
   });
 
+  it("lists the keys that a reload applies, and no key that needs a restart", () => {
+    const [, section = ""] = configReference().split("## Reloadable keys");
+    const keys = ["log_level", "listeners.mqtts", "acl.check_rewritten_topics", "listeners.http", "acl", "shards"];
+    assert.deepEqual(
+      keys.filter((key) => section.includes(`\`${key}\``)),
+      keys.slice(0, 3),
+    );
+  });
+
   it("becomes a JSON Schema without custom keywords", () => {
     const schema = JSON.parse(configJsonSchema());
     const words = wordsOf(schema);

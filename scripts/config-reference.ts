@@ -12,6 +12,7 @@ import {
   sentence,
   variableOf,
 } from "../src/config/mod.ts";
+import { isLiveKey } from "../src/shard/mod.ts";
 
 /** The reference of all keys, in Markdown. */
 export function configReference(): string {
@@ -32,7 +33,20 @@ export function configReference(): string {
     lines.push("", `## ${chapter.title}`, "", "| Key | Value | Default | Meaning |", "|---|---|---|---|");
     lines.push(...rows(entriesOf(chapter.keys, []), new Map()));
   }
+  const reloadable = chapters.flatMap(({ keys }) => entriesOf(keys, []).flatMap(reloadableKeysOf));
+  lines.push(
+    "",
+    "## Reloadable keys",
+    "",
+    "`akasa reload` and SIGHUP apply these keys and sections. A change of any other key needs a restart.",
+    "",
+    reloadable.map((key) => `\`${key}\``).join(", "),
+  );
   return `${lines.join("\n")}\n`;
+}
+
+function reloadableKeysOf({ path, children }: Entry): string[] {
+  return isLiveKey(dotted(path)) ? [dotted(path)] : children.flatMap(reloadableKeysOf);
 }
 
 /** Every key as the reference writes it, with `NAME` for an entry of a map and `NUMBER` for an item of a list. */

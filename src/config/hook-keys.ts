@@ -72,7 +72,7 @@ export const hookModules = {
   default: [],
   description: [
     "Hook modules, called in this order: a path that begins with `./`, relative to this file; a package; or `akasa:` with",
-    "audit-log, auto-subscribe, delayed-publish, payload-schema, presence, rule or topic-rewrite. `{ module, options }`",
-    "passes options to the module. SIGHUP reloads the modules.",
+    "audit-log, auto-subscribe, delayed-publish, payload-schema, presence, rule, sparkplug or topic-rewrite.",
+    "`{ module, options }` passes options to the module. SIGHUP reloads the modules.",
   ],
 } as const;

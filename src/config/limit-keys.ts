@@ -382,8 +382,7 @@ export const limitKeys = {
     default: 65536,
     description: [
       "With durability local, the number of messages that may be queued for a session on disk, in addition to",
-      "max_in_mem_pending_messages. For offline clients only a few messages are held in memory, whatever this value",
-      "is.",
+      "max_in_mem_pending_messages. The stored messages of an offline client are only on disk.",
     ],
   },
   max_read_ahead_bytes: {
@@ -414,7 +413,7 @@ export const limitKeys = {
     maximum: 1099511627776,
     default: 67108864,
     unit: "bytes",
-    description: "Total size of the messages queued for a session. Further ones are dropped and counted.",
+    description: "Total size of the messages queued for a session. Beyond it, when_queue_full applies.",
   },
   when_queue_full: {
     enum: ["drop_newest", "drop_oldest", "refuse"],
