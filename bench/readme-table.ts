@@ -7,6 +7,7 @@ const texts = {
   en: {
     workload: "Workload",
     ratio: "Akasa ÷ fastest peer",
+    version: "Akasa version",
     guarantee: "Acknowledged messages of persistent sessions survive a crash",
     yes: "yes",
     no: "no",
@@ -14,6 +15,7 @@ const texts = {
   zh: {
     workload: "负载",
     ratio: "Akasa ÷ 最快的对手",
+    version: "Akasa 版本",
     guarantee: "持久会话中已确认的消息在崩溃后不丢失",
     yes: "是",
     no: "否",
@@ -33,17 +35,22 @@ function costCells({ cells }: SummaryRow): string[] {
   const shown = costs.map((cost) =>
     cost === best && cost < Infinity ? `**${shortNumber(cost)}**` : shortNumber(cost),
   );
-  return [...shown, shortNumber(bestPeer < Infinity ? own / bestPeer : undefined)];
+  return [...shown, shortNumber(bestPeer < Infinity ? own / bestPeer : undefined), cells[0]?.result.version ?? "-"];
 }
 
 /** The table of CPU times: each broker's cost with the lowest in bold, and what each broker guarantees. */
 export function writeCosts(rows: readonly SummaryRow[], language: Language): string {
-  const { workload, ratio, guarantee, yes, no } = texts[language];
+  const { workload, ratio, version, guarantee, yes, no } = texts[language];
   const guarantees = summaryPeers.map(({ name }) => (name === "akasa" ? yes : no));
   return markdownTable(
-    [workload, ...summaryPeers.map(({ title }) => title), ratio],
-    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, ""]],
+    [workload, ...summaryPeers.map(({ title }) => title), ratio, version],
+    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", ""]],
   );
+}
+
+function runsOf(cells: SummaryRow["cells"]): string {
+  const result = cells.find((cell) => cell !== null)?.result;
+  return result === undefined ? "-" : `${result.repeat}×${result.seconds}s`;
 }
 
 /** The table of the performance guide: throughput and latency in the runs that the READMEs show. */
@@ -54,11 +61,12 @@ export function writeRates(rows: readonly SummaryRow[]): string {
     ["PUBACK p99 µs", "puback_p99_us"],
   ] as const;
   return markdownTable(
-    ["Workload", ...fields.flatMap(([unit]) => summaryPeers.map(({ title }) => `${title} ${unit}`))],
+    ["Workload", "Runs", ...fields.flatMap(([unit]) => summaryPeers.map(({ title }) => `${title} ${unit}`))],
     rows
       .filter(({ cells }) => cells.some((cell) => cell?.result.median["rate"] !== undefined))
       .map(({ workload, cells }) => [
         `\`${workload.name}\``,
+        runsOf(cells),
         ...fields.flatMap(([, field]) => cells.map((cell) => shortNumber(cell?.result.median[field]))),
       ]),
   );

@@ -25,12 +25,18 @@ test("the table marks a peer that is ahead of Akasa, and compares Akasa with tha
   const results = Object.entries({ akasa: 3, mosquitto: 20, flashmq: 2 });
   assert.equal(
     figures(...results.map(([peer, cpu_us]) => resultOf(peer, { cpu_us }))),
-    "3.00 | 20.0 | **2.00** | 1.50",
+    "3.00 | 20.0 | **2.00** | 1.50 | 1",
   );
 });
 
 test("the table omits a result with lost messages and a result from an earlier invocation", () => {
   const lossy = resultOf("flashmq", { cpu_us: 1, lost: 1 });
   const earlier = resultOf("mosquitto", { cpu_us: 1 }, "2026-01-01T00:00:00Z");
-  assert.equal(figures(resultOf("akasa", { cpu_us: 3 }), lossy, earlier), "**3.00** | - | - | -");
+  assert.equal(figures(resultOf("akasa", { cpu_us: 3 }), lossy, earlier), "**3.00** | - | - | - | 1");
+});
+
+test("each row names the version that it has measured", () => {
+  const older = { ...resultOf("akasa", { cpu_us: 3 }), version: "0.3.0" };
+  const newer = { ...older, workload: "persistent-qos2", version: "0.4.0" };
+  assert.match(writeCosts(summarize([older, newer]), "en"), /saturated .* 0\.3\.0 \|\n.*QoS 2 .* 0\.4\.0 \|/);
 });
