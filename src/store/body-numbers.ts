@@ -13,13 +13,16 @@ const reuseFrom = numbersEnd - 2 ** 44;
 
 const buckets = 4096;
 
+/** Gaps within an aligned range of this many numbers are not reused. */
+export const bodyBucketSize: number = numbersEnd / buckets;
+
 /** Finds a large gap between any amount of numbers, in constant memory. */
 export class UsedNumbers {
   readonly #lowest = new Float64Array(buckets).fill(Infinity);
   readonly #highest = new Float64Array(buckets);
 
   add(number: number): void {
-    const bucket = Math.floor(number / (numbersEnd / buckets));
+    const bucket = Math.floor(number / bodyBucketSize);
     if (number < (this.#lowest[bucket] as number)) this.#lowest[bucket] = number;
     if (number > (this.#highest[bucket] as number)) this.#highest[bucket] = number;
   }

@@ -38,7 +38,10 @@ export interface StoredQueue {
   readonly messages: number;
   readonly bytes: number;
   readonly lastSequence: number;
-  /** Sequence of the last message before the last gap of at least {@link sequenceGap}; 0 if there is none. */
+  /**
+   * Sequence of the last message before the last gap of at least {@link sequenceGap}; 0 if there is none. Valid only
+   * for a session that has a handoff marker.
+   */
   readonly beforeGap: number;
 }
 

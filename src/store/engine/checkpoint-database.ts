@@ -5,15 +5,17 @@ import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import { assert } from "../../base/mod.ts";
-import { damaged } from "../events/damaged.ts";
+import { damaged, isDamage } from "../events/damaged.ts";
 import type { CheckpointStatus } from "./checkpoint.ts";
 import type { Page, ReadRequest } from "./database.ts";
 import { asBuffer } from "./entries.ts";
-import { type CheckpointHeader, RunReader, type RunReaderOptions } from "./run-reader.ts";
+import { type CheckpointHeader, headerSuffix, RunReader, type RunReaderOptions } from "./run-reader.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { OnCorrupt } from "./runs.ts";
 import { segmentsSchema, SegmentWriter } from "./segment-files.ts";
 import { openCheckpoint, pageBytes, translated } from "./sqlite.ts";
+import { readTotals, totalsOfKeys, TotalsWriter } from "./totals-table.ts";
+import { InvalidTotals, isCountedSpace } from "./totals.ts";
 
 /** The name of the database in the store's directory. */
 export const checkpointFile = "checkpoint.sqlite";
@@ -35,6 +37,8 @@ const settings =
 export type CheckpointCall =
   | { readonly kind: "read"; readonly snapshot: number; readonly request: ReadRequest }
   | { readonly kind: "getMany"; readonly snapshot: number; readonly keys: Uint8Array }
+  | { readonly kind: "totals"; readonly snapshot: number; readonly keys: Uint8Array | null }
+  | { readonly kind: "recount" }
   | { readonly kind: "openSnapshot" | "closeSnapshot"; readonly snapshot: number }
   | { readonly kind: "begin"; readonly transactionBytes: number }
   | { readonly kind: "apply"; readonly changes: Uint8Array }
@@ -47,6 +51,9 @@ export type CheckpointCall =
 export interface CheckpointResults {
   readonly read: Page;
   readonly getMany: Uint8Array;
+  readonly totals: Uint8Array | null;
+  /** Null if nothing was left to count. */
+  readonly recount: CheckpointStatus | null;
   readonly openSnapshot: null;
   readonly closeSnapshot: null;
   readonly begin: null;
@@ -61,6 +68,7 @@ export interface CheckpointResults {
 export interface ReadTransaction {
   readonly reader: RunReader;
   readonly header: CheckpointHeader;
+  readonly database: DatabaseSync;
   close(): void;
 }
 
@@ -90,7 +98,7 @@ export function beginReading(
   try {
     database.exec("PRAGMA cell_size_check = ON; BEGIN");
     const reader = new RunReader(database, options);
-    return { reader, header: reader.header(), close: () => database.close() };
+    return { reader, header: reader.header(), database, close: () => database.close() };
   } catch (error) {
     database.close();
     throw translated(error);
@@ -105,6 +113,7 @@ export class CheckpointDatabase {
   readonly #reader: RunReader;
   readonly #writer: RunWriter;
   readonly #segments: SegmentWriter;
+  readonly #totals: TotalsWriter;
   readonly #snapshots = new Map<number, ReadTransaction>();
   /** The running update, whose transaction is open. */
   #update: { readonly header: CheckpointHeader; readonly transactionBytes: number } | null = null;
@@ -115,13 +124,18 @@ export class CheckpointDatabase {
     // SQLite would create an empty database.
     if (!existsSync(path)) throw damaged(`${checkpointFile} is missing`);
     this.#folder = folder;
-    this.#readerOptions = { segmentsFolder: folder, onCorrupt, unreadableRows: new Set() };
+    const report: OnCorrupt = (key, omitted) => {
+      if (isCountedSpace(key[0])) this.#totals.discard("corrupt");
+      onCorrupt?.(key, omitted);
+    };
+    this.#readerOptions = { segmentsFolder: folder, onCorrupt: onCorrupt && report, unreadableRows: new Set() };
     this.#database = openCheckpoint(path, "write");
     try {
       this.#database.exec(settings);
       this.#reader = new RunReader(this.#database, this.#readerOptions);
       this.#segments = new SegmentWriter(folder, this.#database);
-      this.#writer = new RunWriter(this.#database, this.#reader, this.#segments);
+      this.#totals = new TotalsWriter(this.#database);
+      this.#writer = new RunWriter(this.#database, this.#reader, this.#segments, this.#totals);
     } catch (error) {
       this.#database.close();
       throw translated(error);
@@ -145,7 +159,11 @@ export class CheckpointDatabase {
       // A failed read ends the running update only if SQLite has rolled its transaction back.
       const isRead = "snapshot" in call;
       if (!isRead || (this.#update !== null && !this.#database.isTransaction)) this.#rollBack();
-      throw translated(error);
+      const failure = translated(error);
+      if (isDamage(failure)) this.#totals.discard("corrupt");
+      // The retry writes no totals, so they never keep a full disk from deleting data.
+      else if (call.kind === "apply" || call.kind === "finish") this.#totals.discard("invalid");
+      throw failure;
     }
   }
 
@@ -157,6 +175,10 @@ export class CheckpointDatabase {
       }
       case "getMany":
         return this.#readerOf(call.snapshot).getMany(asBuffer(call.keys));
+      case "totals":
+        return this.#readTotals(call.snapshot, call.keys);
+      case "recount":
+        return this.#recount();
       case "openSnapshot": {
         const snapshot = beginReading(join(this.#folder, checkpointFile), this.#readerOptions);
         return void this.#snapshots.set(call.snapshot, snapshot);
@@ -188,10 +210,43 @@ export class CheckpointDatabase {
     return reader;
   }
 
+  #readTotals(snapshot: number, keys: Uint8Array | null): Uint8Array | null {
+    // The table lacks the changes of an open transaction.
+    if (snapshot === 0 && this.#update !== null) return null;
+    const reader = this.#readerOf(snapshot);
+    try {
+      const database = this.#snapshots.get(snapshot)?.database ?? this.#database;
+      const totals = keys === null ? readTotals(database, reader.header()) : totalsOfKeys(reader, asBuffer(keys));
+      if (this.#totals.isValid) return totals;
+    } catch (error) {
+      if (!(error instanceof InvalidTotals)) throw error;
+      this.#totals.discard("invalid");
+    }
+    try {
+      // Commits the discarding, because another connection may soon replace this one.
+      if (this.#reader.header().totals !== undefined) this.#recount();
+    } catch {
+      // The next update reports the failing disk.
+      this.#rollBack();
+    }
+    return null;
+  }
+
+  #recount(): CheckpointStatus | null {
+    if (this.#update !== null) return null;
+    this.#database.exec("BEGIN IMMEDIATE");
+    const header = this.#reader.header();
+    const isChanged = this.#totals.recount(this.#reader, header);
+    if (isChanged) this.#commit(header);
+    else this.#database.exec("ROLLBACK");
+    return isChanged ? this.#status() : null;
+  }
+
   #begin(transactionBytes: number): void {
     if (this.#update !== null) this.#rollBack();
     this.#database.exec("BEGIN IMMEDIATE");
     this.#update = { header: this.#reader.header(), transactionBytes };
+    this.#totals.begin(this.#update.header);
     this.#writer.writtenBytes = 0;
   }
 
@@ -243,6 +298,7 @@ export class CheckpointDatabase {
   }
 
   #commit(header: CheckpointHeader): void {
+    this.#totals.flush(header);
     writeHeader(this.#database, header);
     // A pointer must never be durable before its block.
     this.#segments.sync();
@@ -262,6 +318,7 @@ export class CheckpointDatabase {
 
   #rollBack(): void {
     this.#update = null;
+    this.#totals.abandon();
     if (!this.#database.isOpen) return;
     try {
       if (this.#database.isTransaction) this.#database.exec("ROLLBACK");
@@ -288,6 +345,6 @@ export class CheckpointDatabase {
 }
 
 function writeHeader(database: DatabaseSync, header: CheckpointHeader): void {
-  const content = JSON.stringify(header);
+  const content = JSON.stringify(header) + headerSuffix;
   database.prepare("UPDATE header SET content = ?, checksum = ?").run(content, crc32(content));
 }

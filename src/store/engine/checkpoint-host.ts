@@ -14,6 +14,7 @@ import { allKeys, type Page, type ReadRequest } from "./database.ts";
 import { asBuffer, decodeValues, encodeKeys, ownCopy } from "./entries.ts";
 import { pageSnapshot } from "./overlay.ts";
 import type { OnCorrupt } from "./runs.ts";
+import { totalsBytesMin } from "./totals.ts";
 
 type Result = CheckpointResults[CheckpointCall["kind"]];
 
@@ -123,6 +124,10 @@ export class CheckpointHost implements Checkpoint {
     return this.#getMany(0, keys);
   }
 
+  readTotals(keys: Buffer | null): Promise<Buffer | null> {
+    return this.#readTotals(0, keys);
+  }
+
   async begin(transactionBytes: number): Promise<void> {
     // An update must not move to another connection halfway.
     if (this.#location.kind === "inline") await this.#location.move;
@@ -145,6 +150,13 @@ export class CheckpointHost implements Checkpoint {
     await this.#call({ kind: "closeSegment", stream });
   }
 
+  async recountTotals(): Promise<boolean> {
+    if (this.status.bytes < totalsBytesMin) return false;
+    const status = await this.#call({ kind: "recount" });
+    if (status !== null) this.status = status;
+    return status !== null;
+  }
+
   async snapshot(): Promise<CheckpointSnapshot> {
     // Starting the thread would take longer than copying a small checkpoint.
     if (this.#location.kind === "inline" && this.status.bytes <= cachedBytesMax) {
@@ -156,6 +168,7 @@ export class CheckpointHost implements Checkpoint {
     const reader: CheckpointReader = {
       read: (request) => this.#read(snapshot, request),
       getMany: (keys) => this.#getMany(snapshot, keys),
+      readTotals: (keys) => this.#readTotals(snapshot, keys),
     };
     const close = async (): Promise<void> => {
       await this.#call({ kind: "closeSnapshot", snapshot }).catch(() => {
@@ -193,6 +206,12 @@ export class CheckpointHost implements Checkpoint {
 
   async #getMany(snapshot: number, keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
     return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encodeKeys(keys) })));
+  }
+
+  async #readTotals(snapshot: number, keys: Buffer | null): Promise<Buffer | null> {
+    if (this.status.bytes < totalsBytesMin) return null;
+    const totals = await this.#call({ kind: "totals", snapshot, keys });
+    return totals && asBuffer(totals);
   }
 
   async #call<Call extends CheckpointCall>(

@@ -19,6 +19,8 @@ export interface CheckpointStatus {
 export interface CheckpointReader {
   read(request: ReadRequest): Promise<Page>;
   getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]>;
+  /** Returns the totals of the entries with the encoded keys, or with null of all entries. Null: no valid totals. */
+  readTotals?(keys: Buffer | null): Promise<Buffer | null>;
 }
 
 /** A reader that sees no later changes. */
@@ -46,6 +48,8 @@ export interface Checkpoint extends CheckpointReader {
   shrink(bytes: number): Promise<void>;
   /** Makes the next block of a stream begin a new segment. */
   closeSegment(stream: number): Promise<void>;
+  /** See `Database.recountTotals`. Call between two updates. */
+  recountTotals?(): Promise<boolean>;
   snapshot(): Promise<CheckpointSnapshot>;
   /** Moves all later calls to another thread, if threads are available. Until then, calls block. Never rejects. */
   startThread(): Promise<void>;

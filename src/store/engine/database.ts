@@ -38,6 +38,8 @@ export interface DatabaseReader {
   read(request: ReadRequest): Promise<Page>;
   /** Returns the value of each key; null for a key that does not exist. */
   getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]>;
+  /** Returns the totals of queues and bodies for a `TotalsCursor`, or null if the caller has to read the entries. */
+  totals?(): Promise<Buffer | null>;
 }
 
 /** A reader that sees no later writes. It delays the release of disk space until it is closed. */
@@ -76,6 +78,8 @@ export interface Database extends DatabaseReader {
   limitTo(bytesMax: number): void;
   /** Call once a second. Starts the background work that is due. Never rejects. */
   maintain(): Promise<void>;
+  /** Takes one short step towards rebuilding missing totals. Returns true if another call should follow soon. */
+  recountTotals?(): Promise<boolean>;
   /** Removes deleted and replaced values from the files now. Later blocks of the stream go to a new segment. */
   scrub(stream: number): Promise<void>;
   close(): Promise<void>;

@@ -12,6 +12,7 @@ import type { EntryList } from "./entries.ts";
 import { type InterruptedWrite, readLog } from "./log-records.ts";
 import { Overlay } from "./overlay.ts";
 import { RecentChanges } from "./recent-changes.ts";
+import { totalsWithChanges } from "./recent-totals.ts";
 import { type CheckpointOptions, valueBytesOf, writeCheckpoint } from "./write-checkpoint.ts";
 
 /** What an {@link Engine} is made of. */
@@ -178,8 +179,24 @@ export class Engine implements Database {
     return {
       read: async (request) => new Overlay(await opening, layers).read(request),
       getMany: async (keys) => new Overlay(await opening, layers).getMany(keys),
+      totals: async () => totalsWithChanges(await opening, layers.tables),
       [Symbol.asyncDispose]: async () => (await opening.catch(() => null))?.close(),
     };
+  }
+
+  /** Writes wait for this call. A snapshot has the same method. */
+  totals(): Promise<Buffer | null> {
+    return this.#writes.run(async () => {
+      // A snapshot would make every start wait for the checkpoint's thread.
+      if (this.#background.phase === "idle") return totalsWithChanges(this.#checkpoint, this.#layers.tables);
+      await using snapshot = this.snapshot();
+      return (await snapshot.totals?.()) ?? null;
+    });
+  }
+
+  async recountTotals(): Promise<boolean> {
+    if (this.#closing !== null || this.problem !== null || this.#space.isAlmostFull) return false;
+    return this.#background.phase !== "idle" || (await this.#checkpoint.recountTotals?.()) === true;
   }
 
   limitTo(bytesMax: number): void {

@@ -16,7 +16,24 @@ export interface CheckpointHeader extends SegmentTotals {
   firstLog: number;
   /** The number of runs in each key space, which reveals a missing row. */
   runs: Record<number, number>;
+  /** Missing if the table `totals` is not valid. */
+  totals?: TotalsHeader;
 }
+
+/** The state of the table `totals`. */
+export interface TotalsHeader {
+  /** During a recount, the first key that the totals lack, in hex. Null if they are complete. */
+  readonly countedTo: string | null;
+  rows: number;
+  /** The XOR of the rows' checksums, which reveals a lost write. */
+  checksum: number;
+}
+
+/**
+ * Follows the JSON of the header. Version 0.3 changes runs without updating their totals. Each of its transactions
+ * keeps the unknown fields of the header, but drops this suffix.
+ */
+export const headerSuffix = "\n";
 
 /** A row of the table `runs`. */
 export interface Run {
@@ -70,7 +87,9 @@ export class RunReader {
   header(): CheckpointHeader {
     const { content, checksum } = this.#database.prepare("SELECT content, checksum FROM header").get() ?? {};
     if (typeof content !== "string" || crc32(content) !== checksum) throw damaged("the checkpoint's header is corrupt");
-    return JSON.parse(content) as CheckpointHeader;
+    const header = JSON.parse(content) as CheckpointHeader;
+    if (!content.endsWith(headerSuffix)) delete header.totals;
+    return header;
   }
 
   /** Counts the runs, except for the messages of streams, whose readers notice gaps. @throws AkasaError */
@@ -158,6 +177,15 @@ export class RunReader {
   /** Returns an entry with an empty key for each of the encoded keys. It is a deletion if the key does not exist. */
   getMany(keys: Buffer): Buffer<ArrayBuffer> {
     const values = new EntryList();
+    this.findMany(keys, (entries, at) => {
+      if (at === null) values.delete(noKey);
+      else values.put(noKey, this.#valueAt(entries, at));
+    });
+    return values.bytes;
+  }
+
+  /** Reports the offset of each encoded key in its run, or null if the key does not exist. */
+  findMany(keys: Buffer, report: (entries: Buffer, at: number | null) => void): void {
     let [entries, at]: [Buffer, number] = [noKey, 0];
     let last: Buffer | null = null;
     for (let next = 0; next < keys.length; next = entryEnd(keys, next)) {
@@ -169,10 +197,8 @@ export class RunReader {
         [entries, at, last] = mayHave ? [this.entriesOf(run), 0, run.last] : [noKey, 0, null];
       }
       while (at < entries.length && compareKey(entries, at, key) < 0) at = entryEnd(entries, at);
-      if (at < entries.length && compareKey(entries, at, key) === 0) values.put(noKey, this.#valueAt(entries, at));
-      else values.delete(noKey);
+      report(entries, at < entries.length && compareKey(entries, at, key) === 0 ? at : null);
     }
-    return values.bytes;
   }
 
   *#runsFrom(key: Buffer): Generator<Run> {

@@ -6,6 +6,7 @@ import { compareEntries, compareKey, entryEnd, entryHead, EntryList, keyAt, valu
 import { type CheckpointHeader, type Run, type RunReader, unreadableRun } from "./run-reader.ts";
 import { cutIntoRuns, groupOf, isInGroup, runChecksum } from "./runs.ts";
 import type { SegmentWriter } from "./segment-files.ts";
+import type { TotalsWriter } from "./totals-table.ts";
 
 /** Estimates of what a change of a row adds to SQLite's write-ahead log, besides the run itself. */
 const existingRowBytes = 4096;
@@ -22,6 +23,7 @@ export class RunWriter {
   writtenBytes = 0;
   readonly #reader: RunReader;
   readonly #segments: SegmentWriter;
+  readonly #totals: TotalsWriter;
   readonly #insert: StatementSync;
   readonly #update: StatementSync;
   readonly #delete: StatementSync;
@@ -29,9 +31,10 @@ export class RunWriter {
   /** The last key of the first run after the last step's keys. Most deletions find no run, and need no query. */
   #following: Buffer | null | "unknown" = "unknown";
 
-  constructor(database: DatabaseSync, reader: RunReader, segments: SegmentWriter) {
+  constructor(database: DatabaseSync, reader: RunReader, segments: SegmentWriter, totals: TotalsWriter) {
     this.#reader = reader;
     this.#segments = segments;
+    this.#totals = totals;
     this.#insert = database.prepare("INSERT INTO runs (last, checksum, entries) VALUES (?, ?, ?)");
     this.#update = database.prepare("UPDATE runs SET checksum = ?, entries = ? WHERE id = ?");
     this.#delete = database.prepare("DELETE FROM runs WHERE id = ?");
@@ -58,7 +61,7 @@ export class RunWriter {
       if (!isInGroup(changes, end, group)) break;
       if (run !== null && compareKey(changes, end, run.last) >= (isTarget ? 1 : 0)) break;
     }
-    const stored = isTarget && run.bytes !== null ? this.#reader.entriesOf(run) : noEntries;
+    const stored = isTarget ? this.#replacedEntries(run) : noEntries;
     const isChanged = this.#merge(stored, changes.subarray(start, end), header) || (isTarget && run.bytes === null);
     if (isChanged && isTarget && this.#reader.isUnreadable(run)) throw unreadableRun(run.last);
     if (isChanged) this.#replace(isTarget ? run : null, key[0] as number, header);
@@ -69,6 +72,12 @@ export class RunWriter {
     this.#following = isTarget && isChanged ? "unknown" : following;
     this.#merged.clear(stepBytesMax * 4);
     return end;
+  }
+
+  /** The only entry of a large run is replaced, so it is read only as far as the totals need it. */
+  #replacedEntries(run: Run): Buffer {
+    if (run.bytes !== null || run.last[0] === KeySpace.queued) return this.#reader.entriesOf(run);
+    return run.last[0] === KeySpace.body ? new EntryList(0).put(run.last, noEntries).bytes : noEntries;
   }
 
   /** Fills `#merged`. Returns false if the changes only delete keys that do not exist. */
@@ -85,11 +94,13 @@ export class RunWriter {
       if (old > kept) merged.copy(stored, kept, old);
       if (old < stored.length && compareEntries(stored, old, changes, at) === 0) {
         if (isBlock) this.#segments.release(keyAt(stored, old), valueAt(stored, old));
+        this.#totals.count(stored, old, -1);
         old = entryEnd(stored, old);
         isChanged = true;
       }
       if (valueLength(changes, at) < 0) continue;
       isChanged = true;
+      this.#totals.count(changes, at, 1);
       if (!isBlock) merged.copy(changes, at, entryEnd(changes, at));
       else merged.put(keyAt(changes, at), this.#segments.append(keyAt(changes, at), valueAt(changes, at), header));
     }

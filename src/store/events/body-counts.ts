@@ -9,8 +9,8 @@ interface Segment {
 }
 
 /**
- * Reference counts of the bodies that have their own key. Uses four bytes per body, off the V8 heap, and is rebuilt
- * from the queues at startup. A body in a single queue is stored inline and is not counted.
+ * Reference counts of the bodies that have their own key. Uses four bytes per body, off the V8 heap, and is restored
+ * at startup. A body in a single queue is stored inline and is not counted.
  */
 export class BodyCounts {
   readonly #segments = new Map<number, Segment>();

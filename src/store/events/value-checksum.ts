@@ -124,8 +124,8 @@ export function openOfSession(bytes: Buffer, start: number, end: number): number
   return valueEnd;
 }
 
-/** Strips the checksum without verifying it, for values that are read again before use. Returns the end offset. */
-export function openUnchecked(bytes: Buffer, start: number, end: number): number {
+/** Strips the checksum without verifying it. Returns the end offset. */
+function openUnchecked(bytes: Buffer, start: number, end: number): number {
   const first = bytes[start] as number;
   if (first < sealedBit) return end;
   bytes[start] = first & ~sealedBit;

@@ -1,12 +1,12 @@
-// Scans the whole store at startup or for a restarted shard, and finds data left over from a crash.
-import { type NumberRange, UsedNumbers } from "../body-numbers.ts";
+// Reads the store at startup or for a restarted shard, and finds data left over from a crash.
+import { bodyBucketSize, type NumberRange, UsedNumbers } from "../body-numbers.ts";
 import type { BodyCounts } from "../events/body-counts.ts";
 import { damaged } from "../events/damaged.ts";
 import { eventHead, EventType, numberBytes, oldKeepsAllKind } from "../events/event-type.ts";
 import { readSingleEvent } from "../events/queue-entry.ts";
 import { KeySpace, numberKey, spaceRange } from "../events/store-keys.ts";
 import { readEvent } from "../events/stored-event.ts";
-import { sequenceGap, type SessionMark, type StoredQueue } from "../stored-message.ts";
+import type { SessionMark, StoredQueue } from "../stored-message.ts";
 import type { ForwardedEntry } from "./read-forwarded.ts";
 import {
   type Database,
@@ -19,8 +19,10 @@ import {
   readEntries,
 } from "../engine/database.ts";
 import { entryEnd, entryHead, EntryList, keyAt, keyEnd, valueAt } from "../engine/entries.ts";
-import { openOfSession, openUnchecked, openValue } from "../events/value-checksum.ts";
-import { QueueSummary } from "./queue-summary.ts";
+import { openOfSession, openValue } from "../events/value-checksum.ts";
+import { QueueSummary } from "../events/queue-summary.ts";
+import { TotalKind, TotalsCursor } from "../engine/totals.ts";
+import { addMessage, emptyQueue, type QueueCount, queuesOf } from "./restore-queues.ts";
 
 /** Receives a store's contents in the order of these methods. A session precedes its data. */
 export interface EntryVisitor {
@@ -55,7 +57,7 @@ export interface LastNumbers {
   readonly lastForwarded: number;
 }
 
-/** The result of a full scan. */
+/** The result of a scan. */
 export interface Restored extends LastNumbers {
   /** The applied position in the replicated log; null if the store is not a replica. */
   readonly position: LogPosition | null;
@@ -65,6 +67,8 @@ export interface Restored extends LastNumbers {
   readonly unheld: readonly number[];
   /** Number of referenced bodies that are missing. These messages are lost. */
   readonly missingBodies: number;
+  /** False if the scan has used the stored totals, so the queued messages are not verified yet. */
+  readonly hasReadMessages: boolean;
 }
 
 /** A position in a replicated log. */
@@ -79,8 +83,7 @@ export type PageRead = (entries: number) => Promise<void> | void;
 
 /**
  * Passes all entries except streams and work queues to the visitor in key order, and rebuilds the body reference
- * counts. Read-only. Session queues are reported as totals,
- * so a million messages do not need a million objects.
+ * counts. Read-only. Session queues are reported as totals. Their messages are read only if the database has no totals.
  * @throws AkasaError `store_damaged`
  */
 export async function scan(
@@ -96,8 +99,18 @@ export async function scan(
       await onPage(page.count);
     }
   };
-  await readPages(spaceRange(KeySpace.session, KeySpace.queued));
-  await readPages({ ...spaceRange(KeySpace.body), keysOnly: true });
+  const totals = await database.totals?.();
+  await readPages(spaceRange(KeySpace.session, KeySpace.received));
+  if (totals) {
+    for await (const queues of queuesOf(database, totals)) {
+      for (const queue of queues) reading.takeQueue(queue);
+      await onPage(queues.length);
+    }
+    reading.takeBodyTotals(totals);
+  } else {
+    await readPages(spaceRange(KeySpace.queued));
+    await readPages({ ...spaceRange(KeySpace.body), keysOnly: true });
+  }
   await readPages(spaceRange(KeySpace.retained, KeySpace.position));
   await readPages(spaceRange(KeySpace.record));
   reading.finish();
@@ -167,21 +180,20 @@ export async function deleteBodies(database: Database, bodies: readonly number[]
   await database.write(batch, "later");
 }
 
-type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
-
 class StoreScan implements Restored {
   lastSession = 0;
   lastBody = 0;
   lastForwarded = 0;
   position: LogPosition | null = null;
   missingBodies = 0;
+  hasReadMessages = true;
   readonly orphans: Set<number> = new Set();
   readonly unheld: number[] = [];
   readonly #visitor: EntryVisitor;
   readonly #counts: BodyCounts;
   readonly #known = new Set<number>();
   readonly #summary = new QueueSummary();
-  #queue: Mutable<StoredQueue> | null = null;
+  #queue: QueueCount | null = null;
   readonly #usedBodies = new UsedNumbers();
   #heldBodies = 0;
 
@@ -205,6 +217,27 @@ class StoreScan implements Restored {
         this.#entry(keyAt(bytes, at), Buffer.from(valueAt(bytes, at)));
       else if (space !== KeySpace.will) this.#ofSession(bytes, keyEnd(bytes, at), end);
       else this.#ofSession(Buffer.from(valueAt(bytes, at)), 0, end - keyEnd(bytes, at));
+    }
+  }
+
+  takeQueue(queue: StoredQueue): void {
+    this.lastSession = Math.max(this.lastSession, queue.session);
+    if (this.#known.has(queue.session)) this.#visitor.queue(queue);
+    else this.orphans.add(queue.session);
+  }
+
+  takeBodyTotals(totals: Buffer): void {
+    this.hasReadMessages = false;
+    for (const total = new TotalsCursor(totals); !total.isDone; total.advance()) {
+      if (total.kind === TotalKind.bucket) {
+        this.#useBody(total.number * bodyBucketSize);
+        this.#useBody(total.highest);
+      } else if (total.kind === TotalKind.body && total.count === 0) {
+        this.unheld.push(total.number);
+      } else if (total.kind === TotalKind.body) {
+        this.#counts.add(total.number, total.count);
+        this.#heldBodies += total.size;
+      }
     }
   }
 
@@ -254,39 +287,28 @@ class StoreScan implements Restored {
   #queued(bytes: Buffer, at: number, end: number): void {
     const session = bytes.readUIntBE(at + entryHead + 1, numberBytes);
     const sequence = bytes.readUIntBE(at + entryHead + 1 + numberBytes, numberBytes);
-    const start = keyEnd(bytes, at);
-    this.#summary.fill(bytes, start, openUnchecked(bytes, start, end));
+    this.#summary.fill(bytes, keyEnd(bytes, at), end);
     const { storedBytes, body, hasSharedBody } = this.#summary;
-    this.#usedBodies.add(body);
+    this.#useBody(body);
     if (hasSharedBody && body > 0) this.#counts.add(body, 1);
-    if (!this.#known.has(session)) {
-      this.orphans.add(session);
-      this.lastSession = Math.max(this.lastSession, session);
-      return;
-    }
-    let queue = this.#queue;
-    if (queue?.session !== session) {
-      this.#endQueue();
-      queue = { session, messages: 0, bytes: 0, lastSequence: 0, beforeGap: 0 };
-      this.#queue = queue;
-    }
-    this.lastBody = Math.max(this.lastBody, body);
-    queue.messages++;
-    queue.bytes += storedBytes;
-    if (sequence - queue.lastSequence >= sequenceGap) queue.beforeGap = queue.lastSequence;
-    queue.lastSequence = sequence;
+    if (this.#queue?.session !== session) this.#endQueue();
+    addMessage((this.#queue ??= emptyQueue(session)), sequence, storedBytes);
   }
 
   #body(body: number): void {
     this.#endQueue();
-    this.#usedBodies.add(body);
-    this.lastBody = Math.max(this.lastBody, body);
+    this.#useBody(body);
     if (this.#counts.has(body)) this.#heldBodies++;
     else this.unheld.push(body);
   }
 
+  #useBody(body: number): void {
+    this.#usedBodies.add(body);
+    this.lastBody = Math.max(this.lastBody, body);
+  }
+
   #endQueue(): void {
-    if (this.#queue !== null) this.#visitor.queue(this.#queue);
+    if (this.#queue !== null) this.takeQueue(this.#queue);
     this.#queue = null;
   }
 }

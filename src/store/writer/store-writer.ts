@@ -14,6 +14,7 @@ import { StoreTime, type TimeMark, timeRecordMilliseconds } from "../store-time.
 import type { QueueRequest } from "../stored-message.ts";
 import { StreamHost } from "../streams/stream-host.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
+import { BacklogVerifier } from "./backlog-verifier.ts";
 import { BatchTarget } from "./batch-target.ts";
 import { readInboxBodies } from "./inbox-bodies.ts";
 import type { JournalDatabase } from "./journal-database.ts";
@@ -144,6 +145,7 @@ export class StoreWriter {
   readonly #limits: LocalJournalLimits;
   readonly #target = new BatchTarget();
   readonly #sweeper: SessionSweeper;
+  readonly #verifier: BacklogVerifier;
   readonly #streams: StreamHost;
   readonly #pages = new PageMemory();
   readonly #reads = new Semaphore(readsMax);
@@ -178,6 +180,7 @@ export class StoreWriter {
       pace,
       onFailed: (error) => warn("store cleanup of ended sessions failed", error),
     });
+    this.#verifier = new BacklogVerifier(database, pace, logger);
     this.#streams = new StreamHost({
       database,
       onMaintenanceFailed: (error) => warn("stream maintenance failed; retrying", error),
@@ -224,6 +227,7 @@ export class StoreWriter {
     this.#leavesLog = found.position !== null;
     await this.#guarded(() => this.#streams.restore());
     this.#sweeper.add([...found.orphans]);
+    this.#verifier.start(found);
     if (found.missingBodies > 0) {
       const messages = found.missingBodies;
       this.#logger.error("store is missing message bodies; messages lost", { messages });
@@ -444,6 +448,7 @@ export class StoreWriter {
     this.#maintenance = null;
     this.#wakeReaders();
     this.#streams.close();
+    this.#verifier.close();
     await this.#sweeper.close();
     if (this.#timeMark !== null) await this.#recordTime();
     await this.#store.close();

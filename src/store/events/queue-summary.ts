@@ -1,4 +1,5 @@
-import { eventHead, EventType, numberBytes, queuedLayout } from "../events/event-type.ts";
+import { eventHead, EventType, numberBytes, queuedLayout } from "./event-type.ts";
+import { checksumBytes, sealedBit } from "./value-checksum.ts";
 
 /** The fields of a queue entry that startup needs. The object is reused, because there can be millions of entries. */
 export class QueueSummary {
@@ -8,13 +9,14 @@ export class QueueSummary {
   /** True if the body has a key of its own. */
   hasSharedBody = false;
 
-  /** Parses the entry from `start` to `end`, whose checksum is verified later. A corrupt entry has no size or body. */
-  fill(bytes: Buffer, start: number, end: number): void {
-    const type = bytes[start] as number;
+  /** Parses a stored value, whose checksum is verified later. A corrupt entry has no size or body. */
+  fill(bytes: Buffer, start: number, storedEnd: number): void {
+    const type = (bytes[start] as number) & ~sealedBit;
+    const end = type === bytes[start] ? storedEnd : storedEnd - checksumBytes;
     this.hasSharedBody = type === EventType.queued;
     const hasBody = type === EventType.body && end - start >= eventHead;
     const at = hasBody ? start + eventHead + bytes.readUInt32BE(start + 1) : start;
-    const isQueued = at + queuedLayout.identifiers <= end && bytes[at] === EventType.queued;
+    const isQueued = at + queuedLayout.identifiers <= end && (hasBody ? bytes[at] : type) === EventType.queued;
     this.storedBytes = isQueued ? bytes.readUInt32BE(at + queuedLayout.storedBytes) : 0;
     this.body = isQueued ? bytes.readUIntBE(at + queuedLayout.body, numberBytes) : 0;
   }
