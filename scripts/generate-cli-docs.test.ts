@@ -18,3 +18,12 @@ test("the CLI reference keeps an option that has another meaning in one command"
   assert.match(section, /URL to save\n {2}--json/);
   assert.doesNotMatch(section, /API options/);
 });
+
+test("the CLI reference describes the options of the MQTT clients once", () => {
+  const [host, qos] = ["  --host <host>  the host\n", "  --qos <qos>  the QoS\n"];
+  const helps = { status: "  --json  print JSON\n", pub: host + qos, sub: host + qos, "queues work": host };
+  const commands = Object.entries(helps).map(([name, options]) => ({ name, text: `Options:\n${options}` }));
+  const page = cliReference({ general: "", commands });
+  assert.deepEqual(page.match(/--host|--qos/g), ["--host", "--qos"]);
+  assert.match(page, /queues work[^]*Takes the \[MQTT connection options\]\(#mqtt-connection-options\)\.\n$/);
+});
