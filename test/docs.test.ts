@@ -226,6 +226,15 @@ describe("the manual", () => {
     );
   });
 
+  it("gives each reference page the same sections, in the same order", () => {
+    const shape = ["Syntax", "Options", "Behavior and limits", "Examples"];
+    for (const page of pages.filter(({ path }) => path.startsWith("docs/reference/topics/"))) {
+      const sections = Array.from(proseOf(page.text).matchAll(/^## (.+)$/gm), ([, title]) => title);
+      const expected = shape.filter((title) => sections.includes(title));
+      assert.deepEqual(sections, expected, `${page.path}: use ### below one of: ${shape.join(", ")}`);
+    }
+  });
+
   it("asks for the Node.js that the package asks for", () => {
     const { engines } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { engines: { node: string } };
     const version = /(?<![.\d])24(?:\.\d+)?(?=\s+or newer)|(?<=older than )24(?:\.\d+)?/g;
