@@ -172,6 +172,10 @@ function publish(connection: Connection, session: Session, frame: PublishFrame, 
   if (frame.retain && context.settings.checksRetainedSource) live.author = context.retainedAuthors.of(connection);
   if (hooks.publishes && isHooked(hooks, topic)) return publishThroughHooks(connection, session, frame, topic);
   const { qos, packetId } = frame;
+  if (claims !== null && claims.mustPace(live, frame.payloadEnd - frame.payloadStart, topic)) {
+    const kept = live.keep();
+    return publishAfter(claims.pace(kept, topic), connection, session, { qos, packetId }, kept);
+  }
   const reachable = qos === 0 || claims === null ? null : claims.reachable(topic);
   if (reachable !== null) return publishAfter(reachable, connection, session, { qos, packetId }, live.keep());
   publishAndAcknowledge(connection, session, frame, live, topic);

@@ -74,7 +74,7 @@ function checkAndFinish(
   const needsCheck =
     connection.context.settings.checksRewrittenTopics && isPublished && message.routedTopic !== topic.name;
   const refusal = needsCheck ? authorizeTarget(connection, rightOf(message)) : null;
-  const reachable = isPublished && origin.qos > 0 ? reachableFor(connection, message, topic) : null;
+  const reachable = isPublished ? waitForLinks(connection, origin, message, topic) : null;
   if (!(refusal instanceof Promise) && reachable === null) {
     finish(connection, session, origin, message, topic, refusal ?? verdict);
     return null;
@@ -90,10 +90,20 @@ function checkAndFinish(
   return finishAfterCheck(connection, session, { qos, packetId }, message, topic, check);
 }
 
-/** See `SessionClaims.reachable`. */
-function reachableFor({ context }: Connection, { routedTopic }: HookMessage, topic: Topic): Promise<void> | null {
+/** See `SessionClaims.reachable` and `SessionClaims.pace`. */
+function waitForLinks(
+  { context }: Connection,
+  { qos }: PublishOrigin,
+  message: HookMessage,
+  topic: Topic,
+): Promise<void> | null {
   const { claims, router } = context.dependencies;
-  return claims?.reachable(routedTopic === topic.name ? topic : router.topics.findName(routedTopic)) ?? null;
+  if (claims === null) return null;
+  const { routedTopic } = message;
+  const target = routedTopic === topic.name ? topic : router.topics.findName(routedTopic);
+  if (!claims.mustPace(message, message.payloadBytes, target)) return qos > 0 ? claims.reachable(target) : null;
+  message.keep();
+  return claims.pace(message.result(), target);
 }
 
 /** An asynchronous check of a rewritten topic, and the verdict that applies if the check passes. */

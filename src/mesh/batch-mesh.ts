@@ -18,6 +18,7 @@ import {
   type ForwardedMessage,
 } from "../store/mod.ts";
 import { UnstoredForwarding } from "./routing/unstored-forwarding.ts";
+import { Pacing } from "./routing/pacing.ts";
 import { Reachability } from "./routing/reachability.ts";
 import { Announcements } from "./routing/announcements.ts";
 import { BacklogRecords } from "./backlog-records.ts";
@@ -97,6 +98,7 @@ export class BatchMesh implements Mesh {
   readonly limitUpdates: LimitUpdates;
   readonly #announcements: Announcements;
   readonly #reachability: Reachability;
+  readonly #pacing: Pacing;
   readonly #backPressure: BackPressure;
   readonly #forwarder: Forwarder;
   readonly #receiver: MeshReceiver;
@@ -176,15 +178,10 @@ export class BatchMesh implements Mesh {
     }
     const { waitingBytesMax, statistics, hooks } = dependencies;
     this.#backPressure = new BackPressure({ carrier, links: this.#links, waitingBytesMax, statistics, hooks, now });
-    const { forwarding } = this;
+    const [forwarding, reachability] = [this.forwarding, this.#reachability];
     const peers = new Peers({ shard: carrier.shard, links: this.#links, restored: this.#restored, forwarding });
     const ofLinks = { links: this.#links, journal: dependencies.journal, forwarding, shard: carrier.shard, loop };
-    this.#receipts = new Receipts({
-      ...ofLinks,
-      restored: this.#restored,
-      clock: this.#clock,
-      reachability: this.#reachability,
-    });
+    this.#receipts = new Receipts({ ...ofLinks, restored: this.#restored, clock: this.#clock, reachability });
     this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
     this.#unstored = new UnstoredForwarding({ ...ofLinks, upgraded: this.#backlogs.shards, dispatcher, router });
     const ofClaims = { ...ofLinks, unstored: this.#unstored, peers, receipts: this.#receipts, buffers };
@@ -194,13 +191,14 @@ export class BatchMesh implements Mesh {
       ...ofClaims,
       sessions: dependencies.sessions,
       announcements: this.#announcements,
-      reachability: this.#reachability,
+      reachability,
       retained: this.#retained,
       pauses: this.#pauses,
     });
     if (journal !== null) journal.onConflict = (...conflict) => this.#claims.conflict(...conflict);
     const backPressure = this.#backPressure;
     this.#sender = new BatchSender({ carrier, links: this.#links, clock: this.#clock, backPressure, loop });
+    this.#pacing = new Pacing({ ...dependencies, sender: this.#sender, reachability, upgraded: this.#backlogs.shards });
     this.#claims = new Claims({
       ...ofClaims,
       confirmations: this.#confirmations,
@@ -223,6 +221,7 @@ export class BatchMesh implements Mesh {
       ...ofClaims,
       retained: this.#retained,
       backPressure,
+      pacing: this.#pacing,
       router,
       sendIfLarge: (link) => this.#sendIfLarge(link),
       onLagging: (shard) => this.#lagging.add(shard),
@@ -291,6 +290,10 @@ export class BatchMesh implements Mesh {
   }
 
   readonly reachable: SessionClaims["reachable"] = (topic) => this.#reachability.reachable(topic);
+
+  readonly mustPace: SessionClaims["mustPace"] = (message, size, topic) => this.#pacing.mustPace(message, size, topic);
+
+  readonly pace: SessionClaims["pace"] = (publication, topic) => this.#pacing.pace(publication, topic);
 
   propagated(): Promise<void> | null {
     return this.#announcements.propagated();
@@ -394,6 +397,7 @@ export class BatchMesh implements Mesh {
   endTurn(): void {
     this.#wills.endTurn();
     this.#unstored.endTurn();
+    this.#pacing.endTurn();
     this.#announceGroups();
     const { loop } = this.#dependencies;
     for (const link of this.#links.values()) {
@@ -458,13 +462,17 @@ export class BatchMesh implements Mesh {
   }
 
   #sendIfLarge(link: Link): void {
-    if (link.size > batchBytesMax) this.#sender.send(link);
+    if (link.size <= batchBytesMax) return;
+    this.#sender.send(link);
+    this.#pacing.update();
   }
 
   #joined(shard: number): void {
     const link = this.#sender.open(shard);
     this.#buffers.joined(shard);
     this.#links.set(shard, link);
+    this.#pacing.joined(link);
+    this.#reachability.joined();
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
     this.#backlogs.joined(link);
@@ -499,7 +507,8 @@ export class BatchMesh implements Mesh {
     this.limitUpdates.receiver?.gone(shard);
     this.#receipts.gone(shard);
     this.#unstored.gone(shard);
-    if (this.#reachability.isStalled(shard)) this.#announcements.evicted();
+    this.#pacing.gone(shard);
+    if (link?.state?.isDropped ?? this.#reachability.isStalled(shard)) this.#announcements.evicted();
     this.#reachability.gone(shard);
     this.#announcements.gone(shard);
     this.#backPressure.update();
@@ -554,7 +563,7 @@ export class BatchMesh implements Mesh {
     const link = this.#links.get(from);
     if (link === undefined) return;
     if (this.#carrier.isDistributed && this.#carrier.isRemote(from)) this.#pauses.heard(from);
-    const reader = new BatchReader(batch);
+    const reader = new BatchReader(batch, link.staged);
     link.heardUpTo = reader.number();
     this.#clock.saw(link.heardUpTo);
     let hasOnlyMessages = true;
@@ -566,7 +575,7 @@ export class BatchMesh implements Mesh {
         after = reader.number();
         record = reader.byte() as Record;
       }
-      hasOnlyMessages &&= record === Record.forward;
+      hasOnlyMessages &&= record === Record.forward || record === Record.payloadPart;
       this.#record(record, link, reader, after);
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.
@@ -601,6 +610,10 @@ export class BatchMesh implements Mesh {
         return this.#receiver.retained(link.shard, reader, after);
       case Record.unstored:
         return this.#receiver.unstored(link.shard, reader, after);
+      case Record.payloadPart:
+        return link.staged.addPart(reader.number(), reader.word(), reader.data());
+      case Record.payloadEnd:
+        return link.staged.release(reader.number());
       case Record.probe:
         return this.#unstored.probed(link.shard, reader);
       case Record.outcome:

@@ -1,4 +1,8 @@
 import type { Topic } from "../router/mod.ts";
+import type { Publication } from "../store/mod.ts";
+
+/** The properties of a message that decide which links carry it. */
+export type PacedMessage = Pick<Publication, "qos" | "retain">;
 
 /** A client whose CONNECT waits for its session. */
 export interface ClaimingClient {
@@ -47,6 +51,10 @@ export interface SessionClaims {
    * Returns null if that is already the case. A QoS 1 or 2 message waits for this before it is routed.
    */
   reachable(topic: Topic): Promise<void> | null;
+  /** True if a message with a payload of `size` bytes needs a link to another node that has no room for it. */
+  mustPace(message: PacedMessage, size: number, topic: Topic): boolean;
+  /** Resolves when such a message can be routed. Includes the wait of {@link reachable}. @param publication a copy */
+  pace(publication: Publication, topic: Topic): Promise<void>;
   /**
    * Resolves when every other shard's backlog is below its limit, or has made no progress for one second. Returns null
    * if no backlog is over the limit. A client waits for this after each PUBLISH (backpressure).

@@ -1,5 +1,5 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
-export { type ClaimingClient, ClaimOutcome, type SessionClaims } from "./claims.ts";
+export { type ClaimingClient, ClaimOutcome, type PacedMessage, type SessionClaims } from "./claims.ts";
 export {
   DelayedMessages,
   type DelayedDependencies,

@@ -2,7 +2,7 @@ import { AkasaError } from "../base/mod.ts";
 
 /** The state of the link from the reporting node to a peer. */
 export interface LinkStatus {
-  /** `slow`: data takes more than a second to arrive. `stalled`: no data has arrived at the peer for a second. */
+  /** `slow`: data has been queueing for a second. `stalled`: no data has arrived at the peer for a second. */
   readonly state: "ok" | "slow" | "stalled";
   /** The age of the oldest data that the peer has not acknowledged. */
   readonly delaySeconds: number;

@@ -45,7 +45,11 @@ export interface ClusterMachinesOptions {
   /** Further settings of each node. */
   readonly settings?: ConfigSettings;
   /** Further keys of `cluster`, for the nodes of this checkout. */
-  readonly clusterSettings?: { readonly drain_delay_seconds?: number; readonly bind_address?: string };
+  readonly clusterSettings?: {
+    readonly drain_delay_seconds?: number;
+    readonly bind_address?: string;
+    readonly tls?: object;
+  };
   /** Settings that differ between machines. They take precedence over `settings`. */
   readonly settingsOf?: (machine: number) => ConfigSettings;
   /** Runs the nodes as a user's command does, for measurements; otherwise as is quickest to start. */

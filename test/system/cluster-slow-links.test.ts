@@ -4,6 +4,7 @@ import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { freePorts, run, temporaryFolder } from "../kit/mod.ts";
 import { bindAddress, ShapedLinks } from "../kit/shaped-links.ts";
+import { NodeCertificate } from "./cluster-history/certificate-faults.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
@@ -12,9 +13,11 @@ const large = Buffer.alloc(12_000_000);
 const persistent = { clean: false, properties: { sessionExpiryInterval: 600 } };
 
 scenario(
-  "nodes behind NAT deliver over slow and stalled links, and report the state of the links",
+  "nodes behind NAT deliver over slow and stalled TLS links, and report the state of the links",
   async () => {
     const [site, http, folder] = [await loopbackMachines(2), await freePorts(2), temporaryFolder("cluster")];
+    // The certificate names only the advertised address.
+    const { files: tls } = new NodeCertificate(site);
     await using links = await ShapedLinks.start(site);
     await using machines = await ClusterMachines.start(site, {
       folder,
@@ -22,7 +25,7 @@ scenario(
       ownEtcd: true,
       leaseSeconds: 60,
       startSeconds: 120,
-      clusterSettings: { bind_address: bindAddress },
+      clusterSettings: { bind_address: bindAddress, tls },
       settingsOf: (node) => ({
         max_packet_size_server: 2 * large.length,
         listeners: {
@@ -45,9 +48,10 @@ scenario(
     await reports("health", /"ok"/);
     const link = links.mesh[1] ?? assert.fail();
 
-    links.shape({ megabits: 20 });
+    link.bytesPerSecond = 100_000;
     for (const payload of [large, "next"]) publisher.client.publish("clean", payload);
     await reports("health", /behind a slow link/);
+    links.shape({ megabits: 20 });
     assert.deepEqual(
       (await clean.receive(2, 60_000)).map(({ payload }) => payload.length),
       [large.length, 4],

@@ -59,6 +59,9 @@ const meetMilliseconds = 5000;
 /** Interval between checks of the lease. */
 const leaseCheckMilliseconds = 100;
 
+/** While a peer has not confirmed this node's membership for this long, etcd is asked instead, at this interval. */
+const confirmMilliseconds = 400;
+
 /** A lease that has been expired for 24 days would look valid again, so its age is kept between one and two weeks. */
 const weekMilliseconds = 7 * 24 * 3_600_000;
 
@@ -105,6 +108,7 @@ export class Incarnation {
   readonly #lease: Lease;
   readonly #takeover = new TakeoverWatch();
   #leaseTimer: Timer;
+  #confirmationAskedAt = -Infinity;
   /** The node list as last read. */
   #list: readonly ListedNode[] = [];
   readonly #slots: UsedSlots;
@@ -277,7 +281,16 @@ export class Incarnation {
       if (isOver) logger.error("cannot reach etcd to renew the lease; acknowledgements are suspended");
       else logger.info("etcd is reachable again");
     }
+    const age = Math.min(this.relay.confirmationAge, clock.now() - this.#confirmationAskedAt);
+    if (age >= confirmMilliseconds && !isOver) void this.#confirmMembership();
     this.#leaseTimer = clock.after(leaseCheckMilliseconds, () => this.#checkLease());
+  }
+
+  /** Lets the shards keep accepting messages while a peer is silent. Requests overlap, because one may hang. */
+  async #confirmMembership(): Promise<void> {
+    const askedAt = this.#options.clock.now();
+    this.#confirmationAskedAt = askedAt;
+    if (await this.membership.isRegistered().catch(() => false)) this.relay.confirmMembership(askedAt);
   }
 
   async #begin(): Promise<void> {

@@ -227,6 +227,13 @@ export class Membership {
     return state;
   }
 
+  /** True unless this incarnation has been evicted. @throws EtcdUnavailable, EtcdError */
+  async isRegistered(): Promise<boolean> {
+    const key = encoded(this.#nodeKey(this.#options.index));
+    const { kvs = [] } = (await this.#call("/v3/kv/range", { key })) as EtcdRange;
+    return kvs.some((entry) => (valueOf(entry) as NodeEntry).run === this.run);
+  }
+
   /**
    * Atomically assigns slots to a node, provided that they have not changed since `state` was read. The same
    * transaction fences their dead owners, which cannot commit afterwards.

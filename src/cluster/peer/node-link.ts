@@ -1,10 +1,12 @@
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/mod.ts";
+import { LinkState } from "../../mesh/mod.ts";
 import type { LinkStatus } from "../../shard/mod.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
 import { ClockOffset } from "./clock-offset.ts";
 import { Frame, frameHead, greetingBytesMax, readFrames } from "./frame.ts";
 import { LinkConnection } from "./link-connection.ts";
+import { SendWindow } from "./send-window.ts";
 
 /** Options of a {@link NodeLink}. */
 export interface NodeLinkOptions {
@@ -23,6 +25,8 @@ interface Sent {
   readonly head: Buffer;
   readonly body: Uint8Array | null;
   readonly sentAt: number;
+  /** The unacknowledged bytes at that time, including this frame. */
+  readonly pendingBytes: number;
   /** Called when the peer has acknowledged the frame. */
   readonly onAcked: () => void;
 }
@@ -42,8 +46,11 @@ const checkMilliseconds = 500;
 /** The link reconnects after this many checks without progress. A pause of this process counts as only one check. */
 const idleChecksMax = 6;
 
-/** A link is reported as slow if a frame takes longer than this, and as stalled if nothing moves for this long. */
+/** A link is slow if a frame or a saturation lasts longer than this, and stalled if nothing moves for this long. */
 const overdueMilliseconds = 1000;
+
+/** The age of the confirmation with which a link starts: long expired. */
+const unconfirmedMilliseconds = 3_600_000;
 
 const numberBytes = 6;
 
@@ -71,6 +78,10 @@ export class NodeLink {
   receivedAt = 0;
   /** The peer's clock offset. */
   readonly offset: ClockOffset;
+  /** What the shards know about the link. */
+  readonly state: LinkState = new LinkState();
+  readonly #window = new SendWindow();
+  #confirmedAt = -Infinity;
   readonly #options: NodeLinkOptions;
   readonly #protocol: Protocol;
   #data: LinkConnection | null = null;
@@ -97,6 +108,13 @@ export class NodeLink {
     this.#protocol = options.protocol ?? new Protocol();
     this.offset = new ClockOffset(options.clock);
     this.#progressAt = options.clock.now();
+    this.confirm(this.#progressAt - unconfirmedMilliseconds);
+  }
+
+  /** See {@link LinkState.confirm}. */
+  confirm(time: number): void {
+    this.#confirmedAt = Math.max(this.#confirmedAt, time);
+    this.state.confirm(this.#confirmedAt);
   }
 
   /** Milliseconds without progress although a connection or acknowledgement was expected. */
@@ -109,7 +127,8 @@ export class NodeLink {
   get status(): LinkStatus {
     const now = this.#options.clock.now();
     const delay = now - (this.#unacked[0]?.sentAt ?? now);
-    const state = this.silence > overdueMilliseconds ? "stalled" : delay > overdueMilliseconds ? "slow" : "ok";
+    const isSlow = delay > 0 && Math.max(delay, now - this.#window.saturatedSince) > overdueMilliseconds;
+    const state = this.silence > overdueMilliseconds ? "stalled" : isSlow ? "slow" : "ok";
     return { state, delaySeconds: Math.round(delay) / 1000, pendingBytes: this.#unackedBytes };
   }
 
@@ -128,8 +147,9 @@ export class NodeLink {
     if (this.#closed) return onAcked();
     this.sent++;
     if (this.#data !== null && this.#unacked.length === 0) this.#progressed();
-    this.#unacked.push({ head, body, sentAt: this.#options.clock.now(), onAcked });
     this.#unackedBytes += head.readUInt32BE(0);
+    this.#unacked.push({ head, body, sentAt: this.#options.clock.now(), pendingBytes: this.#unackedBytes, onAcked });
+    this.state.setLoad(this.#unackedBytes, this.#window.bytes);
     this.#data?.write(head, body);
     this.#checkLater();
   }
@@ -199,6 +219,7 @@ export class NodeLink {
 
   close(): void {
     this.#closed = true;
+    this.state.drop();
     for (const timer of [this.#ackTimer, this.#repeatTimer, this.#checkTimer]) timer?.cancel();
     this.detach();
     this.#release(this.sent);
@@ -232,13 +253,20 @@ export class NodeLink {
   /** Forgets the first `count` frames, which the peer has acknowledged. */
   #release(count: number): void {
     const acked = this.#unacked.splice(0, Math.max(0, this.#unacked.length - (this.sent - count)));
-    if (acked.length === 0) return;
+    const last = acked.at(-1);
+    if (last === undefined) return;
     this.#progressed();
-    if (!this.#closed) this.#options.onProgress?.();
+    if (!this.#closed) {
+      // A peer closes its link when it sees this node's eviction, so it had not seen one when the frame was sent.
+      this.confirm(last.sentAt);
+      this.#window.acknowledged(last.pendingBytes, last.sentAt, this.#options.clock.now());
+      this.#options.onProgress?.();
+    }
     for (const { head, onAcked } of acked) {
       this.#unackedBytes -= head.readUInt32BE(0);
       onAcked();
     }
+    this.state.setLoad(this.#unackedBytes, this.#window.bytes);
   }
 
   #progressed(): void {

@@ -91,8 +91,6 @@ interface PeerState {
   /** The channels, by remote shard and then by local shard. */
   readonly shards: Map<number, Map<number, Channel>>;
   readonly pages: ReplicaPages;
-  /** See `PortEnd.progress`. */
-  readonly progress: Int32Array;
   readonly listed: PromiseWithResolvers<void>;
   /** True after a record was applied although frames sent before it were still missing. */
   isLate: boolean;
@@ -208,6 +206,18 @@ export class Relay implements FrameCounts {
       if (!peers.some((each) => each.index === index && each.run === peer.run)) this.#removePeer(index);
     }
     for (const peer of peers) if (!this.#links.has(peer.index)) this.#addPeer(peer);
+  }
+
+  /** Age of the oldest confirmation among the links that shards use; see `LinkState.confirm`. */
+  get confirmationAge(): number {
+    const now = this.#options.clock.now();
+    const used = [...this.#links.values()].filter(({ shards }) => shards.size > 0 && this.#own.size > 0);
+    return Math.max(0, ...used.map(({ link }) => link.state.confirmationAge(now)));
+  }
+
+  /** Call when a read of etcd that began at `time` has shown that this incarnation is a member. */
+  confirmMembership(time: number): void {
+    for (const { link } of this.#links.values()) link.confirm(time);
   }
 
   /** Resolves when each of these peers has sent its shard list or has failed. */
@@ -389,16 +399,15 @@ export class Relay implements FrameCounts {
   }
 
   #addPeer(peer: Peer): void {
-    const progress = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
     const link: NodeLink = new NodeLink({
       clock: this.#options.clock,
       onFrame: (kind, body) => this.#take(connected, kind, body),
       hasRoom: () => this.#hasRoom(),
-      onProgress: () => void Atomics.add(progress, 0, 1),
+      onProgress: () => link.state.progressed(),
       protocol: this.#options.protocol,
     });
     const state = { listed: Promise.withResolvers<void>(), isLate: false, wasConnected: false, waiting: [] };
-    const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), progress, ...state };
+    const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), ...state };
     this.#links.set(peer.index, connected);
     for (const shard of this.#own.keys()) link.send(shardFrame(Frame.joined, shard));
     link.send(frameHead(Frame.listed, 0, 0));
@@ -598,7 +607,9 @@ export class Relay implements FrameCounts {
     const [shardEnd, ownEnd] = newChannel();
     const channel: Channel = { ...ownEnd, counts: new Int32Array(ownEnd.waiting) };
     channels.set(own, channel);
-    this.#own.get(own)?.join(other, { ...shardEnd, node: connected.peer.index, progress: connected.progress });
+    this.#own
+      .get(own)
+      ?.join(other, { ...shardEnd, node: connected.peer.index, linkState: connected.link.state.memory });
   }
 
   #forward(own: number, outgoing: Outgoing): void {

@@ -8,7 +8,7 @@ const versionRange = Type.Object({ min: Type.Integer(), max: Type.Integer() });
 
 const link = Type.Object({
   state: oneOf(["ok", "slow", "stalled"], {
-    description: "slow: data takes more than a second to arrive. stalled: no data has arrived for a second.",
+    description: "slow: data has been queueing for a second. stalled: no data has arrived for a second.",
   }),
   delaySeconds: Type.Number({ description: "Age of the oldest unacknowledged data." }),
   pendingBytes: Type.Integer({ description: "Unacknowledged data." }),

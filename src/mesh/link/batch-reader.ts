@@ -1,16 +1,20 @@
 import { assert } from "../../base/mod.ts";
 import type { Topic } from "../../router/mod.ts";
+import type { StagedPayloads } from "./staged-payloads.ts";
 
 /** Reads the records of one batch in the order in which they were written. */
 export class BatchReader {
   readonly bytes: Buffer;
+  /** The payloads to which the messages may refer. */
+  readonly staged: StagedPayloads | null;
   at = 0;
   /** Topic and publisher of the previous message, to which the next message may refer; null before the first. */
   topic: Topic | null = null;
   publisherId = "";
   userName: string | null = null;
 
-  constructor(batch: Uint8Array) {
+  constructor(batch: Uint8Array, staged: StagedPayloads | null = null) {
+    this.staged = staged;
     this.bytes = Buffer.from(batch.buffer, batch.byteOffset, batch.length);
   }
 

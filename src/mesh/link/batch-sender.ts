@@ -35,6 +35,7 @@ export class BatchSender {
     const link = new Link(shard, {
       isRemote: carrier.isRemote(shard),
       bundle,
+      state: carrier.stateOf?.(shard) ?? null,
       spare: this.spare,
       onBegun: () => loop.wake(),
     });

@@ -1,4 +1,5 @@
 import type { BundlePart } from "./bundle-format.ts";
+import type { LinkState } from "./link-state.ts";
 
 /**
  * Transports batches from one shard to the other shards, in the same process or on other machines.
@@ -27,6 +28,8 @@ export interface Carrier {
   waiting(to: number): number;
   /** A number that changes while data moves to the machine of another shard, even within one large batch. */
   progress?(to: number): number;
+  /** The state of the link to the machine of another shard; null for a local shard. */
+  stateOf?(shard: number): LinkState | null;
   /** Called for each batch that arrives. Set by the mesh. */
   onBatch: (from: number, batch: Uint8Array<ArrayBuffer>) => void;
   /** Called when a shard has joined, before its first batch. Set by the mesh. */

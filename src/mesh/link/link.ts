@@ -5,8 +5,10 @@ import { BatchWriter } from "./batch-writer.ts";
 import type { Bundle } from "./bundle.ts";
 import { type BundlePart, insertionBytes } from "./bundle-format.ts";
 import { Coalescing } from "./coalescing.ts";
+import type { LinkState } from "./link-state.ts";
 import { Record } from "./record.ts";
 import type { SpareBatches } from "./spare-batches.ts";
+import { StagedPayloads } from "./staged-payloads.ts";
 
 /** Size of the batch header, which holds the sender's clock. */
 const headBytes = 8;
@@ -20,6 +22,8 @@ export interface LinkOptions {
   readonly isRemote: boolean;
   /** Shared by the links to the shards of one other node; null for a local shard. */
   readonly bundle: Bundle | null;
+  /** Default: null, as for a local shard. */
+  readonly state?: LinkState | null;
   readonly spare: SpareBatches;
   readonly onBegun: () => void;
 }
@@ -29,6 +33,9 @@ export class Link {
   readonly shard: number;
   readonly writer: BatchWriter;
   readonly bundle: Bundle | null;
+  readonly state: LinkState | null;
+  /** The payloads that the shard has sent ahead. */
+  readonly staged: StagedPayloads = new StagedPayloads();
   /** Local time in milliseconds at which the shard reported that it is ready; infinity until then. */
   readyAt: number = Infinity;
   /** The mesh clock timestamp of the latest batch from the shard. */
@@ -52,7 +59,8 @@ export class Link {
   /** True if the batch contains a record that must not be delayed. */
   #isUrgent = false;
 
-  constructor(shard: number, { isRemote, bundle, spare, onBegun }: LinkOptions) {
+  constructor(shard: number, { isRemote, bundle, state = null, spare, onBegun }: LinkOptions) {
+    this.state = state;
     this.bundle = bundle;
     this.shard = shard;
     this.writer = new BatchWriter(spare);

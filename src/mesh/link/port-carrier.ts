@@ -1,6 +1,7 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import type { BundlePart } from "./bundle-format.ts";
 import type { Carrier } from "./carrier.ts";
+import { LinkState } from "./link-state.ts";
 
 /** One end of the channel between two shards. */
 export interface PortEnd {
@@ -10,8 +11,8 @@ export interface PortEnd {
   readonly side: 0 | 1;
   /** The index of the other shard's node, if that is another machine. The port is then used only for receiving. */
   readonly node?: number;
-  /** A shared counter for {@link Carrier.progress}, if the other shard is on another machine. */
-  readonly progress?: Int32Array;
+  /** The memory of the {@link LinkState}, if the other shard is on another machine. */
+  readonly linkState?: SharedArrayBuffer;
 }
 
 /** A message on a shard's uplink. All data for other machines uses that one port, which keeps the data in order. */
@@ -27,7 +28,7 @@ interface Channel {
   readonly waiting: Int32Array;
   readonly side: 0 | 1;
   readonly node: number | null;
-  readonly progress: Int32Array | undefined;
+  readonly state: LinkState | null;
 }
 
 /** Creates a channel and returns its two ends. */
@@ -67,9 +68,10 @@ export class PortCarrier implements Carrier {
   }
 
   /** Adds the channel to a new shard. */
-  join(shard: number, { port, side, waiting, node, progress }: PortEnd): void {
+  join(shard: number, { port, side, waiting, node, linkState }: PortEnd): void {
     if (node !== undefined) this.isDistributed = true;
-    const channel = { port, side, node: node ?? null, progress, waiting: new Int32Array(waiting) };
+    const state = linkState === undefined ? null : new LinkState(linkState);
+    const channel = { port, side, node: node ?? null, state, waiting: new Int32Array(waiting) };
     this.#channels.set(shard, channel);
     this.onJoined(shard);
     if (this.#onBatch !== null) this.#listen(shard, channel);
@@ -138,8 +140,11 @@ export class PortCarrier implements Carrier {
   }
 
   progress(to: number): number {
-    const progress = this.#channels.get(to)?.progress;
-    return progress === undefined ? 0 : Atomics.load(progress, 0);
+    return this.stateOf(to)?.progress ?? 0;
+  }
+
+  stateOf(shard: number): LinkState | null {
+    return this.#channels.get(shard)?.state ?? null;
   }
 
   /** Closes all channels. */

@@ -87,7 +87,7 @@ export const Record = {
    * sender. Nodes that do not know this record read it as `online` for a client that cannot exist.
    */
   after: 44,
-  /** U+0000, 0(8): the sender reads the next five records. 0.3.0 reads this as `online` for no client. */
+  /** U+0000, 0(8): the sender reads the next seven records. 0.3.0 reads this as `online` for no client. */
   backlogSupport: 60,
   /** ShareName, filter, sender's number of the group(4), 1 if it has messages(1), messages moved(4). */
   backlogStatus: 61,
@@ -99,6 +99,10 @@ export const Record = {
   unstored: 57,
   /** request(8), success(1): the response to {@link Record.probe} or {@link Record.unstored}. */
   outcome: 58,
+  /** payload ID(8), size of the payload(4), data: the next part of a payload that is sent ahead of its message. */
+  payloadPart: 63,
+  /** payload ID(8): no further message refers to the payload. */
+  payloadEnd: 64,
 } as const;
 
 /** One of {@link Record}'s values. */

@@ -2,6 +2,7 @@ import type { Timer } from "../../base/mod.ts";
 import type { Link } from "../link/link.ts";
 import type { MeshClock } from "../mesh-clock.ts";
 import { Record } from "../link/record.ts";
+import { confirmationMilliseconds } from "./reachability.ts";
 
 /** Dependencies of {@link Announcements}. */
 export interface AnnouncementsDependencies {
@@ -15,11 +16,8 @@ export interface AnnouncementsDependencies {
 /** Timeout of an echo request. */
 const echoMilliseconds = 1000;
 
-/**
- * A node that its peers have evicted, but that still reaches etcd, keeps acknowledging messages until it next reads the
- * membership. It does so four times in this period.
- */
-const evictionMilliseconds = 1000;
+/** An evicted node accepts no QoS 1 or 2 message after this time. The margin is for clocks with different rates. */
+const evictionMilliseconds = confirmationMilliseconds + 50;
 
 /** A request for an echo, sent to all other shards. */
 interface EchoRequest {
@@ -127,7 +125,7 @@ export class Announcements {
     for (const request of this.#open) if (request.waiting.delete(shard)) this.#endIfComplete(request);
   }
 
-  /** Call before {@link gone} for a shard that was unreachable, and may therefore still be running. */
+  /** Call before {@link gone} for a shard that has not reported its end, and may still be running. */
   evicted(): void {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#eviction = promise;

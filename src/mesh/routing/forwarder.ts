@@ -11,6 +11,7 @@ import type { RetainedReplication } from "../retained/retained-replication.ts";
 import type { DurableForwarding } from "./durable-forwarding.ts";
 import { writeGroupProgress } from "./group-progress-record.ts";
 import { writeMessage } from "./message-record.ts";
+import type { Pacing, StagedPayload } from "./pacing.ts";
 import { type Receipts, writeAfter } from "./receipts.ts";
 
 /** Dependencies of a {@link Forwarder}. */
@@ -23,6 +24,7 @@ export interface ForwarderDependencies {
   readonly unstored: UnstoredForwarding;
   readonly retained: RetainedReplication;
   readonly backPressure: BackPressure;
+  readonly pacing: Pacing;
   readonly router: Router;
   readonly loop: Loop;
   /** Sends the link's batch now if it has grown large. */
@@ -41,6 +43,8 @@ const followingBytesMax = 8 * 1024 * 1024;
 export class Forwarder {
   readonly #dependencies: ForwarderDependencies;
   readonly #fanOut = new FanOut();
+  /** The staged payload to which the latest record refers; 0 if none. */
+  #stagedId = 0;
   /** The receipts that publishers wait for because of {@link followingBytesMax}. */
   readonly #awaited = new Map<Link, Promise<void>>();
   /** The publisher that last exceeded that limit, and the link. */
@@ -94,7 +98,7 @@ export class Forwarder {
     writer.byte(Record.handOn);
     writer.word(group.idAt(shard));
     writeGroupProgress(writer, progress);
-    writeMessage(writer, publication, loop.now());
+    writeMessage(writer, publication, loop.now(), this.#stagedAt(link, publication) ?? "complete");
     sendIfLarge(link);
   }
 
@@ -115,12 +119,13 @@ export class Forwarder {
       }
       link.begin(null);
       this.#followInbox(link, publication);
+      const staged = this.#stagedAt(link, publication);
       if (this.#fanOut.repeat(link)) continue;
       const writer = this.#fanOut.begin(link);
       writer.byte(Record.retained);
       writer.short(persistent.length);
       for (const shard of persistent) writer.short(shard);
-      writeMessage(writer, publication, loop.now());
+      writeMessage(writer, publication, loop.now(), staged ?? "complete");
       retained.writeOrder(writer, publication, timestamp);
       this.#fanOut.end(link);
     }
@@ -173,13 +178,14 @@ export class Forwarder {
       if (link === undefined || backPressure.refuses(link, publication)) continue;
       const own = link.message(publication, now);
       this.#followInbox(link, publication);
+      const staged = this.#stagedAt(link, publication);
       if (shards.length === 1) {
         own.byte(Record.forward);
-        writeMessage(own, publication, now, "compact");
+        writeMessage(own, publication, now, staged ?? "compact");
       } else if (!fanOut.repeat(link)) {
         const writer = fanOut.begin(link);
         writer.byte(Record.forward);
-        writeMessage(writer, publication, now);
+        writeMessage(writer, publication, now, staged ?? "complete");
         fanOut.end(link);
       }
     }
@@ -187,6 +193,15 @@ export class Forwarder {
       const link = links.get(shards[index] as number);
       if (link !== undefined) sendIfLarge(link);
     }
+  }
+
+  /** Returns the payload that the link's shard already has. Links that differ in this cannot share a record. */
+  #stagedAt(link: Link, publication: Publication): StagedPayload | null {
+    const staged = this.#dependencies.pacing.stagedAt(link, publication);
+    const id = staged === null ? 0 : staged.id;
+    if (id !== this.#stagedId) this.#fanOut.reset();
+    this.#stagedId = id;
+    return staged;
   }
 
   /** Makes the link's next record wait for the publisher's last inbox entry. Every mesh message passes through here. */

@@ -19,6 +19,9 @@ export interface ReachabilityDependencies {
 /** A link without progress for this long is stalled. Each tick sends a heartbeat, so no link is idle. */
 const stallMilliseconds = 300;
 
+/** How long a node accepts QoS 1 and 2 messages after its membership was confirmed; see `LinkState.confirm`. */
+export const confirmationMilliseconds = 950;
+
 /** The progress of the link to a shard on another machine. */
 interface Watched {
   progress: number;
@@ -30,6 +33,7 @@ interface Watched {
 /**
  * Keeps this shard from acknowledging messages for subscribers that it knows it cannot reach. A message on the mesh
  * exists only in the sender's memory, and is lost if the sender's node is evicted before its link recovers.
+ * A node that may have been evicted accepts no message at all, because it would not learn of new subscriptions.
  */
 export class Reachability {
   readonly #dependencies: ReachabilityDependencies;
@@ -37,6 +41,10 @@ export class Reachability {
   readonly #stalled = new Set<number>();
   /** Resolves when a message that waits may be able to continue. */
   #change: PromiseWithResolvers<void> | null = null;
+  /** Resolves at the next tick, for messages that wait for a confirmation. */
+  #tick: PromiseWithResolvers<void> | null = null;
+  /** A lower bound for the time at which the first link's confirmation expires. */
+  #confirmedUntil = Infinity;
 
   constructor(dependencies: ReachabilityDependencies) {
     this.#dependencies = dependencies;
@@ -44,7 +52,16 @@ export class Reachability {
 
   /** See `SessionClaims.reachable`. */
   reachable(topic: Topic): Promise<void> | null {
-    return this.#stalled.size > 0 && this.#mustWait(topic) ? this.#wait(topic) : null;
+    // A publisher without a connection can have several messages here, which must stay in order.
+    if (this.#tick !== null) return this.#wait(topic, this.#dependencies.loop.now());
+    if (this.#confirmedUntil === Infinity && this.#stalled.size === 0) return null;
+    const now = this.#dependencies.loop.now();
+    return this.#mustWait(topic, now) ? this.#wait(topic, now) : null;
+  }
+
+  /** Call for each new link. */
+  joined(): void {
+    this.#confirmedUntil = -Infinity;
   }
 
   /** Resolves when a stalled link has recovered or ended. Returns null if there is none, or this node is cut off. */
@@ -68,6 +85,12 @@ export class Reachability {
     return this.#stalled.has(shard);
   }
 
+  /** The time since the link to the shard last made progress. */
+  idleMilliseconds(shard: number): number {
+    const now = this.#dependencies.loop.now();
+    return now - (this.#watched.get(shard)?.movedAt ?? now);
+  }
+
   onTick(): void {
     const { carrier, links, journal } = this.#dependencies;
     for (const link of links.values()) {
@@ -75,6 +98,8 @@ export class Reachability {
         this.#check(link, carrier.progress(link.shard));
     }
     if (journal.state === "cut_off") this.#wake();
+    this.#tick?.resolve();
+    this.#tick = null;
   }
 
   gone(shard: number): void {
@@ -102,21 +127,39 @@ export class Reachability {
     }
   }
 
-  #mustWait({ name }: Topic): boolean {
-    const { router, dispatcher, journal } = this.#dependencies;
+  /** True if no other node can have confirmed a subscription without this node by that time. */
+  #isConfirmedAt(time: number): boolean {
+    if (time < this.#confirmedUntil) return true;
+    this.#confirmedUntil = Infinity;
+    for (const { state } of this.#dependencies.links.values()) {
+      const left = state === null ? Infinity : confirmationMilliseconds - state.confirmationAge(time);
+      this.#confirmedUntil = Math.min(this.#confirmedUntil, time + left);
+    }
+    return time < this.#confirmedUntil;
+  }
+
+  #mustWait(topic: Topic, receivedAt: number): boolean {
+    const isSafe = this.#isConfirmedAt(receivedAt) && (this.#stalled.size === 0 || !this.#needsStalledLink(topic));
+    // A node that is cut off refuses the message.
+    return !isSafe && this.#dependencies.journal.state !== "cut_off";
+  }
+
+  #needsStalledLink({ name }: Topic): boolean {
+    const { router, dispatcher } = this.#dependencies;
     const topic = router.topics.findName(name);
     const { remote } = router.route(topic);
-    // A node that is cut off refuses the message.
-    if (remote === null || this.#stalled.size === 0 || journal.state === "cut_off") return false;
+    if (remote === null) return false;
     const isDurable = dispatcher.levels.isDurable(topic);
     if (!isDurable && remote.groups.length > 0) return true;
     // The inbox needs no link.
     return remote.shards.some((shard) => this.#stalled.has(shard) && !(isDurable && remote.persistent.includes(shard)));
   }
 
-  async #wait(topic: Topic): Promise<void> {
-    do await this.nextRecovery();
-    while (this.#mustWait(topic));
+  async #wait(topic: Topic, receivedAt: number): Promise<void> {
+    do {
+      if (!this.#isConfirmedAt(receivedAt)) this.#tick ??= Promise.withResolvers();
+      await (this.#tick?.promise ?? this.nextRecovery());
+    } while (this.#mustWait(topic, receivedAt));
   }
 
   #wake(): void {

@@ -1,0 +1,37 @@
+/** The queueing delay that a full window adds to the round trip. */
+const targetMilliseconds = 100;
+
+/** The smallest window has that delay at 20 Mbit/s. */
+const windowBytesMin = 256 * 1024;
+const windowBytesMax = 64 * 1024 * 1024;
+
+/** Limit of the growth per round trip. */
+const growthFactor = 4;
+
+/** A frame that was sent with less data in transit measures the round trip of the empty link. */
+const emptyBytes = 16 * 1024;
+
+/** An estimate that no traffic has tested for this long is discarded, because the bandwidth may have changed. */
+const unusedMilliseconds = 1000;
+
+/** Estimates from the delay of acknowledgements how many bytes keep a link busy without building a long queue. */
+export class SendWindow {
+  bytes: number = windowBytesMin;
+  /** Since when every frame has waited in a queue; infinity if the latest frame has not. */
+  saturatedSince: number = Infinity;
+  #roundTrip = Infinity;
+  #usedAt = -Infinity;
+
+  /** Takes the acknowledgement of a frame. @param pendingBytes the bytes in transit just after the frame was sent */
+  acknowledged(pendingBytes: number, sentAt: number, now: number): void {
+    const delay = Math.max(1, now - sentAt);
+    if (pendingBytes < emptyBytes || delay < this.#roundTrip) this.#roundTrip = delay;
+    const hasQueued = delay - this.#roundTrip >= targetMilliseconds / 2;
+    this.saturatedSince = hasQueued ? Math.min(this.saturatedSince, sentAt) : Infinity;
+    const factor = Math.min(growthFactor, (this.#roundTrip + targetMilliseconds) / delay);
+    const estimate = Math.floor(pendingBytes * factor);
+    if (factor >= 1 && estimate < this.bytes && now - this.#usedAt < unusedMilliseconds) return;
+    this.bytes = Math.min(windowBytesMax, Math.max(windowBytesMin, estimate));
+    this.#usedAt = now;
+  }
+}

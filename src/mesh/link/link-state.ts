@@ -1,0 +1,56 @@
+/** Indexes of a {@link LinkState}'s numbers in shared memory. */
+const Cell = { progress: 0, pendingBytes: 1, windowBytes: 2, confirmedAt: 3, dropped: 4, count: 5 } as const;
+
+/** The state of the link to another node. The main thread writes it to shared memory, and the shards read it. */
+export class LinkState {
+  readonly memory: SharedArrayBuffer;
+  readonly #cells: Int32Array;
+
+  constructor(memory: SharedArrayBuffer = new SharedArrayBuffer(Cell.count * Int32Array.BYTES_PER_ELEMENT)) {
+    this.memory = memory;
+    this.#cells = new Int32Array(memory);
+  }
+
+  /** See `Carrier.progress`. */
+  get progress(): number {
+    return Atomics.load(this.#cells, Cell.progress);
+  }
+
+  progressed(): void {
+    Atomics.add(this.#cells, Cell.progress, 1);
+  }
+
+  /** Bytes of all local shards that the other node has not acknowledged. */
+  get pendingBytes(): number {
+    return Atomics.load(this.#cells, Cell.pendingBytes);
+  }
+
+  /** Bytes that can be in transit without a noticeable queue. */
+  get windowBytes(): number {
+    return Atomics.load(this.#cells, Cell.windowBytes);
+  }
+
+  setLoad(pendingBytes: number, windowBytes: number): void {
+    Atomics.store(this.#cells, Cell.pendingBytes, Math.min(pendingBytes, 0x7fff_ffff));
+    Atomics.store(this.#cells, Cell.windowBytes, windowBytes);
+  }
+
+  /** Records a monotonic time at which the other node certainly had not seen an eviction of this node. */
+  confirm(time: number): void {
+    Atomics.store(this.#cells, Cell.confirmedAt, time | 0);
+  }
+
+  /** Milliseconds from the time of {@link confirm} until `now`. Correct for up to 24 days. */
+  confirmationAge(now: number): number {
+    return (now - Atomics.load(this.#cells, Cell.confirmedAt)) | 0;
+  }
+
+  /** True once the other node has lost its membership. Shards whose end it has not reported may still be running. */
+  get isDropped(): boolean {
+    return Atomics.load(this.#cells, Cell.dropped) === 1;
+  }
+
+  drop(): void {
+    Atomics.store(this.#cells, Cell.dropped, 1);
+  }
+}

@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { LinkState } from "../mesh/mod.ts";
+import { testFolder } from "../store/contract/journal-kind.ts";
+import { DurableCluster } from "./fuzz/durable-cluster.ts";
+
+const large = randomBytes(1_500_000);
+
+/** The shard that shard 1 sees on another node. */
+const remote = 2;
+
+/** Two publishers, and a subscriber behind a link whose window holds one part of a payload. */
+async function slowLink(filter = "a") {
+  const stack = new AsyncDisposableStack();
+  const folder = stack.use(testFolder()).path;
+  const cluster = stack.use(await DurableCluster.start({ folder, shards: 2, seed: 5, leaseMilliseconds: 60_000 }));
+  const state = new LinkState();
+  state.setLoad(0, 50_000);
+  let progress = 0;
+  Object.assign(cluster.network.carrier(1), { isDistributed: true, progress: () => ++progress, stateOf: () => state });
+  cluster.crash(0);
+  await cluster.replace();
+  const elapse = async (steps: number, milliseconds = 5): Promise<void> => {
+    for (let step = 0; step < steps; step++) await cluster.advance(milliseconds / 1000);
+  };
+  const [publisher, bystander, subscriber] = [cluster.stream(1), cluster.stream(1), cluster.stream(remote)];
+  for (const [name, client] of Object.entries({ publisher, bystander, subscriber })) client.connect(name);
+  subscriber.subscribe(filter, { qos: 0 });
+  await cluster.settled();
+  state.confirm(cluster.clock.now());
+  for (const client of [publisher, bystander, subscriber]) client.take();
+  return {
+    cluster,
+    state,
+    elapse,
+    publisher,
+    bystander,
+    subscriber,
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+for (const [kind, filter, change] of [
+  ["message", "a", {}],
+  ["retained message", "a", { retain: true, qos: 1 }],
+  ["message for a shared group", "$share/g/a", {}],
+] as const) {
+  test(`a large ${kind} delays only the later messages of its publisher`, async () => {
+    await using site = await slowLink(filter);
+    site.publisher.publish("a", large, { ...change, properties: { contentType: "image/png" } });
+    site.publisher.publish("a", "next");
+    site.publisher.disconnect();
+    await site.elapse(2);
+    site.bystander.subscribe("b", { qos: 0 });
+    site.bystander.publish("a", "other");
+    await site.elapse(1);
+    assert.deepEqual([site.bystander.take()[0]?.type, site.subscriber.take().length], ["suback", 1]);
+    await site.elapse(30);
+    const first = site.subscriber.inbox.shift();
+    assert.ok(first?.type === "publish" && large.equals(first.payload));
+    assert.deepEqual([first.properties.contentType, ...site.subscriber.words()], ["image/png", "next qos0"]);
+  });
+}
+
+test("a burst of small messages waits at its publisher while the link is full", async () => {
+  await using site = await slowLink();
+  site.cluster.network.carrier(remote).hold(1);
+  for (let index = 0; index < 20; index++) {
+    site.publisher.publish("a", large.subarray(0, 20_000));
+    await site.elapse(1);
+  }
+  site.bystander.publish("b", "", { qos: 1 });
+  await site.elapse(1);
+  const inTransit = site.cluster.network.carrier(1).waiting(remote);
+  assert.deepEqual(site.bystander.words(), ["puback #1 0x10"]);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(10);
+  assert.ok(inTransit < 130_000, `${inTransit}`);
+  assert.equal(site.subscriber.take().length, 20);
+});
+
+test("the publisher of a large message continues when the receiving node fails", async () => {
+  await using site = await slowLink();
+  site.publisher.publish("a", large, { qos: 1 });
+  await site.elapse(2);
+  assert.deepEqual(site.publisher.words(), []);
+  site.cluster.crash(remote);
+  await site.elapse(2);
+  assert.equal(site.publisher.take()[0]?.type, "puback");
+});
+
+test("a node that may have been evicted acknowledges nothing until its membership is confirmed", async () => {
+  await using site = await slowLink();
+  await site.elapse(10, 100);
+  site.publisher.publish("unknown", "", { qos: 1 });
+  site.bystander.publish("a", "live");
+  await site.elapse(3, 100);
+  assert.deepEqual([site.publisher.words(), site.subscriber.words()], [[], ["live qos0"]]);
+  site.state.confirm(site.cluster.clock.now());
+  await site.elapse(2, 100);
+  assert.deepEqual(site.publisher.words(), ["puback #1 0x10"]);
+});
+
+test("a persistent SUBACK waits until the confirmation of an evicted node has expired", async () => {
+  await using site = await slowLink();
+  const device = await site.cluster.persistent(1, "device");
+  device.take();
+  site.state.drop();
+  site.cluster.crash(remote);
+  device.subscribe("c", { qos: 1 });
+  await site.elapse(10, 95);
+  assert.deepEqual(device.words(), []);
+  await site.elapse(1, 100);
+  assert.equal(device.take()[0]?.type, "suback");
+});
