@@ -29,6 +29,7 @@ Groups: ${Object.keys(testGroups).join(", ")}. Default: ${quickGroups.join(", ")
   --transport NAME  brokers use io_uring, epoll or node
   --shards N        brokers have N shards, and the clients of a test connect to different shards
   --nodes N         conformance tests share a cluster of N nodes, and the clients of a test connect to different nodes
+  --upgrade-from C  with --nodes: starts the nodes from commit C, and runs the tests at each step with mixed versions
   --save-durations  updates scripts/runner/durations.json, which orders the queue, from the runs since npm ci
 `;
 
@@ -66,6 +67,7 @@ async function main(): Promise<boolean> {
       listener: { type: "string" },
       shards: { type: "string" },
       nodes: { type: "string" },
+      "upgrade-from": { type: "string" },
       transport: { type: "string" },
       part: { type: "string", multiple: true, default: [] },
       all: { type: "boolean", default: false },
@@ -84,6 +86,7 @@ async function main(): Promise<boolean> {
     return true;
   }
   const { listener, shards, transport, nodes, name: namePattern } = values;
+  if (values["upgrade-from"] !== undefined && !(Number(nodes) > 1)) throw new Error("--upgrade-from needs --nodes");
   const options = { variant: { listener, shards, transport, nodes }, namePattern };
   const chosen = values.part.map(parsePart);
   if (chosen.length === 0 && positionals.length === 0) {
@@ -110,7 +113,8 @@ async function main(): Promise<boolean> {
   const files = jobs.flatMap((job) => (job.kind === "tests" ? job.files : []));
   await prepareFor(files);
   if (values.watch) return watchFiles(files, options);
-  await (nodes === undefined ? runJobs(jobs, root, report) : runOnNodes(Number(nodes), jobs, report));
+  if (nodes === undefined) await runJobs(jobs, root, report);
+  else await runOnNodes(Number(nodes), jobs, report, values["upgrade-from"]);
   if (namePattern === undefined) recordResults(report.results);
   return report.finish();
 }
@@ -139,14 +143,24 @@ function watchFiles(files: readonly string[], { variant = {}, namePattern }: Tes
 }
 
 /** Runs the jobs against a cluster that is started for them. */
-async function runOnNodes(count: number, jobs: readonly Job[], report: Report): Promise<void> {
+async function runOnNodes(count: number, jobs: readonly Job[], report: Report, release?: string): Promise<void> {
+  const { checkOut } = await import("./compatibility/check-out.ts");
   const { ClusterMachines, loopbackMachines } = await import("../test/kit/cluster-machines.ts");
   const folder = temporaryFolder("nodes");
   try {
-    const options = { folder, logs: join(folder, "logs"), leaseSeconds: 10 };
+    using old = release === undefined ? null : checkOut(release);
+    const upgrade = old && { startSeconds: 180, firstStart: () => ({ main: join(old.path, "src/cli/main.ts") }) };
+    const options = { folder, logs: join(folder, "logs"), leaseSeconds: 10, ...upgrade };
     await using cluster = await ClusterMachines.start(await loopbackMachines(count), options);
     process.env["TEST_NODES"] = cluster.site.machines.map(({ mqtt }) => mqtt).join(",");
-    await runJobs(jobs, root, report);
+    if (old === null) return await runJobs(jobs, root, report);
+    for (const node of cluster.numbers.slice(0, -1)) {
+      await cluster.end(node, "node", "SIGTERM");
+      cluster.run(node, "node");
+      await cluster.listens(node);
+      process.stdout.write(`${node + 1} of ${count} nodes are upgraded\n`);
+      await runJobs(jobs, root, report);
+    }
   } catch (error) {
     if (!(error instanceof SkipTest)) throw error;
     report.skip("tests on the nodes of a cluster", error.message);
