@@ -1,8 +1,19 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "node:test";
 import { SkipTest } from "./skip-test.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
+
+/** A test that is skipped where no disk can be mounted. */
+export function diskTest(name: string, body: () => Promise<void>): void {
+  void test(name, (context) =>
+    body().catch((error: unknown) => {
+      if (!(error instanceof SkipTest)) throw error;
+      context.skip(error.message);
+    }),
+  );
+}
 
 /** A file system of a few megabytes, which a test can fill. Throws SkipTest for who is not root. */
 export class SmallDisk implements Disposable {

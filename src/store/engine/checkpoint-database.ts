@@ -248,6 +248,7 @@ export class CheckpointDatabase {
     this.#update = { header: this.#reader.header(), transactionBytes };
     this.#totals.begin(this.#update.header);
     this.#writer.writtenBytes = 0;
+    this.#writer.changedRows = 0;
   }
 
   /** Without this check, an update could finish after a rollback or a new connection has discarded a part of it. */
@@ -336,7 +337,13 @@ export class CheckpointDatabase {
     const unusedBytes = this.#pragma("freelist_count") * pageBytes + writeAheadLog + this.#segments.unusedBytes();
     const databaseBytes = this.#pragma("page_count") * pageBytes;
     const pendingBytes = Math.min(writeAheadLog, Math.max(0, databaseBytes - sizeOf(checkpointFile)));
-    return { firstLog, bytes: databaseBytes + segmentBytes, unusedBytes, pendingBytes };
+    return {
+      firstLog,
+      bytes: databaseBytes + segmentBytes,
+      unusedBytes,
+      pendingBytes,
+      changedRows: this.#writer.changedRows,
+    };
   }
 
   #pragma(name: string): number {

@@ -13,6 +13,8 @@ export interface CheckpointStatus {
   readonly unusedBytes: number;
   /** Disk space that emptying the write-ahead log will take, after a backup has kept it from being emptied. */
   readonly pendingBytes?: number;
+  /** The number of separate places at which the last update has written rows. Default: 0. */
+  readonly changedRows?: number;
 }
 
 /** Reads a checkpoint. A page may be empty although the range has further entries. */

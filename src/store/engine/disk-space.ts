@@ -2,7 +2,8 @@
 // that frees the data. Two margins provide that space:
 //
 // * The *headroom* is free space that new data may not use, so the store cannot fill the disk itself.
-// * The *reserve* is a file that is released when another program has filled the disk.
+// * The *reserve* is a file that is released when another program has filled the disk. While a checkpoint is deferred,
+//   the *log reserve* adds to it.
 //
 // A quota is not part of the free space that a file system reports, so it is learned from the first write that fails.
 import { isError, systemCode } from "../../base/mod.ts";
@@ -21,6 +22,9 @@ const recoveryFactor = 1.25;
 /** A byte in the log can take this many bytes, because a checkpoint copies it before the log is removed. */
 const growthFactor = 3;
 
+/** The log reserve is this part of the log. Checkpoints of its oldest files free the rest of the space they need. */
+const logReserveFactor = 0.6;
+
 /** A store that has reached its quota tests at every Nth measurement whether the quota still applies. */
 const quotaTestInterval = 5;
 
@@ -38,6 +42,8 @@ export class DiskSpace {
   failedWrites = 0;
   /** Space that the checkpoint is bound to take, and that therefore does not count as free. Set by the owner. */
   pendingBytes = 0;
+  /** The size of the log reserve. */
+  logReserveBytes = 0;
   readonly #volume: Volume;
   /** Never shrinks, or a released reserve would count as free space. */
   #reserveBytes = 0;
@@ -102,12 +108,14 @@ export class DiskSpace {
 
   /** Like {@link measure}, but without the large temporary write that tests a quota. */
   async refresh(storeBytes: number): Promise<void> {
+    if (this.#reserved === null) await this.#resizeLogReserve();
     const reserved = (this.#reserved ??= await this.#volume.reserved());
     const measure = async (): Promise<number> =>
       Math.max(0, Math.min(await this.#volume.free(), this.#quotaBytes - storeBytes - reserved) - this.pendingBytes);
     let free = await measure();
     const isTight = free < this.headroomBytes * 2 + this.#spent * growthFactor;
     if (isTight && (await this.releaseCommitReserves())) free = await measure();
+    if (free < this.headroomBytes * 2 && (await this.releaseLogReserve()) > 0) free = await measure();
     this.freeBytes = free;
     this.#spent = 0;
     const available = free + reserved + storeBytes;
@@ -128,6 +136,22 @@ export class DiskSpace {
     }
   }
 
+  /** Reserves the space for deferring a checkpoint until its table has this size. Returns false if space is short. */
+  async reserveForLog(tableBytes: number): Promise<boolean> {
+    const spare = this.freeBytes - (this.#spent + tableBytes) * growthFactor - this.headroomBytes * 2;
+    if (this.isFull || spare < 0 || this.#quotaBytes < Infinity) return false;
+    const bytes = Math.ceil(tableBytes * logReserveFactor);
+    if (this.logReserveBytes < bytes) await this.#resizeLogReserve(bytes);
+    return this.logReserveBytes >= bytes;
+  }
+
+  /** Returns the number of released bytes. */
+  async releaseLogReserve(): Promise<number> {
+    const bytes = this.logReserveBytes;
+    if (bytes > 0) await this.#resizeLogReserve(0);
+    return bytes;
+  }
+
   /** See {@link Volume.releaseCommitReserves}. */
   async releaseCommitReserves(): Promise<boolean> {
     return (await this.#volume.releaseCommitReserves?.()) === true;
@@ -142,12 +166,14 @@ export class DiskSpace {
     this.failedWrites++;
     const reserved = await this.#volume.reserved();
     const isQuota = storeBytes !== null && (await this.#volume.free()) > this.headroomBytes;
-    if (isQuota) this.#quotaBytes = storeBytes + reserved;
+    await this.#resizeLogReserve();
+    const released = reserved + (await this.releaseLogReserve());
+    if (isQuota) this.#quotaBytes = storeBytes + released;
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved);
     await this.releaseCommitReserves();
     if (reserved > 0) await this.#resize(0);
-    this.freeBytes = isQuota ? reserved : await this.#volume.free();
-    return reserved > 0;
+    this.freeBytes = isQuota ? released : await this.#volume.free();
+    return released > 0;
   }
 
   /** Returns true if an update of this size has failed for lack of space. SQLite reports a quota as an I/O error. */
@@ -169,6 +195,11 @@ export class DiskSpace {
     if (await this.#volume.lacksSpaceFor(bytes)) return;
     this.#quotaBytes = Infinity;
     this.#measurementsAtQuota = 0;
+  }
+
+  /** Without a size, only reads the current size. */
+  async #resizeLogReserve(bytes?: number): Promise<void> {
+    this.logReserveBytes = (await this.#volume.logReserve?.(bytes)) ?? 0;
   }
 
   async #resize(bytes: number): Promise<void> {

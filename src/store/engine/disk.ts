@@ -36,6 +36,8 @@ export interface Volume {
   reserved(): Promise<number>;
   /** Changes the size of the reserve. Never rejects: the reserve keeps its size if the disk has no space. */
   reserve(bytes: number): Promise<void>;
+  /** Returns the size of a second reserve, after changing it like {@link reserve} if a size is given. */
+  logReserve?(bytes?: number): Promise<number>;
   /** Frees the space that shards have reserved for large commits. Returns false if there was none. Never rejects. */
   releaseCommitReserves?(): Promise<boolean>;
 }

@@ -20,9 +20,11 @@ import { EntryList } from "./entries.ts";
 import { FolderLogFiles, FolderVolume, freeBytesOf } from "./folder-disk.ts";
 import { sqliteUri } from "./sqlite.ts";
 
-for (const [first, faults] of ["no other fault", "failing writes and fsyncs", "a full disk"].entries()) {
+const kindsOfFaults = ["no other fault", "failing writes and fsyncs", "a full disk", "deferred checkpoints"];
+
+for (const [first, faults] of kindsOfFaults.entries()) {
   test(`a crash at any disk call keeps a prefix of the writes and all durable ones, with ${faults}`, async () => {
-    for (let seed = first; seed < 18; seed += 3) assert.ok((await crashAtEveryCall(seed)) > 20);
+    for (let seed = first; seed < 24; seed += 4) assert.ok((await crashAtEveryCall(seed)) > 20);
   });
 }
 

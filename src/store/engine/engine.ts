@@ -3,6 +3,7 @@
 // docs/internals/store.md has the invariants, and what a crash does at each step.
 import { assert, memoryFraction, Semaphore } from "../../base/mod.ts";
 import { isDamage } from "../events/damaged.ts";
+import { CheckpointDeferral } from "./checkpoint-deferral.ts";
 import { cachedBytesMax, type Checkpoint } from "./checkpoint.ts";
 import { CommitLog } from "./commit-log.ts";
 import type { Database, DatabaseProblem, Flush, Page, ReadRequest, Snapshot } from "./database.ts";
@@ -13,7 +14,7 @@ import { type InterruptedWrite, readLog } from "./log-records.ts";
 import { Overlay } from "./overlay.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { totalsWithChanges } from "./recent-totals.ts";
-import { type CheckpointOptions, valueBytesOf, writeCheckpoint } from "./write-checkpoint.ts";
+import { type CheckpointOptions, valueBytesByFile, writeCheckpoint } from "./write-checkpoint.ts";
 
 /** What an {@link Engine} is made of. */
 export interface EngineParts {
@@ -27,6 +28,8 @@ export interface EngineParts {
   readonly renewLock?: () => boolean;
   /** Size of the table at which a checkpoint begins. Default: 6 MB, or less with little memory. */
   readonly tableBytesMax?: number;
+  /** Memory of a table whose checkpoint is deferred. Default: 104 MB, or less with little memory. */
+  readonly deferredBytesMax?: number;
 }
 
 /** The work in the background. */
@@ -57,6 +60,9 @@ const garbageSecondsMax = 60;
 /** Interval at which a store without writes measures its disk. */
 const quietMeasureSeconds = 30;
 
+/** A deferred checkpoint begins after this many seconds without writes. */
+const deferredSecondsMax = 10;
+
 /** From this part of the size limit on, space is freed every second. */
 const nearLimit = 0.9;
 
@@ -72,6 +78,7 @@ export class Engine implements Database {
   /** Serializes the calls of the log. */
   readonly #writes = new Semaphore(1);
   readonly #tableBytesMax: number;
+  readonly #deferral: CheckpointDeferral;
   readonly #renewLock: () => boolean;
   /** The error of all writes once another process has taken the lock. */
   #lostLock: Error | null = null;
@@ -93,6 +100,7 @@ export class Engine implements Database {
     this.#checkpoint = parts.checkpoint;
     this.#space = parts.space;
     this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
+    this.#deferral = new CheckpointDeferral(parts.deferredBytesMax ?? memoryFraction(64, 104 * megabyte));
     this.#renewLock = parts.renewLock ?? (() => true);
     this.#log = log;
     this.#layers = layers;
@@ -104,12 +112,16 @@ export class Engine implements Database {
   static async open(parts: EngineParts): Promise<Engine> {
     const table = new RecentChanges();
     const layers = { tables: [table], generation: 0 };
-    const contents = await readLog(parts.files, parts.checkpoint.status.firstLog, (batch) => table.apply(batch));
+    const contents = await readLog(parts.files, parts.checkpoint.status.firstLog, (batch, file) =>
+      table.apply(batch, file),
+    );
     const log = await CommitLog.open(parts.files, contents, (size) => {
       const { bytes, length } = layers.tables[0] as RecentChanges;
       assert(size <= length, "the unsynced batches are in the table that takes the writes");
       return bytes.subarray(length - size, length);
     });
+    // A checkpoint that is not deferred leaves at most two files.
+    if (contents.sizes.size > 2) table.deferredBytes = table.startOfFile(log.file);
     if (contents.interrupted !== null) parts.onInterrupted(contents.interrupted);
     const engine = new Engine(parts, log, layers);
     engine.lostBytes = contents.interrupted?.lostBytes ?? 0;
@@ -136,7 +148,7 @@ export class Engine implements Database {
   }
 
   get rewriteBytes(): number {
-    return this.#table.length < this.#tableBytesMax * backlogFactor ? this.#space.rewriteBytes : 0;
+    return this.#undeferredBytes < this.#tableBytesMax * backlogFactor ? this.#space.rewriteBytes : 0;
   }
 
   get roomBytes(): number {
@@ -147,6 +159,10 @@ export class Engine implements Database {
 
   get #table(): RecentChanges {
     return this.#layers.tables[0] as RecentChanges;
+  }
+
+  get #undeferredBytes(): number {
+    return this.#table.length - this.#table.deferredBytes;
   }
 
   /** The size of the table at which a checkpoint is due. */
@@ -212,20 +228,21 @@ export class Engine implements Database {
     this.#log.maintain();
     const isQuiet = this.#writesSinceMaintenance === 0;
     this.#writesSinceMaintenance = 0;
+    this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
     if (this.#checkpoint.status.bytes > cachedBytesMax) void this.#checkpoint.startThread();
     // Other programs change the free space too, but that is less urgent for a store that does not write.
-    if (
-      !isQuiet ||
-      this.#space.isAlmostFull ||
-      this.#space.isFull ||
-      ++this.#quietSeconds % quietMeasureSeconds === 0
-    ) {
+    if (!isQuiet || this.#space.isAlmostFull || this.#space.isFull || this.#quietSeconds % quietMeasureSeconds === 0) {
       // The test of a quota would take the space of a running checkpoint.
       await this.#writes.run(() =>
         this.#background.phase === "idle" ? this.#space.measure(this.bytes) : this.#space.refresh(this.bytes),
       );
     }
-    if (this.#background.phase !== "idle") return;
+    if (this.#space.logReserveBytes > 0 || this.#deferral.wasDeferred)
+      await this.#writes.run(() => this.#endDeferral());
+    if (this.#background.phase === "idle") await this.#beginDueWork(isQuiet);
+  }
+
+  async #beginDueWork(isQuiet: boolean): Promise<void> {
     const { bytes, unusedBytes } = this.#checkpoint.status;
     const { cancelledBytes, deletesOlder } = this.#table;
     const hasGarbage = cancelledBytes >= garbageBytesMin || (deletesOlder && bytes >= garbageBytesMin);
@@ -233,7 +250,9 @@ export class Engine implements Database {
     this.#secondsWithGarbage = hasGarbage || isSparse ? this.#secondsWithGarbage + 1 : 0;
     const isDue = isQuiet || this.#secondsWithGarbage >= garbageSecondsMax;
     const isTight = this.#space.isFull || this.bytes > this.#bytesMax * nearLimit;
-    if (this.#failure !== null || (isTight && this.#log.bytes > 0) || (isDue && hasGarbage)) {
+    const isOverdue =
+      this.#table.deferredBytes > 0 && (this.#quietSeconds >= deferredSecondsMax || this.#space.logReserveBytes === 0);
+    if (this.#failure !== null || isOverdue || (isTight && this.#log.bytes > 0) || (isDue && hasGarbage)) {
       await this.#writes.run(() => this.#beginCheckpoint("shrink"));
     } else if ((isTight && unusedBytes > 0) || (isDue && isSparse)) {
       await this.#writes.run(async () => this.#beginShrinking());
@@ -271,6 +290,7 @@ export class Engine implements Database {
       if (this.#log.bytes > 0) await this.#startCheckpoint("keep");
       await this.settled();
       this.#spareTable.clear(0);
+      if (this.#table.length === 0 && this.#lostLock === null) await this.#space.releaseLogReserve();
       await Promise.allSettled([this.#log.close(), this.#checkpoint.close()]);
       await this.#space.close();
     });
@@ -291,17 +311,49 @@ export class Engine implements Database {
         if (!hadOwnReserve && !(await this.#space.release(this.bytes))) throw error;
       }
     }
-    this.#table.apply(batch);
+    this.#table.apply(batch, this.#log.file);
     this.#bytesSinceCheckpoint += batch.length;
     if (this.#space.spend(batch.length)) await this.#space.measure(this.bytes);
   }
 
   /** Begins a checkpoint for a full table. Writes wait if they are faster than the checkpoints. */
   async #makeRoom(): Promise<void> {
-    if (this.#table.length >= this.#tableBytes * waitFactor) await this.settled();
+    const isBehind = (): boolean =>
+      this.#table.length - this.#deferral.overlapOf(this.#table) >= this.#tableBytes * waitFactor;
+    while (this.#background.phase === "checkpointing" && isBehind()) await this.#deferral.progress();
+    if (this.#undeferredBytes < this.#tableBytes || (await this.#defer())) return;
+    if (this.#undeferredBytes >= this.#tableBytes * waitFactor) await this.settled();
     if (this.#space.isFull) return;
     if (this.#failure === null) await this.#beginCheckpoint("keep");
-    else if (this.#table.length >= this.#tableBytesMax * backlogFactor) throw this.#failure.error;
+    else if (this.#undeferredBytes >= this.#tableBytesMax * backlogFactor) throw this.#failure.error;
+  }
+
+  /** Lets the table take another log file before its checkpoint. Returns false if the checkpoint should begin. */
+  async #defer(): Promise<boolean> {
+    const [table, step] = [this.#table, this.#tableBytes];
+    if (this.#failure !== null || !this.#deferral.wants(table, step, this.#bytesMax)) return false;
+    if (!(await this.#space.reserveForLog(table.length + step))) return false;
+    try {
+      // On a full disk, a checkpoint can then free the log file by file.
+      await this.#log.rotate();
+    } catch {
+      // The checkpoint reports the failure.
+      return false;
+    }
+    // A failed checkpoint may have joined the tables meanwhile.
+    if (table !== this.#table) return false;
+    table.deferredBytes = table.length;
+    table.enlarge(this.#deferral.bytesMax + step);
+    return true;
+  }
+
+  /** Returns the memory and the disk space of deferred checkpoints once the writes no longer need them. */
+  async #endDeferral(): Promise<void> {
+    if (this.#background.phase === "checkpointing" || this.#table.deferredBytes > 0) return;
+    if (this.#deferral.wasDeferred && this.#table.length > 0 && this.#quietSeconds < deferredSecondsMax) return;
+    this.#deferral.wasDeferred = false;
+    for (const table of [this.#table, this.#spareTable]) table.trim(this.#tableBytesMax * waitFactor);
+    await this.#space.releaseLogReserve();
   }
 
   /**
@@ -326,11 +378,10 @@ export class Engine implements Database {
     assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
     if (this.#lostLock !== null) return;
     this.#bytesSinceCheckpoint = 0;
-    const { isFull, freeBytes, recoveryBytes, failedWrites } = this.#space;
-    // Values that do not fit would use up the space that the log needs for further deletions.
-    const needed = isFull ? valueBytesOf(this.#table) * pageFactor : 0;
-    const usable = this.#log.bytes - needed >= garbageBytesMin ? recoveryBytes : freeBytes;
-    const fits = needed <= Math.max(this.#tableBytes, usable - this.#tableBytes * 2);
+    if (this.#table.deferredBytes > 0) await this.#space.refresh(this.bytes);
+    const { isFull, failedWrites } = this.#space;
+    const keptLog = this.#firstFileWithoutSpace();
+    const fits = keptLog === null;
     const changes = fits ? "all" : "deletions";
     try {
       // A checkpoint may become durable in parts, so the log must have all of its changes first. Only an attempt that
@@ -345,9 +396,25 @@ export class Engine implements Database {
     // The values may no longer fit. A cancellation is not a failure, which would give the reserve away too early.
     const isCancelled = (): boolean =>
       fits && ((this.#space.isFull && !isFull) || this.#space.failedWrites > failedWrites);
-    const firstLog = fits ? this.#log.file : this.#checkpoint.status.firstLog;
-    const options = { firstLog, changes, isCancelled, transactionBytes: this.#transactionBytes } as const;
+    const onProgress = (fraction: number): void => this.#deferral.advance(frozen, fraction);
+    const firstLog = keptLog ?? this.#log.file;
+    const options = { firstLog, changes, isCancelled, onProgress, transactionBytes: this.#transactionBytes } as const;
     this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, options, unused) };
+  }
+
+  /** Returns null if all values fit. Values that do not fit would use up the space for further deletions. */
+  #firstFileWithoutSpace(): number | null {
+    const { isFull, freeBytes, recoveryBytes } = this.#space;
+    const isAmple = this.#table.deferredBytes === 0 || this.#table.length * pageFactor * 2 < freeBytes;
+    if (!isFull && isAmple) return null;
+    const { firstLog } = this.#checkpoint.status;
+    const sizes = valueBytesByFile(this.#table, firstLog, this.#log.file);
+    const fits = (bytes: number, usable: number): boolean =>
+      bytes * pageFactor <= Math.max(this.#tableBytes, usable - this.#tableBytes * 2);
+    const total = sizes.reduce((sum, size) => sum + size);
+    if (fits(total, this.#log.bytes - total * pageFactor >= garbageBytesMin ? recoveryBytes : freeBytes)) return null;
+    let sum = 0;
+    return firstLog + sizes.findIndex((size) => !fits((sum += size), freeBytes));
   }
 
   async #runCheckpoint(frozen: RecentChanges, options: CheckpointOptions, unused: "keep" | "shrink"): Promise<void> {
@@ -359,33 +426,40 @@ export class Engine implements Database {
       if (this.#closing === null) await this.#checkpoint.startThread();
       outcome = (await writeCheckpoint(this.#checkpoint, frozen, options)) ? "written" : "cancelled";
     } catch (error) {
+      // A quota is learned from the size of the store, which must include the committed parts of a large table.
+      if (frozen.deferredBytes > 0) await Promise.allSettled([this.#checkpoint.shrink(0)]);
       await this.#noteFailure(error);
     }
     this.#space.pendingBytes = this.#checkpoint.status.pendingBytes ?? 0;
-    if (outcome === "written" && options.changes === "all") await this.#dropTable(frozen, options.firstLog);
+    if (outcome === "written" && options.changes === "all") this.#dropTable(frozen);
     else this.#thaw(frozen);
+    // After a failure, the next checkpoint or the next start removes the files.
+    if (outcome === "written") await Promise.allSettled([this.#log.removeBefore(options.firstLog)]);
     this.#background = { phase: "idle" };
+    this.#deferral.advance(frozen, 0);
     // Shrinking also rolls an abandoned transaction back, which returns its space.
     if (unused === "shrink" || outcome === "cancelled") this.#beginShrinking();
   }
 
-  /** Removes the table and the log files that the checkpoint now has. */
-  async #dropTable(frozen: RecentChanges, firstLog: number): Promise<void> {
+  /** Removes a table that the checkpoint now has. */
+  #dropTable(frozen: RecentChanges): void {
     this.#failure = null;
     this.#secondsWithGarbage = 0;
     this.#layers.tables = [this.#table];
     this.#layers.generation++;
-    frozen.clear(this.#tableBytesMax * waitFactor);
+    const wasDue = frozen.length - frozen.deferredBytes >= this.#tableBytes;
+    this.#deferral.written(frozen, this.#checkpoint.status, wasDue ? "due" : "early");
+    const { wasDeferred, bytesMax } = this.#deferral;
+    frozen.clear((wasDeferred ? bytesMax : 0) + this.#tableBytesMax * waitFactor);
+    if (wasDeferred) this.#table.takeMemoryOf(frozen);
     this.#spareTable = frozen;
-    await this.#log.removeBefore(firstLog).catch(() => {
-      // The next checkpoint or the next start removes the files.
-    });
   }
 
   /** Joins the tables after an incomplete checkpoint, so that the next attempt skips what has been deleted since. */
   #thaw(frozen: RecentChanges): void {
     const newer = this.#table;
-    frozen.apply(newer.bytes.subarray(0, newer.length));
+    frozen.join(newer);
+    frozen.deferredBytes += newer.deferredBytes;
     this.#layers.tables = [frozen];
     newer.clear(0);
     this.#spareTable = newer;
@@ -416,7 +490,7 @@ export class Engine implements Database {
         await this.#checkpoint.shrink(Math.min(this.#tableBytes / 2, this.#transactionBytes));
         this.#space.pendingBytes = this.#checkpoint.status.pendingBytes ?? 0;
         const { unusedBytes } = this.#checkpoint.status;
-        const isCheckpointDue = this.#table.length >= this.#tableBytes && !this.#space.isFull;
+        const isCheckpointDue = this.#undeferredBytes >= this.#tableBytes && !this.#space.isFull;
         if (unusedBytes === 0 || unusedBytes >= before || isCheckpointDue) break;
         before = unusedBytes;
       }

@@ -142,25 +142,39 @@ export class FolderVolume implements Volume {
     }
   }
 
-  async reserved(): Promise<number> {
-    return (await stat(this.#file).catch(() => null))?.size ?? 0;
+  reserved(): Promise<number> {
+    return sizeOf(this.#file);
   }
 
-  async reserve(bytes: number): Promise<void> {
-    try {
-      // At its quota, btrfs can delete a file, but not truncate it.
-      const remove = (): Promise<void> => rm(this.#file, { force: true });
-      if (bytes === 0) return await remove();
-      const size = await this.reserved();
-      await using file = await open(this.#file, size > 0 ? "r+" : "w", 0o600);
-      if (bytes <= size) await file.truncate(bytes);
-      else
-        await fill(file, size, bytes)
-          .catch(() => file.truncate(size))
-          .catch(remove);
-    } catch {
-      // The next write reports a full or failing disk.
-    }
+  reserve(bytes: number): Promise<void> {
+    return resize(this.#file, bytes);
+  }
+
+  async logReserve(bytes?: number): Promise<number> {
+    const path = `${this.#file}-log`;
+    if (bytes !== undefined) await resize(path, bytes);
+    return sizeOf(path);
+  }
+}
+
+async function sizeOf(path: string): Promise<number> {
+  return (await stat(path).catch(() => null))?.size ?? 0;
+}
+
+async function resize(path: string, bytes: number): Promise<void> {
+  try {
+    // At its quota, btrfs can delete a file, but not truncate it.
+    const remove = (): Promise<void> => rm(path, { force: true });
+    if (bytes === 0) return await remove();
+    const size = await sizeOf(path);
+    await using file = await open(path, size > 0 ? "r+" : "w", 0o600);
+    if (bytes <= size) await file.truncate(bytes);
+    else
+      await fill(file, size, bytes)
+        .catch(() => file.truncate(size))
+        .catch(remove);
+  } catch {
+    // The next write reports a full or failing disk.
   }
 }
 

@@ -74,7 +74,11 @@ function positionIn(mark: Buffer): RecordPosition {
  * Passes the batches of all files from `firstLog` on to `apply`, in order. Changes nothing.
  * @throws AkasaError `store_damaged` if a file is missing, or a synced record is invalid
  */
-export async function readLog(files: LogFiles, firstLog: number, apply: (batch: Buffer) => void): Promise<LogContents> {
+export async function readLog(
+  files: LogFiles,
+  firstLog: number,
+  apply: (batch: Buffer, file: number) => void,
+): Promise<LogContents> {
   // Read first, because a running broker may advance the mark.
   const mark = positionIn(await files.readMark());
   const last = Math.max(firstLog, (await files.list()).at(-1) ?? 0);
@@ -92,7 +96,7 @@ export async function readLog(files: LogFiles, firstLog: number, apply: (batch: 
     let offset = 0;
     const size = readRecords(bytes, { file, offset: 0 }, (batch, syncedSize) => {
       offset = syncedSize;
-      apply(batch);
+      apply(batch, file);
     });
     if (mark.file === file && mark.offset <= size) offset = Math.max(offset, mark.offset);
     if (size > 0) tail = { file, offset, bytes: bytes.subarray(offset, size) };

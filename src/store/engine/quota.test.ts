@@ -2,9 +2,7 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
-import { SkipTest } from "../../../test/kit/skip-test.ts";
-import { SmallDisk } from "../../../test/kit/small-disk.ts";
+import { diskTest, SmallDisk } from "../../../test/kit/small-disk.ts";
 import { queuedKey } from "../events/store-keys.ts";
 import { createStore } from "../folder/create-store.ts";
 import { CheckpointHost } from "./checkpoint-host.ts";
@@ -24,16 +22,6 @@ class VagueCheckpoint extends CheckpointHost {
   override finish(firstLog: number): Promise<void> {
     return super.finish(firstLog).catch(() => Promise.reject(new Error("disk I/O error")));
   }
-}
-
-/** A test that is skipped where no disk can be mounted. */
-function diskTest(name: string, body: () => Promise<void>): void {
-  void test(name, (context) =>
-    body().catch((error: unknown) => {
-      if (!(error instanceof SkipTest)) throw error;
-      context.skip(error.message);
-    }),
-  );
 }
 
 async function open(folder: string, limit: "quota" | "disk" = "quota"): Promise<Engine> {

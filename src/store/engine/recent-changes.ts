@@ -20,7 +20,9 @@ const linksAt = prefixAt + prefixIntegers;
 const initialBytes = 16 * 1024;
 const growthBytesMax = 1024 * 1024;
 const initialIntegers = 1024;
-const fingerBits = 10;
+/** A larger buffer grows by half of its size. */
+const tightBytesMax = 10 * 1024 * 1024;
+const fingerBits = { usual: 10, large: 19 } as const;
 
 /** Bits of the key spaces that hold payloads. */
 const payloadSpaces = [
@@ -39,6 +41,10 @@ export class RecentChanges {
   /** The applied batches, in order. Only the first {@link length} bytes are valid, and they never change. */
   bytes: Buffer = Buffer.allocUnsafeSlow(initialBytes);
   length = 0;
+  /** The number of keys. */
+  count = 0;
+  /** The length at which the table's checkpoint was last deferred. */
+  deferredBytes = 0;
   /** Bytes of payloads that were both added and deleted here. */
   cancelledBytes = 0;
   /** True if a payload was deleted that may be in the checkpoint. */
@@ -53,17 +59,26 @@ export class RecentChanges {
   readonly #prefix = new Int32Array(prefixIntegers);
   readonly #path = new Int32Array(levelsMax);
   /** Nodes by a hash of the first eight key bytes. Any node is a valid finger, so collisions only cost time. */
-  readonly #fingers = new Int32Array(1 << fingerBits);
+  #fingers = new Int32Array(1 << fingerBits.usual);
   #lastFound = noNode;
+  /** The offset of the first batch of each log file, in ascending order. */
+  readonly #fileStarts = new Map<number, number>();
 
-  /** Applies encoded entries. */
-  apply(batch: Buffer): void {
+  /** The size of the batches and of the list. */
+  get memoryBytes(): number {
+    return this.length + this.#nodesUsed * Int32Array.BYTES_PER_ELEMENT;
+  }
+
+  /** Applies encoded entries. @param file the log file that has them */
+  apply(batch: Buffer, file: number = Infinity): void {
     const start = this.length;
+    if (!this.#fileStarts.has(file)) this.#fileStarts.set(file, start);
     this.length += batch.length;
     assert(this.length < 2 ** 31, "the offsets of recent changes fit their nodes");
     if (this.length > this.bytes.length) {
       // The buffer is reused for later tables, so tight growth saves more memory than its copies cost.
-      const grown = Buffer.allocUnsafeSlow(this.length + Math.min(this.length, growthBytesMax));
+      const spare = start > tightBytesMax ? start >> 1 : Math.min(this.length, growthBytesMax);
+      const grown = Buffer.allocUnsafeSlow(this.length + spare);
       this.bytes.copy(grown, 0, 0, start);
       this.bytes = grown;
     }
@@ -72,6 +87,46 @@ export class RecentChanges {
     let at = start;
     for (; at < this.length; at = entryEnd(this.bytes, at)) this.#insert(at, words);
     assert(at === this.length, "a batch ends with an entry");
+  }
+
+  /** Applies the batches of a newer table. */
+  join(newer: RecentChanges): void {
+    for (const [file, start] of newer.#fileStarts) {
+      this.apply(newer.bytes.subarray(start, newer.startOfFile(file + 1)), file);
+    }
+  }
+
+  /** Returns the offset of the first batch that is not in an older log file. */
+  startOfFile(file: number): number {
+    for (const [number, start] of this.#fileStarts) if (number >= file) return start;
+    return this.length;
+  }
+
+  /** Prepares the table for many queues and this many bytes. Memory becomes resident only when it is written. */
+  enlarge(bytes: number): void {
+    if (this.#fingers.length < 1 << fingerBits.large) this.#fingers = new Int32Array(1 << fingerBits.large);
+    if (this.bytes.length < bytes) this.#moveTo(Buffer.allocUnsafeSlow(bytes));
+  }
+
+  /** Exchanges buffers with an empty table, so that only one of the two buffers is ever filled. */
+  takeMemoryOf(empty: RecentChanges): void {
+    assert(empty.length === 0, "only an empty table gives its memory away");
+    if (this.#isShared || empty.bytes.length < this.length || empty.#nodes.length < this.#nodesUsed) return;
+    const [bytes, nodes] = [this.bytes, this.#nodes];
+    this.#moveTo(empty.bytes);
+    this.#nodes = empty.#nodes;
+    this.#nodes.set(nodes.subarray(0, this.#nodesUsed));
+    empty.bytes = bytes;
+    empty.#nodes = nodes;
+    empty.clear(Infinity);
+  }
+
+  /** Releases a buffer that is larger than `bytesMax`, if the table needs less. */
+  trim(bytesMax: number): void {
+    if (this.bytes.length <= bytesMax || this.length > bytesMax) return;
+    this.#moveTo(Buffer.allocUnsafeSlow(Math.max(initialBytes, this.length)));
+    this.#nodes = this.#nodes.slice(0, Math.max(initialIntegers, this.#nodesUsed));
+    this.#fingers = new Int32Array(1 << fingerBits.usual);
   }
 
   /** Returns the first node whose key is at least `key`. */
@@ -107,6 +162,7 @@ export class RecentChanges {
     this.#isShared = true;
     clone.bytes = this.bytes.subarray(0, this.length);
     clone.length = this.length;
+    clone.count = this.count;
     clone.#nodes = this.#nodes.slice(0, this.#nodesUsed);
     clone.#nodesUsed = this.#nodesUsed;
     clone.#levels = this.#levels;
@@ -119,13 +175,21 @@ export class RecentChanges {
     if (this.#nodes.byteLength > keptBytesMax) this.#nodes = new Int32Array(initialIntegers);
     this.#nodesUsed = linksAt + levelsMax;
     this.#nodes.fill(noNode, 0, this.#nodesUsed);
-    this.#fingers.fill(noNode);
+    this.#fingers = new Int32Array(1 << fingerBits.usual);
+    this.#fileStarts.clear();
     this.#lastFound = noNode;
     this.#isShared = false;
     this.#levels = 1;
     this.length = 0;
+    this.count = 0;
+    this.deferredBytes = 0;
     this.cancelledBytes = 0;
     this.deletesOlder = false;
+  }
+
+  #moveTo(bytes: Buffer): void {
+    this.bytes.copy(bytes, 0, 0, this.length);
+    this.bytes = bytes;
   }
 
   #hasKey(node: number, key: Uint8Array): boolean {
@@ -165,7 +229,7 @@ export class RecentChanges {
   /** A queue grows at one end and shrinks at the other, so its deletions have their own finger. */
   #fingerIndex(isDeletion: boolean): number {
     const mixed = Math.imul(this.#prefix[0] as number, 0x85eb_ca6b) ^ (this.#prefix[1] as number);
-    return (Math.imul(mixed, 0x9e37_79b1) >>> (32 - fingerBits)) ^ (isDeletion ? 1 : 0);
+    return (Math.imul(mixed, 0x9e37_79b1) >>> Math.clz32(this.#fingers.length - 1)) ^ (isDeletion ? 1 : 0);
   }
 
   /** Adds a node after the nodes of `#path`, and returns it. */
@@ -174,6 +238,7 @@ export class RecentChanges {
     const nodes = this.#nodes;
     for (; this.#levels < levels; this.#levels++) this.#path[this.#levels] = noNode;
     nodes[node] = at;
+    this.count++;
     for (let index = 0; index < prefixIntegers; index++) nodes[node + prefixAt + index] = this.#prefix[index] as number;
     for (let level = 0; level < levels; level++) {
       const link = (this.#path[level] as number) + linksAt + level;

@@ -21,6 +21,8 @@ const noEntries = Buffer.alloc(0);
 export class RunWriter {
   /** Estimate of the bytes written. The caller resets it. */
   writtenBytes = 0;
+  /** The number of steps that have written a row. The caller resets it. */
+  changedRows = 0;
   readonly #reader: RunReader;
   readonly #segments: SegmentWriter;
   readonly #totals: TotalsWriter;
@@ -126,6 +128,7 @@ export class RunWriter {
       this.#delete.run(replaced.id);
       added--;
     }
+    if (this.#merged.length > 0) this.changedRows++;
     if (run !== null) this.writtenBytes += existingRowBytes;
     runs[space] = (runs[space] ?? 0) + added;
   }

@@ -15,6 +15,10 @@ import { applyChanges, changesOf, type Entries } from "./simulated-disk.ts";
 const stepsPerProcess = 25;
 const keyCount = 24;
 
+/** With `deferred`, the engine defers its checkpoints, and the disk becomes full meanwhile. */
+const kindsOfFaults = ["none", "errors", "full disk", "deferred"] as const;
+type Faults = (typeof kindsOfFaults)[number];
+
 /** The outcomes that a crash may have. */
 class Model {
   /** The state after each successful write since the last durable state, which comes first. */
@@ -55,7 +59,7 @@ class History {
   }
 
   /** Runs a process until it closes its store or crashes. Returns true if it has crashed. */
-  async runProcess(faults: "none" | "errors" | "full disk"): Promise<boolean> {
+  async runProcess(faults: Faults): Promise<boolean> {
     const hasCrashed = await Promise.race([this.#run(faults).then(() => false), this.disk.crashed.then(() => true)]);
     const cause = this.#random.below(3) === 0 ? "kill" : "power failure";
     // A kill loses nothing, unless the engine was repairing its log.
@@ -64,17 +68,17 @@ class History {
     return hasCrashed;
   }
 
-  async #run(faults: "none" | "errors" | "full disk"): Promise<void> {
+  async #run(faults: Faults): Promise<void> {
     const { disk } = this;
     const model = this.#model;
-    Object.assign(disk, { failureOdds: Infinity, capacity: Infinity });
+    Object.assign(disk, { failureOdds: Infinity, capacity: Infinity, changedRows: faults === "deferred" ? 1 : 0 });
     const { volume, ...parts } = disk.open();
     const space = new DiskSpace(volume);
     const engine = await Engine.open({
       ...parts,
       space,
       onInterrupted: ({ lostBytes }) => assert.equal(lostBytes, undefined, "a crash is reported as lost data"),
-      tableBytesMax: 400,
+      tableBytesMax: faults === "deferred" ? 80 : 400,
     });
     const found = await contentsOf(engine);
     const allowed = [...model.states.slice(this.#mayLoseUnsynced ? 0 : -1), ...model.doubtful];
@@ -84,12 +88,17 @@ class History {
     Object.assign(model, { states: [recovered], doubtful: [] });
     this.#mayLoseUnsynced = false;
     if (faults === "errors") disk.failureOdds = 8;
-    if (faults === "full disk") {
+    const fillDisk = async (freeBytes: number): Promise<void> => {
       await space.release(null);
-      disk.capacity = engine.bytes + 600;
-    }
+      disk.capacity = engine.bytes + freeBytes;
+    };
+    if (faults === "full disk") await fillDisk(600);
     const reads: Promise<void>[] = [];
     for (let step = 0; step < stepsPerProcess; step++) await this.#step(engine, reads);
+    if (faults === "deferred") {
+      await fillDisk(300);
+      for (let step = 0; step < stepsPerProcess / 3; step++) await this.#step(engine, reads);
+    }
     await Promise.all(reads);
     Object.assign(disk, { failureOdds: Infinity, capacity: Infinity });
     await engine.settled();
@@ -149,7 +158,7 @@ function textOf(entries: Entries): string {
  * Returns the number of crash points.
  */
 export async function crashAtEveryCall(seed: number): Promise<number> {
-  const faults = (["none", "errors", "full disk"] as const)[seed % 3] ?? "none";
+  const faults = kindsOfFaults[seed % kindsOfFaults.length] ?? "none";
   for (let crashAt = 0; ; crashAt++) {
     const history = new History(seed);
     try {

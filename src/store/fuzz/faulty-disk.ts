@@ -31,10 +31,13 @@ export class FaultyDisk {
   capacity: number = Infinity;
   /** True if a call has failed since the last crash. */
   hasFailed = false;
+  /** What the checkpoint reports as its changed rows. Any number above 0 makes the engine defer checkpoints. */
+  changedRows = 0;
   readonly #random: Random;
   readonly #files = new Map<number, SimulatedFile>();
   #stored: { readonly entries: Entries; readonly firstLog: number } = { entries: new Map(), firstLog: 1 };
   #reserved = 0;
+  #logReserved = 0;
   /** Always survives, which is the worst case for a false report of lost data. */
   #mark: Buffer = Buffer.alloc(0);
   #crash = Promise.withResolvers<void>();
@@ -77,6 +80,10 @@ export class FaultyDisk {
       reserve: async (bytes) => {
         await step();
         if (this.#used() + bytes - this.#reserved <= this.capacity || bytes < this.#reserved) this.#reserved = bytes;
+      },
+      logReserve: async (bytes = this.#logReserved) => {
+        if (bytes === 0 || this.#used() + bytes - this.#logReserved <= this.capacity) this.#logReserved = bytes;
+        return this.#logReserved;
       },
     };
     return { files: this.#logFiles(step), checkpoint: this.#checkpoint(step, process), volume };
@@ -139,7 +146,12 @@ export class FaultyDisk {
 
   #checkpoint(step: () => Promise<boolean>, process: number): Checkpoint {
     let update: Map<string, Buffer> | null = null;
-    const statusOf = (): CheckpointStatus => ({ ...this.#stored, bytes: sizeOf(this.#stored.entries), unusedBytes: 0 });
+    const statusOf = (): CheckpointStatus => ({
+      ...this.#stored,
+      bytes: sizeOf(this.#stored.entries),
+      unusedBytes: 0,
+      changedRows: this.changedRows,
+    });
     const commit = async (firstLog: number): Promise<void> => {
       const entries = new Map(update ?? []);
       const fails = await step();
@@ -202,7 +214,7 @@ export class FaultyDisk {
   }
 
   #used(): number {
-    let bytes = this.#reserved + sizeOf(this.#stored.entries);
+    let bytes = this.#reserved + this.#logReserved + sizeOf(this.#stored.entries);
     for (const file of this.#files.values()) if (!file.isRemoved) bytes += file.cached.length;
     return bytes;
   }
