@@ -29,7 +29,7 @@ export class ReceivedAliases {
   set(alias: number, topic: Topic): void {
     this.#bytes += topic.size - (this.#topics[alias]?.size ?? 0);
     this.#topics[alias] = topic;
-    topic.hasAlias = true;
+    topic.aliased();
     if (this.#bytes <= this.#bytesMax) return;
     const message = `aliased topics exceed a total of ${this.#bytesMax} bytes`;
     throw new ProtocolError(ReasonCode.quotaExceeded, "3.3.2.3.4", message);

@@ -245,7 +245,7 @@ test("a topic that a client has an alias for keeps neither a route nor other nam
   const before = heldBytes();
   const aliases = Array.from({ length: 1000 }, (_, index) => {
     const topic = topicOf(`${index}/7/8`);
-    topic.hasAlias = true;
+    topic.aliased();
     for (let other = 0; other < 10; other++) topicOf(`${"x".repeat(1600)}/${index}/${other}`);
     return topic;
   });
@@ -265,4 +265,29 @@ test("of the copies for several identifiers, the copy with the highest QoS is fi
     routeOf(router, "a/b").direct.map(({ qos }) => qos),
     [2, 1, 0],
   );
+});
+
+test("a flood of new topics is routed without replacing the cached topics", () => {
+  const router = newRouter();
+  const find = (name: string): Topic => router.topics.findName(topicName(name));
+  const flood = (first: number): void => {
+    for (let index = first; index < first + 500; index++) assert.deepEqual(receivers(router, `a/${index}`), ["s"]);
+  };
+  subscribe(router, new TestSubscriber("s"), "a/+");
+  router.topics.onTick();
+  flood(0);
+  const cached = router.topics.page(0, 100, () => true).names;
+  flood(500);
+  assert.deepEqual(router.topics.page(0, 100, () => true).names, cached);
+  router.topics.onTick();
+  assert.equal(find("a/new"), find("a/new"));
+});
+
+test("an expensive route is cached during a flood of new topics", () => {
+  const router = newRouter();
+  for (let index = 0; index < 100; index++)
+    subscribe(router, new TestSubscriber(`${index}`), index < 50 ? "a/b" : "a/+");
+  router.topics.onTick();
+  for (let index = 0; index < 500; index++) routeOf(router, `other/${index}`);
+  assert.equal(routeOf(router, "a/b"), routeOf(router, "a/b"));
 });

@@ -182,8 +182,9 @@ export class Router {
     topic.checkedAt = age;
     const stamp = this.#stamps.stamp(topic);
     if (topic.stamp === stamp && topic.route !== null) return topic.route;
+    const { effort } = this;
     const route = this.#compute(topic.name);
-    this.topics.hold(topic, route.bytes);
+    this.topics.hold(topic, route.bytes, this.effort - effort);
     topic.route = route;
     const alone = route.direct.length === 1 && route.shared.length === 0 && route.remote === null;
     topic.only = alone ? (route.direct[0] as Subscription) : null;
@@ -249,11 +250,11 @@ export class Router {
     const remote = this.remote === null ? null : this.remote.match(name);
     if (this.remote !== null) this.effort += this.remote.visited;
     if (matched.length === 0 && remote === null) return emptyRoute;
-    const shared: SharedGroup[] = [];
+    let shared: SharedGroup[] | null = null;
     let direct: readonly Subscription[] = emptyRoute.direct;
     let lists = 0;
     for (const node of matched) {
-      if (node.shared !== null) addGroups(node.shared, shared);
+      if (node.shared !== null) addGroups(node.shared, (shared ??= []));
       if (hasDirect(node)) {
         lists++;
         direct = directOf(node);
@@ -262,7 +263,7 @@ export class Router {
     // A session can subscribe to a filter only once, so the list of a single filter needs no merging.
     if (lists > 1) direct = this.#options.copyPer === "subscription" ? matched.flatMap(directOf) : this.#merge(matched);
     const isOwn = lists > 1;
-    return { direct, shared, remote, bytes: isOwn ? bytesOf(direct) : 0 };
+    return { direct, shared: shared ?? emptyRoute.shared, remote, bytes: isOwn ? bytesOf(direct) : 0 };
   }
 
   /** Merges the overlapping subscriptions of each session (MQTT 5.0 section 3.3.4). */

@@ -97,10 +97,13 @@ export class Topic {
   next: Topic | null = null;
   readonly name: TopicName;
   stamp = -1;
-  /** False after eviction from the table. The topic stays usable, and is re-added when its route is next computed. */
-  isListed = true;
+  /**
+   * A topic outside the table stays usable. An `evicted` topic is re-added when its route is next computed, and a
+   * `transient` topic, which the table has not admitted, only if that route is expensive.
+   */
+  state: "listed" | "evicted" | "transient" = "transient";
   /** True if a client has an alias for the topic, and so may keep it alive until it disconnects. */
-  hasAlias = false;
+  #hasAlias = false;
   /** True once a message from any shard had the retain flag. The topic explorer then omits the topic once deleted. */
   wasRetained = false;
   /** Whether any hook matches the topic, cached for the hook filter version in `hookedAt`. */
@@ -162,13 +165,20 @@ export class Topic {
     return true;
   }
 
+  /** Call when a client sets an alias for the topic. */
+  aliased(): void {
+    if (this.#hasAlias) return;
+    this.#hasAlias = true;
+    if (this.state !== "listed") this.leave();
+  }
+
   /** Called on eviction. Releases the memory that the table's limits account for. */
   leave(): void {
-    this.isListed = false;
+    this.state = "evicted";
     this.next = null;
     this.route = null;
     this.only = null;
-    if (!this.hasAlias) return;
+    if (!this.#hasAlias) return;
     // Copy the name so that it does not pin a shared buffer. This is only worth the cost for aliased topics.
     const names = Buffer.allocUnsafeSlow(this.size);
     this.#names.copy(names, 0, this.#at, this.#at + this.size);
@@ -199,8 +209,34 @@ interface NameLocation {
 /** Bytes of memory allocated for names at a time. */
 const namesBytes = 16 * 1024;
 
+/** Copies names into shared buffers. */
+class NameStorage {
+  #names = Buffer.alloc(0);
+  #namesUsed = 0;
+
+  add(bytes: Buffer, start: number, end: number): NameLocation {
+    const size = end - start;
+    // A long name gets its own buffer, because it would waste much of a shared one.
+    if (size > namesBytes / 8) return { names: Buffer.from(bytes.subarray(start, end)), at: 0, size };
+    if (this.#namesUsed + size > this.#names.length) {
+      this.#names = Buffer.allocUnsafeSlow(namesBytes);
+      this.#namesUsed = 0;
+    }
+    const at = this.#namesUsed;
+    copyBytes(this.#names, at, bytes, start, end);
+    this.#namesUsed = at + size;
+    return { names: this.#names, at, size };
+  }
+}
+
 /** Bytes of names and routes that the table may hold per entry, on average. */
 const bytesPerEntry = 256;
+
+/** New topics that the table admits per tick, after a burst of its own size. */
+const admittedPerTick = 256;
+
+/** A route that took more filter levels to compute is always cached. */
+const cheapEffortMax = 32;
 
 /** Topics that {@link TopicTable.page} scans per call: about 1 ms of work. */
 const scannedMax = 8192;
@@ -221,6 +257,9 @@ const bucketMax = 8;
  * The size is limited by number and bytes, including those of the routes. New topics go into the young half. When it is
  * full, it becomes the old half, and the previous old half is discarded. A topic found in the old half moves to the
  * young one. So a client that publishes to a million topics evicts only topics that are not in use.
+ *
+ * New topics are admitted at a limited rate. With more active topics than entries, most would be evicted before their
+ * next use, but only after the garbage collector has copied them twice. A topic that is not admitted dies young.
  */
 export class TopicTable {
   readonly #half: number;
@@ -231,8 +270,11 @@ export class TopicTable {
   #youngCount = 0;
   #oldCount = 0;
   #youngBytes = 0;
-  #names = Buffer.alloc(0);
-  #namesUsed = 0;
+  readonly #names = new NameStorage();
+  /** Apart from the other names, so that a few listed topics do not keep many buffers alive. */
+  readonly #transientNames = new NameStorage();
+  /** New topics that may still be admitted. There is no limit without {@link onTick}. */
+  #admissions = Infinity;
   /** Holds a prefix and a name while they are looked up. Allocated on first use. */
   #joined: Buffer | null = null;
 
@@ -244,6 +286,11 @@ export class TopicTable {
     this.#mask = half - 1;
     this.#young = new Array<Topic | null>(half).fill(null);
     this.#old = new Array<Topic | null>(half).fill(null);
+  }
+
+  /** Called several times a second. */
+  onTick(): void {
+    this.#admissions = Math.min(this.#admissions, 2 * this.#half) + admittedPerTick;
   }
 
   /** Topics held. */
@@ -323,12 +370,13 @@ export class TopicTable {
     }
   }
 
-  /** Accounts for a topic's new route, and re-adds the topic if it was evicted. */
-  hold(topic: Topic, bytes: number): void {
-    if (!topic.isListed) {
-      topic.isListed = true;
-      this.#add(topic);
+  /** Accounts for a topic's new route, which took `effort` filter levels to compute. See {@link Topic.state}. */
+  hold(topic: Topic, bytes: number, effort: number): void {
+    if (topic.state === "transient") {
+      if (bytes <= bytesPerEntry && effort <= cheapEffortMax) return;
+      topic.moveName(this.#names.add(topic.bytes, 0, topic.size));
     }
+    if (topic.state !== "listed") this.#add(topic);
     this.#youngBytes += bytes;
   }
 
@@ -341,7 +389,7 @@ export class TopicTable {
         else previous.next = topic.next;
         this.#oldCount--;
         // Names of one generation share buffers. Move the name so that the old generation's buffers can be freed.
-        topic.moveName(this.#storeName(bytes, start, end));
+        topic.moveName(this.#names.add(bytes, start, end));
         return this.#add(topic);
       }
       previous = topic;
@@ -355,22 +403,11 @@ export class TopicTable {
     if (!isStoredTopicName(name)) {
       throw new ProtocolError(ReasonCode.topicNameInvalid, "MQTT-4.7.1-1", "a topic name is empty or has a wildcard");
     }
-    return this.#add(new Topic(name, this.#storeName(bytes, start, end), hash, this.#stamps));
-  }
-
-  /** Copies a name into the table's storage. */
-  #storeName(bytes: Buffer, start: number, end: number): NameLocation {
-    const size = end - start;
-    // A long name gets its own buffer, because it would waste much of a shared one.
-    if (size > namesBytes / 8) return { names: Buffer.from(bytes.subarray(start, end)), at: 0, size };
-    if (this.#namesUsed + size > this.#names.length) {
-      this.#names = Buffer.allocUnsafeSlow(namesBytes);
-      this.#namesUsed = 0;
-    }
-    const at = this.#namesUsed;
-    bytes.copy(this.#names, at, start, end);
-    this.#namesUsed = at + size;
-    return { names: this.#names, at, size };
+    const names = this.#admissions === 0 ? this.#transientNames : this.#names;
+    const topic = new Topic(name, names.add(bytes, start, end), hash, this.#stamps);
+    if (this.#admissions === 0) return topic;
+    this.#admissions--;
+    return this.#add(topic);
   }
 
   #add(topic: Topic): Topic {
@@ -383,6 +420,7 @@ export class TopicTable {
       this.#youngBytes = 0;
     }
     const slot = topic.hash & this.#mask;
+    topic.state = "listed";
     topic.next = this.#young[slot] ?? null;
     this.#young[slot] = topic;
     this.#youngCount++;

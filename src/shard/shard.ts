@@ -398,6 +398,7 @@ export class Shard {
 
   #onTick(now: number): void {
     this.sessions.onTick(now);
+    this.router.topics.onTick();
     this.dispatcher.storeAdmission.unstored.onTick(now);
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
