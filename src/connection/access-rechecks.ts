@@ -1,7 +1,7 @@
 // Applies changes of users, keys, certificates and access rules to connected clients.
 
 import { type AuthenticationResult, Credential, nobody, type Recheck } from "../auth/mod.ts";
-import { type Clock, coalesced, pause, type Timer } from "../base/mod.ts";
+import { type Clock, coalesced, nextTurn, pause, type Timer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, DeniedAction, type RemovedUserCheck } from "../session/mod.ts";
 import { closeConnection, ConnectRefused, guarded } from "./close.ts";
@@ -25,6 +25,8 @@ export interface RecheckSettings {
 
 /** Connections that are visited before other background work gets its turn. */
 const connectionsPerTask = 256;
+/** Sessions that one turn searches for pending wills. */
+const sessionsPerTurn = 4096;
 /** The shortest interval between two batches of disconnects. */
 const batchMilliseconds = 100;
 /** Concurrent lookups in one database or service. Logins need the other connections. */
@@ -185,8 +187,12 @@ export class AccessRechecks {
   async #visitWithDeparted(visit: (connection: Connection, departed?: DepartedClient) => void): Promise<void> {
     await this.#visitAll(visit);
     for (const sender of this.delayedSenders.clients()) visit(sender.connection, sender);
-    if (this.#departed === null || this.#isClosed) return;
-    for (const { will } of this.#context.dependencies.sessions.clients()) {
+    if (this.#departed === null) return;
+    let visited = 0;
+    for (const session of this.#context.dependencies.sessions.clients()) {
+      if (++visited % sessionsPerTurn === 0) await nextTurn();
+      if (this.#isClosed) return;
+      const { will } = session;
       const departed = will === null ? undefined : this.#departed.get(will);
       if (departed !== undefined) visit(departed.connection, departed);
     }

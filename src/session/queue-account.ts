@@ -95,12 +95,11 @@ export class QueueAccount {
     return tenant !== null && tenant.excessSentBytes >= quotasOf(settings, tenant.name).queuedBytesMax;
   }
 
-  /** Returns true if the tenant's quota lets the queue grow by this many bytes. */
-  fitsQuota(moreBytes: number): boolean {
+  /** Returns true if the queue may grow by this many bytes although its tenant has reached the quota. */
+  fitsQuotaShare(moreBytes: number): boolean {
     const { tenant, online } = this.#session;
     if (tenant === null) return true;
     const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
-    if (tenant.queuedBytes + tenant.otherShards.queuedBytes + moreBytes <= queuedBytesMax) return true;
     // The message waits only for a commit. It is as good as in flight, and messages in flight do not count.
     if (online && this.#session.isReady) return true;
     return this.#isWithinShare(tenant, queuedBytesMax, this.#tenantBytes, moreBytes);

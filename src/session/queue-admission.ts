@@ -41,12 +41,11 @@ function sentPartOf({ durable, qosMin }: Session): { readonly messages: number; 
 
 function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | null {
   if (!session.hasRoomFor(moreBytes - sentPartOf(session).bytes)) return "bytes";
-  const { usage } = session.queue;
-  if (!usage.fitsQuota(moreBytes)) return "quota";
+  if (!session.hasQuotaFor(moreBytes) && !session.queue.usage.fitsQuotaShare(moreBytes)) return "quota";
   // A stored session keeps the message on disk instead.
   if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
-  return session.qosMin === 0 && usage.fitsMemoryShare(moreBytes) ? null : "memory";
+  return session.qosMin === 0 && session.queue.usage.fitsMemoryShare(moreBytes) ? null : "memory";
 }
 
 /**

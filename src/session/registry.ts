@@ -52,6 +52,10 @@ const partitionPollMilliseconds = 1000;
 /** Milliseconds between checks of whether all shards have joined. */
 const startupPollMilliseconds = 100;
 
+/** Sessions that one tick expires or searches, and the delay of each further batch of timers. */
+const sessionsPerTick = 4096;
+const timerBatchMilliseconds = 100;
+
 /** Subscriptions of an ending session that are removed per step. */
 const subscriptionsPerStep = 256;
 
@@ -81,6 +85,10 @@ export class SessionRegistry {
   readonly groups: SharedGroups;
   /** When a full store is next searched for expired messages. */
   #expirySearchAt = 0;
+  /** The queues that the current search has not visited yet. */
+  #expirySearch: Iterator<Session> | null = null;
+  /** Session timers that have fired since the last tick. */
+  #firedTimers = 0;
 
   constructor(dependencies: RegistryDependencies) {
     this.#dependencies = dependencies;
@@ -99,7 +107,7 @@ export class SessionRegistry {
       pumpWhenCommitted: (session) => void this.#held.add(session),
       onUnreadable: dependencies.onUnreadable,
       noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
-      onTimer: (session) => this.#onTimer(session),
+      onTimer: (session) => this.#paceTimer(session),
       returnToGroup: (...message) => this.groups.returns.undeliverable(...message),
       sweeps: new SweepScheduler(dependencies.loop),
       fullSessions: dependencies.dispatcher.fullQueues.sessions,
@@ -298,7 +306,7 @@ export class SessionRegistry {
    * @param offlineSince monotonic milliseconds
    */
   resume(session: Session, offlineSince: number): void {
-    if (session.queued > 0) session.queue.restored();
+    if (session.queued > 0) session.queueRestored();
     if (session instanceof BacklogQueue) return this.groups.backlogs.restore(session);
     // End it immediately, so that no shared group chooses it. A will must wait for the other shards' subscriptions.
     if (session.expirySeconds === 0 && session.will === null) this.end(session);
@@ -307,6 +315,7 @@ export class SessionRegistry {
 
   /** Called several times a second. @param now monotonic milliseconds */
   onTick(now: number): void {
+    this.#firedTimers = 0;
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
     if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
@@ -315,8 +324,16 @@ export class SessionRegistry {
   }
 
   #indexQueues(now: number): void {
-    this.#expirySearchAt = now + expiryPauseMilliseconds;
-    for (const session of this.queues()) if (session.queued > 0) session.queue.indexSoon();
+    const rest = (this.#expirySearch ??= this.queues());
+    for (let count = 0; count < sessionsPerTick; count++) {
+      const next = rest.next();
+      if (next.done === true) {
+        this.#expirySearch = null;
+        this.#expirySearchAt = now + expiryPauseMilliseconds;
+        return;
+      }
+      next.value.indexSoon();
+    }
   }
 
   /** Resumes the sessions that were waiting for a commit. */
@@ -554,6 +571,14 @@ export class SessionRegistry {
     const endsAt = expirySeconds === neverExpires ? Infinity : offlineSince + expirySeconds * 1000;
     session.waitFor(endsAt, will === null ? Infinity : offlineSince + will.delaySeconds * 1000);
     session.schedule(this.#dependencies.loop.wheel);
+  }
+
+  /** After a long downtime, a whole fleet expires at once. A client that returns meanwhile runs its own timer first. */
+  #paceTimer(session: Session): void {
+    const { loop } = this.#dependencies;
+    const batch = Math.floor(this.#firedTimers++ / sessionsPerTick);
+    if (batch === 0) this.#onTimer(session);
+    else session.schedule(loop.wheel, loop.now() + batch * timerBatchMilliseconds);
   }
 
   #onTimer(session: Session): void {

@@ -34,10 +34,10 @@ export class SendQueue {
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
-  constructor(session: Session, context: SessionContext) {
+  constructor(session: Session, context: SessionContext, content: "known" | "inherited") {
     this.#session = session;
     this.#context = context;
-    this.#isInherited = (session.durable?.messages ?? 0) > 0;
+    this.#isInherited = content === "inherited";
   }
 
   /** The messages that are in memory; null until first needed. */

@@ -70,6 +70,8 @@ export class SessionRestorer implements StoreVisitor {
   /** Topics whose retained messages must be deleted from the store. */
   readonly outdated: PublicationTopic[] = [];
   readonly #sessions = new Map<number, RestoredSession>();
+  /** After {@link finish}: the sessions whose disconnect time is still to be recorded. */
+  readonly #absent: RestoredSession[] = [];
   /** Handoff markers of storage formats 1 and 2, by session, in timestamp order. */
   readonly #marks = new Map<number, SessionMark[]>();
   /** The markers of unfinished handoffs only: see {@link findMoves}. */
@@ -323,18 +325,15 @@ export class SessionRestorer implements StoreVisitor {
    */
   recordAbsences(log: EventLog): boolean {
     const { registry } = this.#dependencies;
-    let recorded = 0;
-    for (const [number, restored] of this.#sessions) {
-      if (recorded === absencesPerStep) return true;
-      this.#sessions.delete(number);
-      const { session, shardIndex, disconnectedAt, sentTo } = restored;
-      if (disconnectedAt > 0 || shardIndex !== log.shardIndex) continue;
+    this.#sessions.clear();
+    for (const restored of this.#absent.splice(-absencesPerStep)) {
+      const { session, shardIndex, sentTo } = restored;
+      if (shardIndex !== log.shardIndex) continue;
       // Skip sessions that have reconnected or moved to another shard since: their presence was recorded then.
       if (session.online || registry.get(session.clientId) !== session || session.durable?.usedTo !== sentTo) continue;
       recordPresence(restored, log);
-      recorded++;
     }
-    return false;
+    return this.#absent.length > 0;
   }
 
   /** Converts old records, and starts the timers of all restored sessions. Expired sessions end immediately. */
@@ -342,7 +341,9 @@ export class SessionRestorer implements StoreVisitor {
     for (const [session, record] of this.#oldRecords.splice(0)) {
       this.find(session)?.durable?.log.stateRecord(session, record, "recorded");
     }
-    for (const { session, offlineSince } of this.#sessions.values()) {
+    for (const restored of this.#sessions.values()) {
+      const { session, offlineSince } = restored;
+      if (restored.disconnectedAt === 0) this.#absent.push(restored);
       if (session.will !== null) session.will.restoredConnection = session.lastConnection;
       this.#dependencies.registry.resume(session, offlineSince);
     }

@@ -4,12 +4,14 @@ import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../proto
 import { type Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
+import { chargeDormant, mayBeDormant, needsNoPolicy, staysDormantAtRestore } from "./dormant-queue.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { dropMessage } from "./drop-message.ts";
 import { memberReadiness } from "./groups/member-readiness.ts";
 import { admitted } from "./hooked-delivery.ts";
 import type { ExtractedMessage, Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+import { exceededLimit } from "./queue-admission.ts";
 import type { Receiver } from "./receiver.ts";
 import { ReceivedIds } from "./received-ids.ts";
 import type { QueueLimits } from "./settings.ts";
@@ -20,7 +22,7 @@ import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 import { windowOf } from "./window-sizes.ts";
-import type { Tenant } from "./tenants.ts";
+import { quotasOf, type Tenant } from "./tenants.ts";
 
 /**
  * The state of one client, online or offline: subscriptions, messages in flight in both directions, and the will (MQTT
@@ -39,13 +41,20 @@ export class Session implements Receiver {
   readonly #mayQueueQos0: boolean;
   readonly #context: SessionContext;
   #queue: SendQueue | null = null;
+  /**
+   * A queue that is entirely in the store and needs no policy is *dormant*: it has no {@link SendQueue}, whose objects
+   * would cost a fleet of offline devices memory and cache misses. These are its bytes in the shared totals.
+   */
+  #dormantBytes = 0;
+  /** True if all messages of the dormant queue were added by this object, so that none expires or can be replaced. */
+  #isDormantKnown = false;
   /** The stored part of the session; null if the session is not stored. */
   durable: DurableQueue | null = null;
   /** Session Expiry Interval; 0 if the session ends with its connection. */
   expirySeconds = 0;
+  queueLimits: QueueLimits;
   #received: ReceivedIds | null = null;
   #will: ArmedWill | null = null;
-  queueLimits: QueueLimits;
   readonly subscriptions: SubscriptionSet = new SubscriptionSet();
   /** Claim clock timestamp at which this shard claimed the session; 0 with a single shard. */
   claimedAt = 0;
@@ -215,6 +224,14 @@ export class Session implements Receiver {
     return this.queuedBytes + bytes <= this.queueLimits.queuedBytesMax;
   }
 
+  /** Returns true if a message of this size fits within the tenant's quota for queues. */
+  hasQuotaFor(bytes: number): boolean {
+    const { tenant } = this;
+    if (tenant === null) return true;
+    const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
+    return tenant.queuedBytes + tenant.otherShards.queuedBytes + bytes <= queuedBytesMax;
+  }
+
   /** Usage of the broker-wide memory limit for queues, from 0 to 1. */
   protected get memoryFilled(): number {
     return queueMemoryFilled(this.#context);
@@ -262,10 +279,45 @@ export class Session implements Receiver {
       return;
     // QoS 1 and 2 are handled separately to keep this method small enough to inline (see bench/publish-path.ts).
     if (qos !== 0) {
-      this.queue.deliver(publication, subscription, retain, qos);
+      if (this.#queue !== null) this.#queue.deliver(publication, subscription, retain, qos);
+      else this.#deliverWithoutQueue(publication, subscription, retain, qos);
       return;
     }
     this.#deliverWithoutAck(publication, subscription, retain);
+  }
+
+  #deliverWithoutQueue(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
+    const { durable } = this;
+    const context = this.#context;
+    if (durable === null || !mayBeDormant(this, context) || !needsNoPolicy(context, publication, subscription)) {
+      return this.queue.deliver(publication, subscription, retain, qos);
+    }
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    // The check creates the send queue if the tenant has reached its quota.
+    if (exceededLimit(this, 1, bytes) !== null || this.#queue !== null) {
+      return this.queue.deliver(publication, subscription, retain, qos);
+    }
+    if (durable.messages === 0) this.#isDormantKnown = true;
+    durable.describe(qos, retain, false);
+    durable.record(context.storeOnly, publication, subscription, true);
+    durable.waits(bytes);
+    return this.#chargeDormant(durable.bytes);
+  }
+
+  #chargeDormant(bytes: number): void {
+    chargeDormant(this.#context.statistics, this.tenant, this.#dormantBytes, bytes);
+    this.#dormantBytes = bytes;
+  }
+
+  /** Call when a session with queued messages has been restored. */
+  queueRestored(): void {
+    if (this.#queue === null && staysDormantAtRestore(this, this.#context)) this.#chargeDormant(this.queuedBytes);
+    else this.queue.restored();
+  }
+
+  /** See {@link SendQueue.indexSoon}. */
+  indexSoon(): void {
+    if (this.queued > 0 && !this.#isDormantKnown) this.queue.indexSoon();
   }
 
   /** Returns false if the receive gate has denied the message, or if the message now waits for a decision. */
@@ -339,7 +391,17 @@ export class Session implements Receiver {
 
   /** The send queue, which the first access creates. */
   get queue(): SendQueue {
-    return (this.#queue ??= new SendQueue(this, this.#context));
+    return this.#queue ?? this.#openQueue();
+  }
+
+  #openQueue(): SendQueue {
+    const isInherited = !this.#isDormantKnown && (this.durable?.messages ?? 0) > 0;
+    const queue = (this.#queue = new SendQueue(this, this.#context, isInherited ? "inherited" : "known"));
+    this.#isDormantKnown = false;
+    if (this.#dormantBytes === 0) return queue;
+    this.#chargeDormant(0);
+    queue.account();
+    return queue;
   }
 
   /** Packet identifiers of all QoS 2 messages that wait for their PUBREL. */
@@ -374,6 +436,7 @@ export class Session implements Receiver {
   #dropQueue(): void {
     this.#queue?.adopt(null);
     this.#queue = null;
+    this.#chargeDormant(0);
   }
 
   /** Releases the state of an ended session, in case references to the session remain. */
@@ -474,7 +537,7 @@ export class Session implements Receiver {
 
   /** See {@link SendQueue.account}. */
   accountQueuedBytes(): void {
-    if (this.#queue !== null || this.queued > 0) this.queue.account();
+    if (this.#queue !== null || this.queued > 0 || this.#dormantBytes > 0) this.queue.account();
   }
 
   /** Reports a message as dropped for this client. */

@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { collectGarbage } from "../../test/kit/collect-garbage.ts";
+import { qualified, type TopicFilter } from "../protocol/mod.ts";
+import { testFolder } from "../store/contract/journal-kind.ts";
+import { DurableBroker } from "./fuzz/durable-broker.ts";
+import { tenantLogin } from "./fuzz/tenant-login.ts";
+
+/** Adds offline sessions that subscribe to `all` and expire in ten seconds. Connections would take much longer. */
+function addDevices({ shard: { sessions, router }, journal, clock }: DurableBroker, count: number): void {
+  const target = { filter: "all" as TopicFilter, shareName: null };
+  const options = { qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+  for (let index = 0; index < count; index++) {
+    const session = sessions.restore(`device-${index}`, journal.log.nextSession(), 10);
+    session.subscriptions.add(router.subscribe(session, target, options, 0));
+    sessions.resume(session, clock.now());
+  }
+}
+
+test("a broadcast to offline sessions takes no heap per session", async () => {
+  using folder = testFolder();
+  await using broker = await DurableBroker.start(folder.path);
+  addDevices(broker, 20_000);
+  const publisher = await broker.persistent("publisher");
+  collectGarbage();
+  const before = process.memoryUsage().heapUsed;
+  publisher.publish("all", "update", { qos: 1 });
+  await broker.stored();
+  collectGarbage();
+  const each = (process.memoryUsage().heapUsed - before) / 20_000;
+  assert.ok(each < 100, `${each} bytes per session`);
+  assert.equal(broker.shard.statistics.queues, 20_000);
+});
+
+test("sessions that expire together end over several ticks, and none can be resumed meanwhile", async () => {
+  using folder = testFolder();
+  await using broker = await DurableBroker.start(folder.path);
+  const { sessions, statistics } = broker.shard;
+  addDevices(broker, 4200);
+  for (let tick = 0; tick < 200 && sessions.size === 4200; tick++) broker.clock.advance(100);
+  const [waiting] = sessions.clients();
+  assert.ok(waiting !== undefined && sessions.size < 4200);
+  const [connack] = (await broker.persistent(waiting.clientId)).take();
+  assert.ok(connack?.type === "connack" && !connack.sessionPresent);
+  await broker.advance(1);
+  assert.deepEqual([sessions.size, statistics.sessionsExpired], [1, 4200]);
+});
+
+for (const restarts of [false, true]) {
+  test(`a tenant is charged once for an offline queue${restarts ? " after a restart" : ""}`, async () => {
+    using folder = testFolder();
+    const start = (): Promise<DurableBroker> => DurableBroker.start(folder.path, 0, {}, { hooks: tenantLogin });
+    let broker = await start();
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(() => broker[Symbol.asyncDispose]());
+    const login = { userName: "acme" };
+    for (const id of ["ending", "returning"]) {
+      const client = await broker.persistent(id, 1000, login);
+      client.subscribe("all");
+      await broker.words(client, 2);
+      client.disconnect();
+    }
+    (await broker.persistent("publisher", 1000, login)).publish("all", "update", { qos: 1 });
+    await broker.stored();
+    if (restarts) {
+      await broker[Symbol.asyncDispose]();
+      broker = await start();
+    }
+    const { tenant, queuedBytes } = broker.shard.sessions.get(qualified("acme", "ending")) ?? assert.fail();
+    const usage = (): unknown[] => [tenant?.queues, tenant?.queuedBytes];
+    assert.deepEqual(usage(), [2, 2 * queuedBytes]);
+    await broker.persistent("ending", 1000, { ...login, cleanStart: true });
+    assert.deepEqual(usage(), [1, queuedBytes]);
+    await broker.words(await broker.persistent("returning", 1000, login), 2);
+    assert.deepEqual(usage(), [0, 0]);
+  });
+}
