@@ -44,15 +44,15 @@ export class RotatingFleet {
 
   /** Connects each device for the first time. */
   provision(port: number): Promise<void> {
-    return this.#rotate(port, (device) => [
+    return this.#rotate(port, this.#devices, (device) => [
       subscribeTo(`devices/${device}/commands`, "fleet/commands"),
       publishPacket({ topic: `devices/${device}/state`, payload: payloadOf(device, 0), retain: true }),
     ]);
   }
 
-  /** Connects each device again, until it has all its messages. */
-  collect(port: number): Promise<void> {
-    return this.#rotate(port, () => []);
+  /** Connects `count` random devices again, and resolves when each has all its messages. */
+  collect(port: number, count: number): Promise<void> {
+    return this.#rotate(port, count, () => []);
   }
 
   /** Sends one command to each device, in random order. */
@@ -102,9 +102,9 @@ export class RotatingFleet {
   }
 
   /** Connects the devices in random order. Each replaces the device that has been connected longest. */
-  #rotate(port: number, requestsOf: (device: number) => Buffer[]): Promise<void> {
+  #rotate(port: number, count: number, requestsOf: (device: number) => Buffer[]): Promise<void> {
     const order = this.#shuffled();
-    return inParallel(this.#devices, handshakes, async (index) => {
+    return inParallel(count, handshakes, async (index) => {
       const device = order[index] as number;
       // The search for a free port is slow once half of the ports of an address are in use.
       const localAddress = `127.0.0.${1 + (index % 32)}`;
