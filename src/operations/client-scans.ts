@@ -90,7 +90,8 @@ function visitInSteps<Item>(
   visit: (item: Item) => void,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    context.dependencies.loop.workLater(() => {
+    const { workLater } = context.dependencies.loop;
+    const step = (): boolean => {
       try {
         for (let count = 0; count < perStep; count++) {
           const next = items.next();
@@ -100,12 +101,14 @@ function visitInSteps<Item>(
           }
           visit(next.value);
         }
-        return false;
+        // Each step is a new task. The paused packets of clients are in the same queue, and must not wait for a scan.
+        workLater(step);
       } catch (error) {
         reject(error);
-        return true;
       }
-    });
+      return true;
+    };
+    workLater(step);
   });
 }
 
