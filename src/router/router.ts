@@ -52,6 +52,9 @@ const sharedOverhead = 500;
 /** Memory of a merged route entry, excluding its identifiers. */
 const mergedBytes = 128;
 
+/** A filter with more subscribers has a long list; see {@link longListOf}. */
+const longList = 4096;
+
 /** Stores all subscriptions of a shard, and finds those that match a topic. */
 export class Router {
   /** Topics by name, with their cached routes. */
@@ -261,19 +264,26 @@ export class Router {
       }
     }
     // A session can subscribe to a filter only once, so the list of a single filter needs no merging.
-    if (lists > 1) direct = this.#options.copyPer === "subscription" ? matched.flatMap(directOf) : this.#merge(matched);
-    const isOwn = lists > 1;
-    return { direct, shared: shared ?? emptyRoute.shared, remote, bytes: isOwn ? bytesOf(direct) : 0 };
+    let bytes = 0;
+    if (lists > 1) {
+      if (this.#options.copyPer === "subscription") direct = matched.flatMap(directOf);
+      else ({ direct, bytes } = this.#merge(matched));
+      bytes += direct.length * 8;
+    }
+    return { direct, shared: shared ?? emptyRoute.shared, remote, bytes };
   }
 
-  /** Merges the overlapping subscriptions of each session (MQTT 5.0 section 3.3.4). */
-  #merge(matched: readonly LocalNode[]): Subscription[] {
+  /** Merges the overlapping subscriptions of each session (MQTT 5.0 section 3.3.4). `bytes` counts merged entries. */
+  #merge(matched: readonly LocalNode[]): Pick<Route, "direct" | "bytes"> {
     const mark = ++this.#mark;
-    const entries: Subscription[] = [];
+    const copied = longListOf(matched);
+    const entries = copied === null ? [] : directOf(copied).slice();
     const overlaps = new Map<number, Subscription[]>();
     for (const node of matched) {
+      if (node === copied) continue;
       for (const subscription of directOf(node)) {
         const subscriber = subscription.subscriber;
+        if (copied !== null) markIfSubscribed(subscriber, copied, mark);
         if (subscriber.routeMark !== mark) {
           subscriber.routeMark = mark;
           subscriber.routeIndex = entries.length;
@@ -285,12 +295,14 @@ export class Router {
         else overlaps.set(subscriber.routeIndex, [entries[subscriber.routeIndex] as Subscription, subscription]);
       }
     }
+    let bytes = 0;
     for (const [index, parts] of overlaps) {
       const copies = this.#options.copyPer === "session" ? [mergeSubscriptions(parts)] : mergeByIdentifier(parts);
+      bytes += bytesOf(copies);
       entries[index] = copies[0] as Subscription;
       for (let copy = 1; copy < copies.length; copy++) entries.push(copies[copy] as Subscription);
     }
-    return entries;
+    return { direct: entries, bytes };
   }
 }
 
@@ -299,10 +311,33 @@ function sharedBytesOf({ shareName }: SharedGroup): number {
   return sharedOverhead + shareName.length * 2;
 }
 
-/** Returns the memory of a per-topic subscription list, including its merged entries. */
+/**
+ * Returns the filter whose list a merge copies without visiting its subscribers, or null. A fleet's broadcast topic
+ * often has one more subscriber, such as a flow on `#`, and a million cache misses would block the shard.
+ */
+function longListOf(matched: readonly LocalNode[]): LocalNode | null {
+  let longest: LocalNode | null = null;
+  for (const node of matched) if ((node.several?.length ?? 0) > (longest?.several?.length ?? longList)) longest = node;
+  if (longest === null) return null;
+  for (const node of matched) {
+    if (node !== longest && directOf(node).some(({ subscriber }) => subscriber.subscriptions === undefined))
+      return null;
+  }
+  return longest;
+}
+
+/** Gives a subscriber the mark that a visit of the filter's list would have set. */
+function markIfSubscribed(subscriber: Subscriber, { filter }: LocalNode, mark: number): void {
+  const index = subscriber.subscriptions?.get({ filter, shareName: null })?.index ?? -1;
+  if (index < 0) return;
+  subscriber.routeMark = mark;
+  subscriber.routeIndex = index;
+}
+
+/** Returns the memory of the merged entries in a list. */
 function bytesOf(direct: readonly Subscription[]): number {
   let bytes = 0;
-  for (const { index, identifiers } of direct) bytes += index >= 0 ? 8 : mergedBytes + (identifiers?.length ?? 0) * 8;
+  for (const { index, identifiers } of direct) bytes += index >= 0 ? 0 : mergedBytes + (identifiers?.length ?? 0) * 8;
   return bytes;
 }
 

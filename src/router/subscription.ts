@@ -1,5 +1,5 @@
 import type { Linked } from "../base/mod.ts";
-import type { Qos, SubscriptionOptions, TopicFilter, TopicName } from "../protocol/mod.ts";
+import type { FilterTarget, Qos, SubscriptionOptions, TopicFilter, TopicName } from "../protocol/mod.ts";
 import type { SharedGroup, SharedMessage } from "./shared-group.ts";
 
 /** How well a member of a shared group can take a message, from best to worst. */
@@ -36,6 +36,8 @@ export interface Subscriber {
   readonly sharedRoom?: number;
   /** The readiness for this message. Default: ready. */
   readinessFor?(message: SharedMessage, subscription: Subscription): Readiness;
+  /** Its subscriptions, if it can look them up. */
+  readonly subscriptions?: { get(target: FilterTarget): Subscription | null };
   /** Used by the router while it merges overlapping subscriptions. */
   routeMark: number;
   routeIndex: number;
