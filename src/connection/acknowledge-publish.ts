@@ -5,7 +5,7 @@ import { AckTracker, type DelayLimits, DelayOutcome, PublishOutcome, type Sessio
 import type { Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { limitsOf } from "./close.ts";
-import { trackedAck } from "./tracked-ack.ts";
+import { broadcastAck, trackedAck } from "./tracked-ack.ts";
 import { sendPacket } from "./send-packet.ts";
 
 /** The fields of a received PUBLISH that its acknowledgement depends on. */
@@ -39,9 +39,18 @@ export function publishAndAcknowledge(
   if (log !== null) log.resendable = publication;
   const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   if (log !== null) log.resendable = null;
-  if (isAccepted(outcome)) acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
-  else refuse(connection, origin, outcome);
+  if (!isAccepted(outcome)) refuse(connection, origin, outcome);
+  else if (dispatcher.broadcasts.count === 0 || !awaitsBroadcast(connection, origin, publication))
+    acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
   return outcome;
+}
+
+/** Returns true if the message has become a broadcast. Its PUBACK then follows the last delivery. */
+function awaitsBroadcast(connection: Connection, { qos, packetId }: PublishOrigin, message: Publication): boolean {
+  const delivered = connection.context.dependencies.dispatcher.broadcasts.pendingOf(message.publisherId);
+  if (delivered === null || qos !== 1) return false;
+  if (connection.leftover === null) connection.respond(broadcastAck(connection, packetId, delivered));
+  return true;
 }
 
 /** Dispatches a QoS 1 message that the store does not admit. Its PUBACK waits for the persistent subscribers. */

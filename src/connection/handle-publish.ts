@@ -76,8 +76,10 @@ export function beginPublish(
     return null;
   }
   let decision = connection.permissions === null ? allowed : connection.permissions.mayPublish(topic.name);
-  const probe = qos === 1 && !frame.retain ? context.dependencies.dispatcher.storeAdmission.probe(topic) : null;
-  if (probe !== null) decision = afterProbe(probe, decision);
+  const { storeAdmission, broadcasts } = context.dependencies.dispatcher;
+  let wait = qos === 1 && !frame.retain ? storeAdmission.probe(topic) : null;
+  if (broadcasts.count > 0) wait ??= broadcasts.pendingOf(connection.clientId);
+  if (wait !== null) decision = afterWait(wait, decision);
   let rest: PacketSteps | null;
   if (decision === allowed) rest = publish(connection, session, frame, topic);
   else if (decision instanceof Promise) {
@@ -86,9 +88,9 @@ export function beginPublish(
   return rest !== null && qos === 2 ? unlessSkipped(connection, first, rest) : rest;
 }
 
-/** Makes a PUBLISH wait for other shards in the way that it waits for its authorization. */
-async function afterProbe(probe: Promise<void>, decision: Decision | Promise<Decision>): Promise<Decision> {
-  return (await Promise.all([probe, decision]))[1];
+/** Makes a PUBLISH wait for other shards, or for its client's broadcast, in the way that it waits for authorization. */
+async function afterWait(wait: Promise<void>, decision: Decision | Promise<Decision>): Promise<Decision> {
+  return (await Promise.all([wait, decision]))[1];
 }
 
 /** Returns true, and counts the message, if a takeover has left it to the client's retransmission. */

@@ -1,5 +1,6 @@
-import { PacketType, type ReasonCode } from "../protocol/mod.ts";
+import { PacketType, ReasonCode } from "../protocol/mod.ts";
 import { DropReason, dropUnhandled, type AckTracker } from "../session/mod.ts";
+import { closeOnError } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { PendingAck } from "./pending-acks.ts";
 
@@ -25,6 +26,29 @@ export function trackedAck(
       // Older versions have no negative acknowledgement, and resend the message after reconnecting.
       return connection.version === 5 ? connection.writeAck(PacketType.puback, packetId, refusal) : undefined;
     },
+    next: null,
+  };
+}
+
+/** Returns a PUBACK that waits until a broadcast has been delivered to all queues, and then for their commit. */
+export function broadcastAck(connection: Connection, packetId: number, delivered: Promise<void>): PendingAck {
+  const { context } = connection;
+  let ticket = Infinity;
+  void delivered.then(
+    () => {
+      ticket = context.dependencies.journal.pending;
+      context.releaseAcksOf(connection);
+    },
+    (error: unknown) => closeOnError(connection, error),
+  );
+  return {
+    get ticket() {
+      return ticket;
+    },
+    type: PacketType.puback,
+    packetId,
+    reasonCode: ReasonCode.success,
+    write: null,
     next: null,
   };
 }

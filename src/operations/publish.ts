@@ -37,7 +37,15 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
       if (isBeingDeleted(shard, message)) return refused;
       journal.begin();
       if (isSystem) shard.context.statistics.systemMessagesPublished++;
+      const { broadcasts } = dispatcher;
+      broadcasts.awaited = publication.qos === 1 && !isSystem ? publication : null;
       const outcome = dispatcher.publish(publication, topic);
+      broadcasts.awaited = null;
+      const delivered = broadcasts.count === 0 || isSystem ? null : broadcasts.pendingOf(publication.publisherId);
+      if (delivered !== null && journal.log !== null) {
+        await delivered;
+        journal.log.ticket = journal.pending;
+      }
       if (journal.ticket > journal.committed) await shard.safe();
       return reports.get(outcome) ?? refused;
     });

@@ -1,4 +1,4 @@
-import type { Random } from "../base/mod.ts";
+import type { Loop, Random } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import {
   type RemoteRoute,
@@ -13,6 +13,7 @@ import {
 } from "../router/mod.ts";
 import type { Journal, Publication, RetainedStore } from "../store/mod.ts";
 import { isQualified, isReservedTopic, isStateTopic, localName } from "../protocol/mod.ts";
+import { broadcastAbove, Broadcasts } from "./broadcasts.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 import { dropMessage } from "./drop-message.ts";
@@ -66,6 +67,7 @@ export interface DispatcherDependencies {
   readonly levels: DurabilityLevels;
   /** Monotonic milliseconds. */
   readonly now: () => number;
+  readonly workLater: Loop["workLater"];
 }
 
 /** Delivers publications to the sessions that subscribe to them. */
@@ -86,6 +88,7 @@ export class Dispatcher {
   readonly #now: () => number;
   readonly #expiryRules: readonly ExpiryRule[] | null;
   readonly storeAdmission: StoreAdmission;
+  readonly broadcasts: Broadcasts;
   readonly fullQueues: FullQueues = new FullQueues();
   /** Null unless a trace is active. */
   tap: MessageTap | null = null;
@@ -103,6 +106,10 @@ export class Dispatcher {
     this.#statistics = dependencies.statistics;
     this.#journal = dependencies.journal;
     this.storeAdmission = new StoreAdmission(dependencies, (group) => this.groups?.hasBacklog(group) === true);
+    this.broadcasts = new Broadcasts({
+      ...dependencies,
+      deliver: (message, entry) => void this.#deliverOne(message, entry),
+    });
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
     this.#expiryRules = dependencies.settings.expiryRules ?? null;
@@ -116,8 +123,9 @@ export class Dispatcher {
     this.#otherShards = otherShards;
   }
 
-  /** Publishes a message synchronously. `topic` must be a topic table entry. */
+  /** Publishes a message synchronously, except for {@link broadcasts}. `topic` must be a topic table entry. */
   publish(publication: Publication, topic: Topic, whenFull: WhenFull = "refuse"): PublishOutcome {
+    if (this.broadcasts.count > 0) this.broadcasts.finishBefore(publication, topic);
     const { tap } = this;
     if (tap !== null) return this.#publishTapped(publication, topic, whenFull, tap);
     return this.#publish(publication, topic, whenFull);
@@ -181,7 +189,9 @@ export class Dispatcher {
     if (only !== null) {
       return this.#deliverOne(publication, only) ? PublishOutcome.matched : PublishOutcome.unmatched;
     }
-    let matched = this.#deliver(publication, route.direct);
+    const { direct } = route;
+    const isBroadcast = direct.length > broadcastAbove && this.#startsBroadcast(publication, direct);
+    let matched = isBroadcast ? direct.length : this.#deliver(publication, direct);
     const shared = route.shared;
     for (let index = 0; index < shared.length; index++) {
       if ((this.groups as GroupDelivery).publishLocal(shared[index] as SharedGroup, publication)) matched++;
@@ -189,6 +199,17 @@ export class Dispatcher {
     }
     if (route.remote !== null) matched += this.#forward(publication, route.remote, retains ? "retained" : "live");
     return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;
+  }
+
+  /**
+   * A crash can leave a broadcast incomplete, so its publisher must be able to send it again. A handoff between shards
+   * expects all deliveries within the publish call.
+   */
+  #startsBroadcast(publication: Publication, direct: readonly Subscription[]): boolean {
+    const { log } = this.#journal;
+    if (log === null || this.#otherShards !== null) return false;
+    if (publication !== log.resendable && publication !== this.broadcasts.awaited) return false;
+    return this.broadcasts.start(publication, direct);
   }
 
   /** Sets or deletes a retained message on all shards, without counting or delivering it. */

@@ -25,7 +25,7 @@ test("a broadcast to offline sessions takes no heap per session", async () => {
   collectGarbage();
   const before = process.memoryUsage().heapUsed;
   publisher.publish("all", "update", { qos: 1 });
-  await broker.stored();
+  await broker.words(publisher, 2);
   collectGarbage();
   const each = (process.memoryUsage().heapUsed - before) / 20_000;
   assert.ok(each < 100, `${each} bytes per session`);
@@ -75,3 +75,51 @@ for (const restarts of [false, true]) {
     assert.deepEqual(usage(), [0, 0]);
   });
 }
+
+test("a broadcast to a large fleet", async (t) => {
+  using folder = testFolder();
+  await using broker = await DurableBroker.start(folder.path);
+  addDevices(broker, 17_000);
+  const lastDevice = broker.shard.sessions.get("device-16999")?.durable ?? assert.fail();
+  const subscriber = await broker.persistent("subscriber", 0);
+  subscriber.subscribe("all");
+  subscriber.subscribe("#");
+  await broker.words(subscriber, 3);
+  const received = async (count: number): Promise<string[]> => {
+    while (subscriber.inbox.length < count) await broker.settled();
+    return subscriber.take().map((packet) => (packet.type === "publish" ? Buffer.from(packet.payload).toString() : ""));
+  };
+  const isCommitted = async (): Promise<boolean> => {
+    assert.equal(broker.shard.dispatcher.broadcasts.count, 0);
+    return (await lastDevice.readAfter(lastDevice.lastSequence - 1)).length === 1;
+  };
+
+  await t.test("lets other publishers pass, but not its publisher's next message", async () => {
+    const [publisher, bystander] = [await broker.persistent("publisher", 0), await broker.persistent("bystander", 0)];
+    publisher.publish("all", "broadcast", { qos: 1 });
+    publisher.publish("other", "next", { qos: 0 });
+    bystander.publish("other", "bystander", { qos: 0 });
+    assert.deepEqual(await received(3), ["bystander", "broadcast", "next"]);
+  });
+
+  await t.test("is acknowledged after the commit of its last queue", async () => {
+    const publisher = await broker.persistent("patient", 0);
+    publisher.publish("all", "client", { qos: 1 });
+    await broker.words(publisher, 2);
+    assert.ok(await isCommitted());
+    await broker.actions.publish({ topic: "all", payload: "api", qos: 1 });
+    assert.ok(await isCommitted());
+    assert.deepEqual(await received(2), ["client", "api"]);
+  });
+
+  for (const next of [{ topic: "other" }, { topic: "all", publisherId: "another" }]) {
+    await t.test(
+      `is not overtaken by a message with the same ${"publisherId" in next ? "topic" : "publisher"}`,
+      async () => {
+        const first = broker.actions.publish({ topic: "all", payload: "first", qos: 1 });
+        await Promise.all([first, broker.actions.publish({ ...next, payload: "second", qos: 1 })]);
+        assert.deepEqual(await received(2), ["first", "second"]);
+      },
+    );
+  }
+});

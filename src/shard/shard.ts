@@ -168,8 +168,8 @@ export class Shard {
     });
     const levels = new DurabilityLevels(settings.durability);
     const reports = { statistics, hooks };
-    const { now } = loop;
-    const ofDispatcher = { router, retained, journal, levels, random, now, settings: settings.session };
+    const { now, workLater } = loop;
+    const ofDispatcher = { router, retained, journal, levels, random, now, workLater, settings: settings.session };
     const dispatcher = new Dispatcher({ ...ofDispatcher, ...reports });
     const delayed = new DelayedMessages({
       router,
@@ -359,6 +359,7 @@ export class Shard {
    */
   async stop(timeoutMilliseconds: number): Promise<void> {
     this.#accepting = false;
+    this.dispatcher.broadcasts.finishAll();
     this.sessions.stop();
     const { connections } = this.context;
     for (const connection of connections) {

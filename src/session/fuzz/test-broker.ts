@@ -58,6 +58,7 @@ export class TestBroker {
       settings: merged,
       random: new SeededRandom(1),
       now: () => this.clock.now(),
+      workLater: (step) => void this.#steps.push(step),
       ...durability,
     });
     this.registry = new SessionRegistry({
