@@ -17,8 +17,8 @@ import { memoryOf } from "./process-memory.ts";
 const usage = `node bench/million-devices.ts [options]
 
 Each device has a persistent session, two subscriptions and a retained state. The devices connect in rotation, and get
-commands and a broadcast. Then come the dashboard's lists, a backup, and a restart after kill -9. Finally, random devices
-connect again and check their messages. All messages have 200 bytes and QoS 1. A bystander pings every 5 ms.
+commands and a broadcast. Then come the dashboard's lists, a backup, and a restart after kill -9. Finally, random
+devices connect again and check their messages. All messages have 200 bytes and QoS 1. A bystander pings every 5 ms.
 
 Prints the broker's costs per device for each phase (Linux only). Fails if a message is missing or out of order.
 TMPDIR must be on a disk. Akasa runs from its build if that is current (npm run build).
