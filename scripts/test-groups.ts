@@ -40,7 +40,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   ],
   // Too slow for the check before each commit: these tests start processes or whole transports.
   slow: [
-    "src/shard/queue-contract.test.ts",
+    "src/shard/{large-fleet,queue-contract}.test.ts",
     "src/store/writer/restore.test.ts",
     "scripts/release/bill-of-materials.test.ts",
     "src/cli/{command,http-listener}.test.ts",
