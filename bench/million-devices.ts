@@ -89,7 +89,7 @@ async function startNode(folder: string): Promise<Node> {
   writeFileSync(keysFile, `${line}\n`, { mode: 0o600 });
   const peer = asBuilt(selectPeer(values.peer));
   const http = `listeners: { http: { addr: '127.0.0.1:${port}', keys_file: '${keysFile}' },`;
-  const config = peer.config.replace("listeners: {", http) + settings.join("\n");
+  const config = peer.config.replace("listeners: {", http) + [`log_to: ${join(folder, "log")}`, ...settings].join("\n");
   const broker = await startBroker({ ...peer, config }, { onAllCores: true, dataFolder: join(folder, "data") });
   broker.child.stderr?.pipe(process.stderr);
   const exited = once(broker.child, "exit");
@@ -153,7 +153,12 @@ async function main(): Promise<void> {
   if (openFiles < connected + 1000) throw new Error(`raise ulimit -n to ${connected + 1000}, or lower --connected`);
   if (commands > 200) throw new Error("--commands: the maximum is 200");
   const folder = mkdtempSync(join(tmpdir(), "akasa-fleet-"));
-  process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }));
+  writeFileSync(join(folder, "log"), "");
+  process.once("exit", (code) => {
+    // The broker's log names the limit that a failed run has reached.
+    if (code !== 0) process.stderr.write(readFileSync(join(folder, "log"), "utf8").slice(-3000));
+    rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  });
   print(`${devices} devices, ${connected} connected; settings: ${settings.join(", ") || "default"}`);
   await untilCrash(folder);
   await afterCrash(folder);
