@@ -48,7 +48,7 @@ export interface ClusterMachinesOptions {
   readonly clusterSettings?: {
     readonly drain_delay_seconds?: number;
     readonly bind_address?: string;
-    readonly tls?: object;
+    readonly tls?: Readonly<Record<"ca_file" | "cert_file" | "key_file", string>>;
   };
   /** Settings that differ between machines. They take precedence over `settings`. */
   readonly settingsOf?: (machine: number) => ConfigSettings;
