@@ -33,6 +33,10 @@ const settings =
   // For purges, deleted rows are zeroed in the pages that are written anyway.
   "PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;";
 
+/** SQLite's default. */
+const cachePages = 500;
+const freelistEntriesPerPage = 1000;
+
 /** A call of a {@link CheckpointDatabase}. `snapshot` identifies an open snapshot, or is 0 for the current state. */
 export type CheckpointCall =
   | { readonly kind: "read"; readonly snapshot: number; readonly request: ReadRequest }
@@ -291,11 +295,22 @@ export class CheckpointDatabase {
     // An open snapshot may still read the blocks.
     const hasRemoved = this.#snapshots.size === 0 && this.#segments.removeUnused(header);
     const pages = Math.min(Math.ceil(bytes / pageBytes), this.#pragma("freelist_count"));
-    if (pages > 0) this.#database.exec(`PRAGMA incremental_vacuum(${pages})`);
+    if (pages > 0) this.#vacuum(pages);
     if (hasRemoved || pages > 0) this.#commit(header);
     else this.#database.exec("ROLLBACK");
     this.#emptyWriteAheadLog();
     return this.#status();
+  }
+
+  /** SQLite searches its whole freelist for each page that it removes, so the cache must hold that list. */
+  #vacuum(pages: number): void {
+    const listPages = Math.ceil(this.#pragma("freelist_count") / freelistEntriesPerPage);
+    try {
+      this.#database.exec(`PRAGMA cache_size = ${cachePages + pages * 3 + listPages}`);
+      this.#database.exec(`PRAGMA incremental_vacuum(${pages})`);
+    } finally {
+      this.#database.exec(`PRAGMA cache_size = ${cachePages}`);
+    }
   }
 
   #commit(header: CheckpointHeader): void {
