@@ -61,6 +61,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "src/cli/mosquitto/dynamic-security.test.ts",
     "src/cluster/etcd/etcd-process.test.ts",
     "src/cluster/node/unready-reason.test.ts",
+    "src/store/engine/checkpoint-deferral.test.ts",
     "src/store/engine/quota.test.ts",
   ],
   conformance: ["test/conformance/**/*.test.ts"],

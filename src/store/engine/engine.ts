@@ -45,6 +45,9 @@ const tableDivisor = 8;
 /** Writes wait for the running checkpoint once the next table has this multiple of its usual size. */
 const waitFactor = 1.5;
 
+/** A buffer of up to this multiple is reused. Dropped buffers cause full garbage collections. */
+const keptFactor = 2;
+
 /** While checkpoints fail, writes fail once the table has this multiple of its usual size. */
 const backlogFactor = 8;
 
@@ -352,7 +355,7 @@ export class Engine implements Database {
     if (this.#background.phase === "checkpointing" || this.#table.deferredBytes > 0) return;
     if (this.#deferral.wasDeferred && this.#table.length > 0 && this.#quietSeconds < deferredSecondsMax) return;
     this.#deferral.wasDeferred = false;
-    for (const table of [this.#table, this.#spareTable]) table.trim(this.#tableBytesMax * waitFactor);
+    for (const table of [this.#table, this.#spareTable]) table.trim(this.#tableBytesMax * keptFactor);
     await this.#space.releaseLogReserve();
   }
 
@@ -450,7 +453,7 @@ export class Engine implements Database {
     const wasDue = frozen.length - frozen.deferredBytes >= this.#tableBytes;
     this.#deferral.written(frozen, this.#checkpoint.status, wasDue ? "due" : "early");
     const { wasDeferred, bytesMax } = this.#deferral;
-    frozen.clear((wasDeferred ? bytesMax : 0) + this.#tableBytesMax * waitFactor);
+    frozen.clear((wasDeferred ? bytesMax : 0) + this.#tableBytesMax * keptFactor);
     if (wasDeferred) this.#table.takeMemoryOf(frozen);
     this.#spareTable = frozen;
   }
