@@ -1,6 +1,7 @@
 import { globSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { build } from "vite";
+import { constantBindings } from "./constant-bindings.ts";
 
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
@@ -28,6 +29,7 @@ export async function bundle(): Promise<void> {
     root,
     publicDir: false,
     logLevel: "warn",
+    plugins: [constantBindings],
     build: {
       ssr: true,
       outDir: made,
@@ -40,6 +42,8 @@ export async function bundle(): Promise<void> {
         output: {
           entryFileNames: "[name].js",
           chunkFileNames: "[name]-[hash].js",
+          // Vite's default turns every top-level `const` into a `var`, which V8 cannot fold.
+          topLevelVar: false,
           // Added to every file, because a user's bundler may reorder the files.
           banner: 'import "../unbundled.js";',
         },
