@@ -40,7 +40,7 @@ import { LeftoverInput } from "./leftover-input.ts";
 import { quietMilliseconds } from "./unread-input.ts";
 import type { RateLimiter } from "./rate-limiter.ts";
 import type { LiveMessages } from "./live-messages.ts";
-import { type PendingAck, PendingAcks } from "./pending-acks.ts";
+import { type PendingAck, PendingAcks, PlainAck } from "./pending-acks.ts";
 import { retainSeen } from "./retain-seen.ts";
 import { pump } from "./pump.ts";
 import type { PendingRetained } from "./pending-retained.ts";
@@ -581,13 +581,13 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     const ticket = journal.ticket;
     // Allocate nothing if the acknowledgement need not wait.
     if (ticket <= journal.committed && this.#acks === null) this.writeAck(type, packetId, reasonCode);
-    else this.respond({ ticket, type, packetId, reasonCode, write: null, next: null });
+    else this.respond(new PlainAck(ticket, type, packetId, reasonCode));
   }
 
   /** Acknowledges a duplicate or late packet once all earlier records are committed. */
   acknowledgeAgain(type: PacketType, packetId: number, reasonCode: number): void {
     const ticket = this.context.dependencies.journal.pending;
-    this.respond({ ticket, type, packetId, reasonCode, write: null, next: null });
+    this.respond(new PlainAck(ticket, type, packetId, reasonCode));
   }
 
   /** Calls `write` to send a response. For a stored session, it first waits like {@link acknowledge}. */

@@ -12,6 +12,26 @@ export interface PendingAck {
   next: PendingAck | null;
 }
 
+/**
+ * An acknowledgement without properties. It is not an object literal, because V8 allocates all later objects of a
+ * literal in the old generation if the first ones survive a collection, as they do during a slow commit.
+ */
+export class PlainAck implements PendingAck {
+  readonly ticket: number;
+  readonly type: PacketType;
+  readonly packetId: number;
+  readonly reasonCode: number;
+  readonly write: null = null;
+  next: PendingAck | null = null;
+
+  constructor(ticket: number, type: PacketType, packetId: number, reasonCode: number) {
+    this.ticket = ticket;
+    this.type = type;
+    this.packetId = packetId;
+    this.reasonCode = reasonCode;
+  }
+}
+
 /** Number of entries (about 1 MB) at which reading from the client pauses. */
 const waitingMax = 16_384;
 

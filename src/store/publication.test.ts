@@ -251,3 +251,18 @@ test("pooled messages equal kept messages, and each keeps at most a kilobyte ali
   }
   assert.equal(pairs[0]?.[0].bytes, pairs[1]?.[0].bytes);
 });
+
+test("consecutive pooled messages share a topic only if its name is the same", () => {
+  const publication = new LivePublication(topic);
+  const other = { name: topicName("other"), bytes: Buffer.from("other") };
+  const topics = [topic, topic, other, topic];
+  const pooled = topics.map((each) => {
+    publication.fill(received({ payload: Buffer.from("on") }).frame, each, "publisher", 1000);
+    return publication.keepPooled();
+  });
+  assert.deepEqual(
+    pooled.map((each) => [each.topic.name, each.topic.bytes, each.payload.toString()]),
+    topics.map(({ name, bytes }) => [name, bytes, "on"]),
+  );
+  assert.equal(pooled[0]?.topic, pooled[1]?.topic);
+});

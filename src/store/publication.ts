@@ -9,6 +9,20 @@ export interface PublicationTopic {
   readonly bytes: Buffer;
 }
 
+/**
+ * The topic of a pooled message. It is not an object literal, because V8 may decide to allocate all objects of a
+ * literal in the old generation, where they would keep the slabs of delivered messages alive.
+ */
+class PooledTopic implements PublicationTopic {
+  readonly name: TopicName;
+  readonly bytes: Buffer;
+
+  constructor(name: TopicName, bytes: Buffer) {
+    this.name = name;
+    this.bytes = bytes;
+  }
+}
+
 /** The parts of a {@link Publication} that does not come from a received PUBLISH. */
 export interface PublicationParts {
   readonly topic: PublicationTopic;
@@ -296,6 +310,8 @@ export class LivePublication extends Publication {
   #properties: Buffer | null = null;
   #pool: MessageSlab | null = null;
   #pooled: Publication | null = null;
+  /** The last pooled copy of any message. The next copy shares its topic if it has the same topic and slab. */
+  #lastPooled: Publication | null = null;
 
   /** @param source a view of the first message, or the topic of an empty placeholder */
   constructor(source: PublicationTopic | PublicationView) {
@@ -381,7 +397,7 @@ export class LivePublication extends Publication {
   override keep(): Publication {
     if (this.#kept !== null) return this.#kept;
     if (this.#takesOver()) {
-      this.#kept = this.#viewOf(this.bytes, this, this.topic.bytes);
+      this.#kept = this.#viewOf(this.bytes, this, this.#plainTopic());
       return this.#kept;
     }
     const { propertiesStart, propertiesEnd } = this;
@@ -409,7 +425,7 @@ export class LivePublication extends Publication {
     const bytesMax = this.propertiesEnd - this.propertiesStart + this.payloadEnd - this.payloadStart;
     if (this.#kept !== null || bytesMax > slabMessageBytesMax) return this.keep();
     const start = slab.take(bytesMax);
-    return this.#copyTo(slab.bytes, start, this.topic.bytes);
+    return this.#copyTo(slab.bytes, start, this.#plainTopic());
   }
 
   override keepPooled(): Publication {
@@ -420,15 +436,26 @@ export class LivePublication extends Publication {
     if (this.#kept !== null || bytesMax > pool.messageBytesMax || this.serial === 0) return this.keep();
     const slab = (this.#pool ??= new MessageSlab(pool.slabBytes));
     const start = slab.take(bytesMax);
+    const { bytes } = slab;
+    const last = this.#lastPooled;
     // A reference to the name would keep a large buffer of the topic table alive.
-    const nameEnd = copyBytes(slab.bytes, start, name, 0, name.length);
-    return (this.#pooled = this.#copyTo(slab.bytes, nameEnd, slab.bytes.subarray(start, nameEnd)));
+    const topic =
+      last !== null && last.bytes === bytes && last.topic.name === this.topic.name
+        ? last.topic
+        : new PooledTopic(this.topic.name, bytes.subarray(start, copyBytes(bytes, start, name, 0, name.length)));
+    this.#lastPooled = this.#copyTo(bytes, start + name.length, topic);
+    return (this.#pooled = this.#lastPooled);
   }
 
-  #copyTo(bytes: Buffer, propertiesStart: number, topicBytes: Buffer): Publication {
+  /** Omits the route of the topic table's entry. */
+  #plainTopic(): PublicationTopic {
+    return { name: this.topic.name, bytes: this.topic.bytes };
+  }
+
+  #copyTo(bytes: Buffer, propertiesStart: number, topic: PublicationTopic): Publication {
     const propertiesEnd = copyForwarded(bytes, propertiesStart, this);
     const payloadEnd = copyBytes(bytes, propertiesEnd, this.bytes, this.payloadStart, this.payloadEnd);
-    return this.#viewOf(bytes, { propertiesStart, propertiesEnd, payloadEnd }, topicBytes);
+    return this.#viewOf(bytes, { propertiesStart, propertiesEnd, payloadEnd }, topic);
   }
 
   override pack(): KeptMessage {
@@ -454,12 +481,11 @@ export class LivePublication extends Publication {
   #viewOf(
     bytes: Buffer,
     offsets: Pick<PublicationView, "propertiesStart" | "propertiesEnd" | "payloadEnd">,
-    topicBytes: Buffer,
+    topic: PublicationTopic,
   ): Publication {
     const { propertiesStart, propertiesEnd, payloadEnd } = offsets;
     const kept = new Publication({
-      // Omit the route of the topic table's entry.
-      topic: { name: this.topic.name, bytes: topicBytes },
+      topic,
       payload: null,
       bytes,
       propertiesStart,
