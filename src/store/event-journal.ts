@@ -70,9 +70,11 @@ export class EventJournal implements Journal {
   #writing: EventSegment | null = null;
   #closing = false;
   #timer: Timer | null = null;
-  #timerDue = 0;
-  /** Monotonic milliseconds since which lazy events have waited; -1 if there are none. */
-  #lazySince = -1;
+  // A time must not start as an integer: its first fraction would change this object's layout, and V8 would discard the
+  // optimized code of the whole publish path.
+  #timerDue = Infinity;
+  /** Monotonic milliseconds since which lazy events have waited; Infinity if there are none. */
+  #lazySince = Infinity;
   #idle: () => void = () => {};
   readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
   /** Number of segments submitted to the sink. */
@@ -242,7 +244,7 @@ export class EventJournal implements Journal {
     // Releasing acknowledgements can record events, and even start a write.
     if (this.#writing !== null || log.awaited + log.live.size + log.lazy === 0) return;
     const now = this.#pace.now();
-    if (log.lazy > 0 && this.#lazySince < 0) this.#lazySince = now;
+    if (log.lazy > 0 && this.#lazySince === Infinity) this.#lazySince = now;
     const lazyDue = log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity;
     const liveDue = log.live.dueAt(now);
     if (now >= Math.min(liveDue, lazyDue) || log.awaited > 0 || log.encodedBytes > lazyBytesMax) this.#write();
@@ -309,7 +311,7 @@ export class EventJournal implements Journal {
     const events = this.seal();
     this.#segments++;
     this.#writing = events;
-    this.#lazySince = -1;
+    this.#lazySince = Infinity;
     this.#isFlushDue = false;
     this.#sink.write(events.bytes, fsync);
   }

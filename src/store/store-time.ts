@@ -1,5 +1,6 @@
 import type { Clock, MachineUptime } from "../base/mod.ts";
 import { type ClockSteps, initialSteps } from "./clock-steps.ts";
+import { setUint16, setUint32 } from "./events/big-endian.ts";
 
 /** The last recorded relation between store time and the wall clock. */
 export interface TimeMark {
@@ -62,9 +63,8 @@ export class StoreTime {
    */
   writeStored(target: Buffer, at: number, monotonic: number): void {
     const stored = Math.max(0, Math.floor(this.#epoch + monotonic));
-    const high = Math.floor(stored / 2 ** 24);
-    target.writeUIntBE(high, at, 3);
-    target.writeUIntBE(stored - high * 2 ** 24, at + 3, 3);
+    setUint16(target, at, (stored / 2 ** 32) | 0);
+    setUint32(target, at + 2, stored | 0);
   }
 
   /** Converts store time to this process's monotonic clock. */

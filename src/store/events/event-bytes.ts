@@ -1,3 +1,4 @@
+import { setUint32 } from "./big-endian.ts";
 import { eventHead } from "./event-type.ts";
 
 const initialBytes = 64 * 1024;
@@ -18,7 +19,7 @@ export class EventBytes {
 
   /** Finishes the current event at offset `end`. */
   end(end: number): void {
-    this.bytes.writeUInt32BE(end - this.used - eventHead, this.used + 1);
+    setUint32(this.bytes, this.used + 1, end - this.used - eventHead);
     this.used = end;
   }
 

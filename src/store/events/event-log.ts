@@ -3,6 +3,7 @@ import type { Qos } from "../../protocol/mod.ts";
 import type { KeptMessage, Publication } from "../publication.ts";
 import { StoreTime } from "../store-time.ts";
 import type { StreamCommand } from "../streams/stream-command.ts";
+import { setUint32 } from "./big-endian.ts";
 import { EventBytes } from "./event-bytes.ts";
 import {
   appendedLayout,
@@ -672,9 +673,9 @@ export class EventLog {
     this.#buffer.number(fields.session, rest);
     this.#buffer.number(fields.sequence, at + queuedLayout.sequence);
     this.#buffer.number(body, at + queuedLayout.body);
-    bytes.writeUInt32BE(at - bodyAt, at + queuedLayout.distance);
+    setUint32(bytes, at + queuedLayout.distance, at - bodyAt);
     bytes[at + queuedLayout.bits] = fields.bits;
-    bytes.writeUInt32BE(fields.storedBytes, at + queuedLayout.storedBytes);
+    setUint32(bytes, at + queuedLayout.storedBytes, fields.storedBytes);
     bytes.writeUInt16BE(identifiers.length, at + queuedLayout.identifierCount);
     let next = at + queuedLayout.identifiers;
     for (let index = 0; index < identifiers.length; index++) {
@@ -697,7 +698,7 @@ export class EventLog {
   #message(type: number, publication: KeptMessage, offset: number, zeroAt: number): number {
     const at = this.#buffer.used;
     const { bytes } = this.#begin(type, offset + messageBytesMax(publication));
-    if (zeroAt > 0) bytes.writeUInt32BE(0, at + zeroAt);
+    if (zeroAt > 0) setUint32(bytes, at + zeroAt, 0);
     this.#buffer.end(writeMessage(bytes, at + offset, publication, 0));
     this.time.writeStored(bytes, at + offset + messageLayout.arrived, publication.receivedAt);
     return at;

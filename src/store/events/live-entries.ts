@@ -32,7 +32,7 @@ export class LiveEntry implements StoredFields {
   /** This entry's share of {@link LiveEntries.bytes}. */
   bytes = 0;
   /** Monotonic milliseconds at which the entry started to wait. */
-  since = 0;
+  since: number = -Infinity;
 }
 
 /** Milliseconds for which the oldest entry may block the later ones before all are written. */
@@ -73,12 +73,12 @@ export class LiveEntries {
   #timedEnd = 0;
   /** The head at the last call of {@link dueAt}, and the time at which it became the head. */
   #timedHead = -1;
-  #headSince = 0;
+  #headSince = -Infinity;
   #lastPublisherId = "";
   /** Changes of the publisher since an entry was last encoded, up to {@link steadyChanges}. */
   #publisherChanges = 0;
   /** Monotonic milliseconds before which the traffic does not count as steady. */
-  #steadyFrom = 0;
+  #steadyFrom = -Infinity;
 
   /** An estimate of the bytes that encoding the entries would take. */
   get bytes(): number {

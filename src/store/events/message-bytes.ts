@@ -8,6 +8,7 @@ import {
   Publication,
   type PublicationView,
 } from "../publication.ts";
+import { setUint16, setUint32 } from "./big-endian.ts";
 import { damaged } from "./damaged.ts";
 import { MessageBit, messageLayout as layout } from "./event-type.ts";
 
@@ -48,7 +49,9 @@ export function writeMessage(target: Buffer, at: number, publication: KeptMessag
     (author === null ? 0 : MessageBit.author) |
     (userName === null ? 0 : userName === "" ? MessageBit.anonymous : MessageBit.named);
   target.writeUInt32BE(expires ? publication.messageExpiryInterval : 0, at + layout.expiry);
-  target.writeUIntBE(Math.max(0, Math.floor(arrived)), at + layout.arrived, 6);
+  const time = Math.max(0, arrived);
+  setUint16(target, at + layout.arrived, time / 2 ** 32);
+  setUint32(target, at + layout.arrived + 2, time);
   const topicStart = at + layout.topic;
   const topicEnd = isPacked
     ? writeShortText(target, topicStart, publication.topicName)
@@ -65,7 +68,7 @@ export function writeMessage(target: Buffer, at: number, publication: KeptMessag
   const propertiesEnd = isPacked
     ? writeLatin1(target, next, publication.properties)
     : copyForwarded(target, next, publication);
-  target.writeUInt32BE(propertiesEnd - next, at + layout.propertiesLength);
+  setUint32(target, at + layout.propertiesLength, propertiesEnd - next);
   if (isPacked) return writeLatin1(target, propertiesEnd, publication.payload);
   const length = publication.payloadEnd - publication.payloadStart;
   publication.bytes.copy(target, propertiesEnd, publication.payloadStart, publication.payloadEnd);

@@ -1,0 +1,16 @@
+// The methods of `Buffer` validate their arguments in several nested calls, which use up V8's inlining budget in an
+// encoder with many fields. These functions are for values and offsets that are in range by construction.
+
+/** Writes the low 32 bits of an integer. */
+export function setUint32(bytes: Buffer, at: number, value: number): void {
+  bytes[at] = value >>> 24;
+  bytes[at + 1] = value >>> 16;
+  bytes[at + 2] = value >>> 8;
+  bytes[at + 3] = value;
+}
+
+/** Writes the low 16 bits of an integer. */
+export function setUint16(bytes: Buffer, at: number, value: number): void {
+  bytes[at] = value >>> 8;
+  bytes[at + 1] = value;
+}
