@@ -597,7 +597,8 @@ function idAfter(packetId: number): number {
 
 /** The packet identifier derived from a sequence number. */
 function idOf(sequence: number): number {
-  return ((sequence - 1) % packetIdMax) + 1;
+  // A restored sequence may be a double, which would spread to every field that holds an identifier.
+  return (((sequence - 1) % packetIdMax) + 1) | 0;
 }
 
 function emptyArrays(slots: number): {

@@ -1,4 +1,5 @@
 import type { StoredMessage } from "../stored-message.ts";
+import { numberAt } from "./big-endian.ts";
 import { damaged } from "./damaged.ts";
 import { bodyLayout, eventHead, EventType, numberBytes } from "./event-type.ts";
 import { type MessageReadOptions, readMessage } from "./message-bytes.ts";
@@ -18,7 +19,7 @@ export function readEntry(
 ): StoredMessage {
   const firstEnd = eventEnd(value, at, end);
   if (value[at] === EventType.acknowledged || value[at] === EventType.finished) {
-    const sequence = value.readUIntBE(at + eventHead + numberBytes, numberBytes);
+    const sequence = numberAt(value, at + eventHead + numberBytes);
     const isLost = value[at] === EventType.finished;
     const message = { sequence, publication: null, isLost, qos: 2, retain: false, retainAsPublished: false } as const;
     return { ...message, identifiers: null, shared: "", storedBytes: 0, body: 0 };

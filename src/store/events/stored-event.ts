@@ -1,4 +1,5 @@
 import type { Qos } from "../../protocol/mod.ts";
+import { numberAt } from "./big-endian.ts";
 import { damaged } from "./damaged.ts";
 import {
   bodyLayout,
@@ -118,10 +119,6 @@ export function eventEnd(bytes: Buffer, at: number, end: number): number {
   const length = bytes.readUInt32BE(at + 1);
   if (length < minimum || at + eventHead + length > end) throw damaged("invalid event length");
   return at + eventHead + length;
-}
-
-function numberAt(bytes: Buffer, at: number): number {
-  return bytes.readUIntBE(at, numberBytes);
 }
 
 /**
@@ -279,8 +276,8 @@ function readDelayed(bytes: Buffer, at: number, end: number): StoredEvent {
   return {
     kind: bytes[at] === EventType.delayed ? "delayed" : "lastWill",
     shardIndex: bytes.readUInt16BE(at + eventHead),
-    number: bytes.readUIntBE(at + eventHead + 2, numberBytes),
-    due: bytes.readUIntBE(at + eventHead + 2 + numberBytes, numberBytes),
+    number: numberAt(bytes, at + eventHead + 2),
+    due: numberAt(bytes, at + eventHead + 2 + numberBytes),
     message: bytes.subarray(at + delayedMessageAt, end),
   };
 }
@@ -295,9 +292,9 @@ function readQueued(bytes: Buffer, at: number, end: number): StoredEvent {
   for (let next = at + queuedLayout.identifiers; next < sharedAt; next += 4) identifiers.push(bytes.readUInt32BE(next));
   return {
     kind: "queued",
-    session: bytes.readUIntBE(at + queuedLayout.session, numberBytes),
-    sequence: bytes.readUIntBE(at + queuedLayout.sequence, numberBytes),
-    body: bytes.readUIntBE(at + queuedLayout.body, numberBytes),
+    session: numberAt(bytes, at + queuedLayout.session),
+    sequence: numberAt(bytes, at + queuedLayout.sequence),
+    body: numberAt(bytes, at + queuedLayout.body),
     qos: qos as Qos,
     retain: (bits & QueuedBit.retain) !== 0,
     retainAsPublished: (bits & QueuedBit.asPublished) !== 0,
