@@ -89,7 +89,8 @@ export class Session implements Receiver {
   /** Removes and returns the will. Unlike the setter, this leaves the will's record in the store. */
   takeWill(): ArmedWill | null {
     const will = this.#will;
-    this.#countWill(-bytesOf(will));
+    // Adding -0 would turn the counter into a double, which deoptimizes all code that uses the statistics.
+    if (will !== null) this.#countWill(-bytesOf(will));
     this.#will = null;
     return will;
   }
