@@ -10,13 +10,14 @@ import { topicName } from "../src/protocol/mod.ts";
 import { DiskStore, LocalJournal, Publication } from "../src/store/mod.ts";
 import { startBroker } from "./broker-process.ts";
 import { median } from "./median.ts";
-import { findPeer, type Peer } from "./peers.ts";
+import { asBuilt, findPeer, type Peer } from "./peers.ts";
 import { threadTimes } from "./thread-times.ts";
 
 const usage = `node bench/backlog-start.ts [options]
 
 Fills a store with 200-byte messages for offline sessions, and then with ten times as many. Prints the time until the
-broker listens, after a clean stop and after SIGKILL (Linux only).
+broker listens, after a clean stop and after SIGKILL (Linux only). Run \`npm run build\` first: the build starts faster
+than the sources.
 
   --workloads LIST  default long,short,broadcast
                     long: 10 sessions
@@ -95,7 +96,7 @@ async function timeStarts(peer: Peer, dataFolder: string): Promise<string> {
   const [seconds, cpuSeconds]: [number[], number[]] = [[], []];
   while (seconds.length < Number(values.repeat)) {
     const began = performance.now();
-    const broker = await startBroker(peer, { dataFolder, onAllCores: true });
+    const broker = await startBroker(asBuilt(peer), { dataFolder, onAllCores: true });
     seconds.push((performance.now() - began) / 1000);
     cpuSeconds.push([...threadTimes(broker.pid).values()].reduce((sum, each) => sum + each.microseconds, 0) / 1e6);
     // A clean stop would write a checkpoint, and the next start would find no log.
