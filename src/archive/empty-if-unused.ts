@@ -9,7 +9,9 @@ import { emptyFolder } from "./open-folder.ts";
  */
 export async function emptyIfUnused(path: string): Promise<boolean> {
   if (!(await isDataFolder(path))) return true;
-  const { sessions, retainedMessages, delayedMessages, streams, queues } = await inspectFolder(path);
+  const { sessions, retainedMessages, delayedMessages, streams, queues } = await inspectFolder(path, {
+    sessionsMax: 1,
+  });
   if (sessions.length + retainedMessages + delayedMessages + streams.length + queues.length > 0) return false;
   await emptyFolder(path);
   return true;

@@ -7,7 +7,7 @@ import { type FoundDestination, queueEntries, readDestinations, readGroups, stre
 /** What the export of streams and queues needs from the rest of the export. */
 export interface DestinationExport {
   /** Returns null for a session that is not exported. */
-  readonly clientIdOf: (session: number) => string | null;
+  readonly clientIdsOf: (sessions: readonly number[]) => Promise<(string | null)[]>;
   /** See `StoreView.lacksJobsOf`. */
   readonly lacksJobsOf: (queue: number) => boolean;
   /** Called once for each stream or queue with missing or corrupt messages. */
@@ -92,8 +92,9 @@ async function* streamLines(found: FoundDestination, source: Source): AsyncGener
   }
   if (gaps.messages > 0) source.onMissing({ from: "stream", name: stream, ...gaps });
   const { cursors } = await source.read({ kind: "cursorsOfStream", id: found.id, limit: Infinity });
-  yield cursors.flatMap(({ session, filter, offset, latestBefore }) => {
-    const clientId = source.clientIdOf(session);
+  const clientIds = await source.clientIdsOf(cursors.map(({ session }) => session));
+  yield cursors.flatMap(({ filter, offset, latestBefore }, index) => {
+    const clientId = clientIds[index] ?? null;
     return clientId === null
       ? []
       : [{ kind: "cursor", stream, clientId, filter, offset, ...(latestBefore !== undefined && { latestBefore }) }];

@@ -24,6 +24,7 @@ import { type DestinationCounts, DestinationImporter } from "./import-destinatio
 import { messageFromLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
 import { emptyFolder, makeFolder, type OnProgress } from "./open-folder.ts";
+import { SessionNumbers } from "./session-numbers.ts";
 
 /** Totals of an import. */
 export interface ImportedCounts extends DestinationCounts {
@@ -76,7 +77,8 @@ async function importInto(
   lines: AsyncIterable<string>,
   { path, onProgress }: ImportOptions,
 ): Promise<ImportedCounts> {
-  const importer = new LineImporter(journal.log);
+  using sessions = new SessionNumbers(path);
+  const importer = new LineImporter(journal.log, sessions);
   const parser = new LineParser();
   let number = 0;
   let reported = 0;
@@ -92,7 +94,7 @@ async function importInto(
     try {
       importer.line(line);
     } catch (error) {
-      throw badLine(number, error);
+      throw error instanceof AkasaError && error.code === "file_unwritable" ? error : badLine(number, error);
     }
     if (journal.log.bytes < commitBytes) continue;
     await commit(journal, path);
@@ -126,10 +128,11 @@ class LineImporter {
     deadLetters: 0,
   };
   readonly #log: EventLog;
-  readonly #sessions = new Map<string, number>();
+  readonly #sessions: SessionNumbers;
   readonly #destinations: DestinationImporter;
 
-  constructor(log: EventLog) {
+  constructor(log: EventLog, sessions: SessionNumbers) {
+    this.#sessions = sessions;
     this.#log = log;
     this.#destinations = new DestinationImporter(log, this.counts, (clientId) => this.#of(clientId));
   }
@@ -147,9 +150,8 @@ class LineImporter {
         }
         return;
       case "session": {
-        if (this.#sessions.has(line.clientId)) throw new Error(`duplicate session "${line.clientId}"`);
         const session = ++log.lastSession;
-        this.#sessions.set(line.clientId, session);
+        if (!this.#sessions.add(line.clientId, session)) throw new Error(`duplicate session "${line.clientId}"`);
         log.session(session, line.clientId, line.expirySeconds);
         log.presenceOf(session, {
           ...line,

@@ -1,6 +1,6 @@
-import { isFlowSession, type Publication, type StoredDelayed, type StoredQueue } from "../store/mod.ts";
+import { isFlowSession, type Publication, type StoredDelayed, type ViewVisitor } from "../store/mod.ts";
 import { type DestinationSummaries, summarizeDestinations } from "./inspect-destinations.ts";
-import { type FolderReports, type FolderVisitor, readView, viewFolder } from "./open-folder.ts";
+import { type FolderReports, readView, viewFolder } from "./open-folder.ts";
 
 /** One session of a data folder. */
 export interface SessionSummary {
@@ -23,6 +23,8 @@ export interface SessionSummary {
 export interface FolderSummary extends DestinationSummaries {
   /** Sessions, sorted by size, largest first. */
   readonly sessions: readonly SessionSummary[];
+  /** The totals of all sessions, including those beyond `sessionsMax`. */
+  readonly sessionTotals: Readonly<Record<"count" | "queuedMessages" | "queuedBytes", number>>;
   readonly retainedMessages: number;
   readonly retainedBytes: number;
   /** Number and size of the delayed messages. */
@@ -36,6 +38,8 @@ export interface FolderSummary extends DestinationSummaries {
 export interface InspectOptions extends FolderReports {
   /** True to read and verify every message of the sessions, streams and queues. */
   readonly verifies?: boolean;
+  /** The number of sessions to return, which bounds the memory. Default: all. */
+  readonly sessionsMax?: number;
   /** Called with a number of missing or corrupt messages outside streams and work queues. */
   readonly onLost?: (messages: number) => void;
 }
@@ -45,37 +49,57 @@ export interface InspectOptions extends FolderReports {
  * @throws AkasaError `file_missing`, `store_locked`, `store_damaged`, `store_too_new`
  */
 export async function inspectFolder(path: string, options: InspectOptions = {}): Promise<FolderSummary> {
-  const totals = new FolderTotals();
+  const { verifies = false, sessionsMax = Infinity, onLost = () => {}, onProgress = () => {} } = options;
   await using view = await viewFolder(path, options);
-  const journal = await readView(view, totals, options.onProgress);
-  const { storeBytes } = journal.statistics;
-  await using _ = { [Symbol.asyncDispose]: () => journal.close() };
-  const { verifies = false, onLost = () => {}, onProgress = () => {} } = options;
-  if (verifies) {
-    const isWanted = (session: number): boolean => totals.sessions.has(session);
-    for await (const page of journal.queuedMessages({ isWanted, onLost })) onProgress(page.length);
-  }
+  await using readers = await readView(view);
+  const { journal, reader, wallTimeOf } = readers;
+  const totals = new FolderTotals(wallTimeOf, sessionsMax);
+  for await (const entries of reader.contents(totals)) onProgress(entries);
+  if (verifies) for await (const page of reader.queuedMessages({ onLost })) onProgress(page.length);
   if (view.omittedMessages > 0) onLost(view.omittedMessages);
   const destinations = await summarizeDestinations(journal, view, options);
-  const sessions = [...totals.sessions.values()].toSorted(
-    (one, other) => other.queuedBytes - one.queuedBytes || (one.clientId < other.clientId ? -1 : 1),
-  );
-  const { retainedMessages, retainedBytes, delayedMessages, delayedBytes } = totals;
-  return { sessions, retainedMessages, retainedBytes, delayedMessages, delayedBytes, ...destinations, storeBytes };
+  const { sessionTotals, retainedMessages, retainedBytes, delayedMessages, delayedBytes } = totals;
+  const messages = { retainedMessages, retainedBytes, delayedMessages, delayedBytes };
+  return { sessions: totals.largestSessions(), sessionTotals, ...messages, ...destinations, storeBytes: view.bytes };
 }
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
-class FolderTotals implements FolderVisitor {
-  wallTimeOf = (stored: number): number => stored;
-  readonly sessions: Map<number, Mutable<SessionSummary>> = new Map();
+class FolderTotals implements ViewVisitor {
+  readonly sessionTotals = { count: 0, queuedMessages: 0, queuedBytes: 0 };
   retainedMessages = 0;
   retainedBytes = 0;
   delayedMessages = 0;
   delayedBytes = 0;
+  readonly #wallTimeOf: (stored: number) => number;
+  readonly #sessionsMax: number;
+  readonly #page = new Map<number, Mutable<SessionSummary>>();
+  #candidates: SessionSummary[] = [];
+
+  constructor(wallTimeOf: (stored: number) => number, sessionsMax: number) {
+    this.#wallTimeOf = wallTimeOf;
+    this.#sessionsMax = sessionsMax;
+  }
+
+  largestSessions(): SessionSummary[] {
+    return this.#candidates
+      .toSorted((one, other) => other.queuedBytes - one.queuedBytes || (one.clientId < other.clientId ? -1 : 1))
+      .slice(0, this.#sessionsMax);
+  }
+
+  endSessions(): void {
+    for (const session of this.#page.values()) {
+      this.sessionTotals.count++;
+      this.sessionTotals.queuedMessages += session.queuedMessages;
+      this.sessionTotals.queuedBytes += session.queuedBytes;
+      this.#candidates.push(session);
+    }
+    this.#page.clear();
+    if (this.#candidates.length > this.#sessionsMax * 2) this.#candidates = this.largestSessions();
+  }
 
   session(session: number, clientId: string, expirySeconds: number): void {
-    this.sessions.set(session, {
+    this.#page.set(session, {
       clientId,
       expirySeconds,
       offlineSince: null,
@@ -88,7 +112,7 @@ class FolderTotals implements FolderVisitor {
   }
 
   presence(session: number, offlineSince: number): void {
-    this.#of(session).offlineSince = offlineSince > 0 ? this.wallTimeOf(offlineSince) : null;
+    this.#of(session).offlineSince = offlineSince > 0 ? this.#wallTimeOf(offlineSince) : null;
   }
 
   subscription(session: number): void {
@@ -104,10 +128,10 @@ class FolderTotals implements FolderVisitor {
     this.#of(session).unreleased++;
   }
 
-  queue({ session, messages, bytes }: StoredQueue): void {
+  queued(session: number, storedBytes: number): void {
     const of = this.#of(session);
-    of.queuedMessages = messages;
-    of.queuedBytes = bytes;
+    of.queuedMessages++;
+    of.queuedBytes += storedBytes;
   }
 
   retained(publication: Publication): void {
@@ -121,6 +145,6 @@ class FolderTotals implements FolderVisitor {
   }
 
   #of(session: number): Mutable<SessionSummary> {
-    return this.sessions.get(session) as Mutable<SessionSummary>;
+    return this.#page.get(session) as Mutable<SessionSummary>;
   }
 }

@@ -10,6 +10,7 @@ import {
   LocalJournal,
   StoreView,
   type StoreVisitor,
+  type ViewReader,
 } from "../store/mod.ts";
 
 /** Returns a frozen clock whose monotonic time equals wall clock time, so that stored timestamps pass unchanged. */
@@ -18,10 +19,13 @@ function frozenClock(): Clock {
   return { now: () => time, wallTime: () => time, after: (milliseconds, run) => systemClock.after(milliseconds, run) };
 }
 
-/** Receives the contents of a data directory. */
-export interface FolderVisitor extends StoreVisitor {
-  /** Converts a stored timestamp to wall clock milliseconds. Set before the first entry is visited. */
-  wallTimeOf: (stored: number) => number;
+/** The readers of a view. */
+export interface ViewReaders extends AsyncDisposable {
+  readonly reader: ViewReader;
+  /** Reads streams and work queues. */
+  readonly journal: LocalJournal;
+  /** Converts a stored timestamp to wall clock milliseconds. */
+  readonly wallTimeOf: (stored: number) => number;
 }
 
 /** Progress callback. Receives the number of entries or lines since the previous call. */
@@ -54,15 +58,16 @@ export async function checkDataFolder(path: string): Promise<void> {
   throw new AkasaError("file_missing", `${path}: not an Akasa data folder (it has no FORMAT file)`);
 }
 
-/** Passes the contents of a view to the visitor. The caller must close the journal, and then the view. */
-export async function readView(
-  view: StoreView,
-  visitor: FolderVisitor,
-  onProgress?: OnProgress,
-): Promise<LocalJournal> {
-  const journal = journalOf(view.borrow(), visitor);
-  await restore(journal, visitor, onProgress);
-  return journal;
+/** The caller must close the result, and then the view. @throws AkasaError `store_damaged` */
+export async function readView(view: StoreView): Promise<ViewReaders> {
+  const journal = await openJournal(view.borrow(), (opened) => opened.prepareReads());
+  return {
+    journal,
+    reader: await view.reader((stored) => journal.monotonicOf(stored)),
+    // The frozen clock's monotonic time is wall clock time.
+    wallTimeOf: (stored) => Math.round(journal.monotonicOf(stored)),
+    [Symbol.asyncDispose]: () => journal.close(),
+  };
 }
 
 /**
@@ -76,9 +81,7 @@ export async function makeFolder(path: string): Promise<LocalJournal> {
   if ((await entriesOf(path)).length > 0) {
     throw new AkasaError("usage", `${path}: is not empty; import into a new folder`);
   }
-  const journal = journalOf(await DiskStore.open(path), noVisitor);
-  await restore(journal, noVisitor);
-  return journal;
+  return openJournal(await DiskStore.open(path), (journal) => journal.restore(noVisitor));
 }
 
 /** Deletes the store. Keeps the managed files, the certificates, and the directory, which may be a mount point. */
@@ -92,29 +95,25 @@ async function entriesOf(path: string): Promise<readonly string[]> {
   return names.filter((name) => !entriesWithoutStore.includes(name));
 }
 
-/** Returns a journal whose `restore` the caller must call with the visitor. */
-export function journalOf(store: JournalDatabase, visitor: FolderVisitor): LocalJournal {
+async function openJournal(
+  store: JournalDatabase,
+  prepare: (journal: LocalJournal) => Promise<void>,
+): Promise<LocalJournal> {
   const journal = new LocalJournal(
     store,
     { storeBytesMax: Number.POSITIVE_INFINITY },
     { clock: frozenClock(), pace: systemClock, logger: silentLogger },
   );
-  // The frozen clock's monotonic time is wall clock time.
-  visitor.wallTimeOf = (stored) => Math.round(journal.monotonicOf(stored));
-  return journal;
-}
-
-async function restore(journal: LocalJournal, visitor: FolderVisitor, onProgress?: OnProgress): Promise<void> {
   try {
-    await journal.restore(visitor, onProgress);
+    await prepare(journal);
+    return journal;
   } catch (error) {
     await journal.close();
     throw error;
   }
 }
 
-const noVisitor: FolderVisitor = {
-  wallTimeOf: (stored) => stored,
+const noVisitor: StoreVisitor = {
   session: () => {},
   presence: () => {},
   subscription: () => {},

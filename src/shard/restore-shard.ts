@@ -1,7 +1,7 @@
 import type { Logger } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import type { SessionRestorer } from "../session/mod.ts";
-import { type Journal, LocalJournal, isSharedJournal, type SharedJournal } from "../store/mod.ts";
+import { type Journal, LocalJournal, isSharedJournal, type SharedJournal, type StoreVisitor } from "../store/mod.ts";
 import type { Shard } from "./shard.ts";
 
 /**
@@ -20,12 +20,18 @@ async function recordAbsences(restorer: SessionRestorer, journal: LocalJournal |
 
 /**
  * Restores the stored state. Call before opening listeners, because messages would be lost without the routes.
+ * @param select returns a visitor that passes only a part of the store to the restorer
  * @throws AkasaError `store_damaged`
  */
-export async function restoreShard(shard: Shard, journal: Journal, logger: Logger): Promise<void> {
+export async function restoreShard(
+  shard: Shard,
+  journal: Journal,
+  logger: Logger,
+  select?: (restorer: SessionRestorer) => StoreVisitor,
+): Promise<void> {
   if (!(journal instanceof LocalJournal || isSharedJournal(journal))) return;
   const restorer = shard.restorer();
-  await journal.restore(restorer);
+  await journal.restore(select?.(restorer) ?? restorer);
   const retainedIsCurrent = shard.mesh?.followRetained();
   // Most brokers have never had a second shard, and do not need this code.
   const meshCode = shard.mesh ?? (restorer.hasTransits ? await import("../mesh/mod.ts") : null);

@@ -28,6 +28,8 @@ export type { RepairResult } from "./folder/repair-store.ts";
 export type { StoreLoss } from "./engine/salvage.ts";
 export { spaceName } from "./events/store-keys.ts";
 export { StoreView } from "./folder/store-view.ts";
+export type { ViewReader, ViewVisitor } from "./folder/view-reader.ts";
+export { openSqlite } from "./engine/sqlite.ts";
 export type { JournalDatabase } from "./writer/journal-database.ts";
 export { entriesWithoutStore, formatFile, isDataFolder, prepareDataFolder, storeFolder } from "./folder/data-folder.ts";
 export { DiskStore, type DiskStoreOptions } from "./folder/disk-store.ts";

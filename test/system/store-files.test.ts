@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { describeLoss, exportLines, headLine, importLines, repairFolder } from "../../src/archive/mod.ts";
-import { silentLogger, systemClock } from "../../src/base/mod.ts";
-import { DiskStore, LocalJournal } from "../../src/store/mod.ts";
+import { DiskStore, StoreView } from "../../src/store/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { collect } from "../kit/collect.ts";
@@ -152,20 +152,32 @@ scenario("an export of broadcasts does not keep their queue entries in the heap"
 
 scenario("broadcasts that are read in several groups keep all their queue entries", async () => {
   const folder = join(temporaryFolder("broadcasts"), "data");
-  await importLines(folder, broadcasts(3, 3000));
-  const journal = new LocalJournal(
-    await DiskStore.open(folder),
-    { storeBytesMax: Infinity },
-    { clock: systemClock, logger: silentLogger },
+  // The second session ends with its connection, so its queue is skipped.
+  const lines = (await collect(broadcasts(3, 3000))).map((line, index) =>
+    index === 2 ? line.replace(/"expirySeconds":\d+/, '"expirySeconds":0') : line,
   );
-  const request = { isWanted: (session: number) => session !== 2, onLost: () => assert.fail(), entriesMax: 700 };
-  const found = (await collect(journal.queuedMessages(request))).flat();
-  await journal.close();
+  await importLines(folder, Readable.from(lines));
+  await using view = await StoreView.ofStopped(folder);
+  const reader = await view.reader((stored) => stored);
+  const found = (await collect(reader.queuedMessages({ onLost: () => assert.fail(), entriesMax: 700 }))).flat();
   assert.deepEqual(
     found.map(({ publication, places }) => [
       publication?.topic.name,
       ...places.flatMap(([session, { sequence }]) => [session, sequence]),
     ]),
     Array.from({ length: 3000 }, (_, index) => [String(index + 1), 1, index + 1, 3, index + 1]),
+  );
+});
+
+scenario("a broadcast with more entries than fit into memory is read in parts", async () => {
+  const folder = join(temporaryFolder("broadcasts"), "data");
+  await importLines(folder, broadcasts(5000, 1));
+  await using view = await StoreView.ofStopped(folder);
+  const reader = await view.reader((stored) => stored);
+  const found = (await collect(reader.queuedMessages({ onLost: () => assert.fail(), entriesMax: 700 }))).flat();
+  assert.ok(found.length > 1);
+  assert.deepEqual(
+    found.flatMap(({ places }) => places.map(([session]) => session)),
+    Array.from({ length: 5000 }, (_, index) => index + 1),
   );
 });

@@ -30,9 +30,11 @@ export function addInspect(program: Command): void {
       let lost = 0;
       const onLost = (messages: number): void => void (lost += messages);
       const reports = { onProgress: progress.add, onInterrupted: reportInterrupted, onLost };
-      const summary = await inspectFolder(folder, { ...reports, verifies: options.verify === true });
+      const sessionsMax = options.json === true ? Infinity : options.sessions;
+      const summary = await inspectFolder(folder, { ...reports, sessionsMax, verifies: options.verify === true });
       progress[Symbol.dispose]();
-      process.stdout.write(options.json === true ? `${JSON.stringify(summary)}\n` : table(summary, options.sessions));
+      const { sessionTotals: _, ...contents } = summary;
+      process.stdout.write(options.json === true ? `${JSON.stringify(contents)}\n` : table(summary));
       const corrupt = [...summary.streams, ...summary.queues].reduce(
         (sum, each) => sum + (each.corruptMessages ?? 0),
         0,
@@ -51,13 +53,11 @@ function sessionCount(text: string): number {
   throw new InvalidArgumentError("Expected a non-negative integer.");
 }
 
-function table(summary: FolderSummary, sessionsMax: number): string {
-  const { sessions } = summary;
-  const queued = sessions.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0);
-  const queuedBytes = sessions.reduce((sum, session) => sum + session.queuedBytes, 0);
+function table(summary: FolderSummary): string {
+  const { count, queuedMessages: queued, queuedBytes } = summary.sessionTotals;
   const lines = [
     `store      ${formatSize(summary.storeBytes)}`,
-    `sessions   ${sessions.length}`,
+    `sessions   ${count}`,
     `queued     ${queued} messages, ${formatSize(queuedBytes)}`,
     `retained   ${summary.retainedMessages} messages, ${formatSize(summary.retainedBytes)}`,
     `delayed    ${summary.delayedMessages} messages, ${formatSize(summary.delayedBytes)}`,
@@ -70,11 +70,11 @@ function table(summary: FolderSummary, sessionsMax: number): string {
       return `queue      ${describeDestination(queue, deadLetters)}`;
     }),
   ];
-  const shown = sessions.slice(0, sessionsMax);
+  const shown = summary.sessions;
   if (shown.length > 0) {
     lines.push("", row(["queued", "bytes", "subscriptions", "will", "expires after", "offline since", "client"]));
     for (const session of shown) lines.push(row(cells(session)));
-    if (shown.length < sessions.length) lines.push(`and ${sessions.length - shown.length} more: --sessions N, --json`);
+    if (shown.length < count) lines.push(`and ${count - shown.length} more: --sessions N, --json`);
   }
   return `${lines.join("\n")}\n`;
 }

@@ -11,7 +11,11 @@ import { readSingleEvent } from "./queue-entry.ts";
  * @param monotonicOf converts wall clock milliseconds to this process's monotonic clock
  * @throws AkasaError `store_damaged`
  */
-export function visitEntry(event: StoredEvent, visitor: StoreVisitor, monotonicOf: (wall: number) => number): void {
+export function visitEntry(
+  event: StoredEvent,
+  visitor: Omit<StoreVisitor, "queue">,
+  monotonicOf: (wall: number) => number,
+): void {
   switch (event.kind) {
     case "session":
       return visitor.session(event.session, event.clientId, event.expirySeconds);

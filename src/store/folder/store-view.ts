@@ -21,6 +21,7 @@ import { codeOf, levelFolder, prepareDataFolder, storeFolder } from "./data-fold
 import { corruptionReporter, DiskStore, type DiskStoreOptions, openingError } from "./disk-store.ts";
 import { KeptSegments } from "./kept-segments.ts";
 import { lockStore } from "./store-lock.ts";
+import type { ViewReader } from "./view-reader.ts";
 
 /** An attempt on a running broker fails only if a checkpoint finishes during the same few milliseconds. */
 const attemptsMax = 100;
@@ -132,6 +133,16 @@ export class StoreView implements AsyncDisposable {
   /** The last keys of the runs found so far that have lost entries together with their keys. */
   get incompleteRuns(): readonly Buffer[] {
     return this.#contents.omitted.runs;
+  }
+
+  /** Size on disk. */
+  get bytes(): number {
+    return this.#contents.bytes;
+  }
+
+  /** Returns a reader of the sessions and messages. @param monotonicOf converts the stored timestamps of messages */
+  async reader(monotonicOf: (stored: number) => number): Promise<ViewReader> {
+    return new (await import("./view-reader.ts")).ViewReader(this.path, this.#database, monotonicOf);
   }
 
   /** Returns the view for a journal. Closing the result leaves the view open, with the journal's changes. */

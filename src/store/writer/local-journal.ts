@@ -12,7 +12,6 @@ import type { QueueRequest, StoreVisitor } from "../stored-message.ts";
 import { StoreTime } from "../store-time.ts";
 import type { ReadStreams, StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import type { JournalDatabase } from "./journal-database.ts";
-import type { QueuedMessage, QueuesRequest } from "./read-all-queues.ts";
 import { type EntryVisitor, noEntries, type PageRead } from "./restore.ts";
 import { type LocalJournalLimits, noListener, StoreWriter } from "./store-writer.ts";
 
@@ -69,9 +68,11 @@ export class LocalJournal extends EventJournal {
     this.bodyNumbers.restored(found.freeBodies);
   }
 
-  /** The messages in the queues of all sessions, page by page. */
-  queuedMessages(request: Omit<QueuesRequest, "monotonicOf">): AsyncGenerator<readonly QueuedMessage[]> {
-    return this.#writer.queuedMessages({ ...request, monotonicOf: (stored) => this.monotonicOf(stored) });
+  /** Call instead of {@link restore} to only read streams and convert timestamps. */
+  async prepareReads(): Promise<void> {
+    await this.#writer.resumeTime();
+    // The streams have the history of the clock's steps.
+    await this.readStreamsOnce({ kind: "watch", after: -1 });
   }
 
   /** Returns true if messages were in flight between shards at the last exit. Only a broker can deliver them. */

@@ -7,7 +7,7 @@ import { readEntry } from "../events/queue-entry.ts";
 import { KeySpace, numberKey, spaceRange } from "../events/store-keys.ts";
 import type { Publication } from "../publication.ts";
 import type { StoredMessage } from "../stored-message.ts";
-import { type Database, entriesOf, type KeyRange, pagesOf } from "../engine/database.ts";
+import { type DatabaseReader, entriesOf, type KeyRange, pagesOf } from "../engine/database.ts";
 import { bodyReference } from "./read-queue.ts";
 import { openIfIntact } from "../events/value-checksum.ts";
 
@@ -23,7 +23,8 @@ export interface QueuedMessage {
 
 /** Options of {@link readAllQueues}. */
 export interface QueuesRequest {
-  readonly isWanted: (session: number) => boolean;
+  /** Returns those of the sessions whose queues are to be skipped. */
+  readonly unwanted: (sessions: readonly number[]) => Promise<readonly number[]>;
   /** Converts stored timestamps to this process's monotonic clock. */
   readonly monotonicOf: (stored: number) => number;
   /** Called with the number of missing or corrupt messages. */
@@ -41,10 +42,14 @@ const bodiesMax = 100_000;
 /** The entries of one result. A large message gets more, so that repeating it adds little to an export. */
 const placesMax = 10_000;
 
+/** A group is read in parts of this many entries per body, so that a broadcast to a large fleet needs little memory. */
+const entriesPerBodyMax = 100_000;
+
 /** A page of the queues, with the lowest and the highest shared body that it refers to. */
 interface QueuePage extends KeyRange {
   readonly firstBody: number;
   readonly lastBody: number;
+  readonly unwanted: ReadonlySet<number>;
 }
 
 /**
@@ -52,7 +57,7 @@ interface QueuePage extends KeyRange {
  * bodies follow in groups, and the pages that refer to a group are read again for it. The queues must not change.
  */
 export async function* readAllQueues(
-  database: Database,
+  database: DatabaseReader,
   request: QueuesRequest,
 ): AsyncGenerator<readonly QueuedMessage[]> {
   const scan = new QueueScan(database, request);
@@ -64,17 +69,19 @@ export async function* readAllQueues(
 class QueueScan {
   /** The entries whose shared body has not been found so far. */
   entriesWithoutBody = 0;
-  readonly #database: Database;
+  readonly #database: DatabaseReader;
   readonly #request: QueuesRequest;
+  readonly #entriesMax: number;
   readonly #messages: MessageReadOptions;
   readonly #counts = new BodyCounts();
   readonly #pages: QueuePage[] = [];
   /** The entries of the current group. Each key is a session, and the offset + 1 of its body's previous entry. */
   readonly #entries = new EntryList();
 
-  constructor(database: Database, request: QueuesRequest) {
+  constructor(database: DatabaseReader, request: QueuesRequest) {
     this.#database = database;
     this.#request = request;
+    this.#entriesMax = request.entriesMax ?? memoryFraction(16, 128 * 1024 * 1024) / entryBytes;
     this.#messages = { monotonicOf: request.monotonicOf, topics: new LastTopic() };
   }
 
@@ -87,8 +94,10 @@ class QueueScan {
       const found: QueuedMessage[] = [];
       let [firstBody, lastBody] = [Infinity, 0];
       let lastKey: Buffer | null = null;
-      for (const [key, stored] of entriesOf(page)) {
-        if (!this.#request.isWanted(numberIn(key))) continue;
+      const entries = entriesOf(page);
+      const unwanted = new Set(await this.#request.unwanted(entries.map(([key]) => numberIn(key))));
+      for (const [key, stored] of entries) {
+        if (unwanted.has(numberIn(key))) continue;
         const value = openIfIntact(key, stored);
         const body = value === null ? 0 : bodyReference(value);
         if (value === null) this.#request.onLost(1);
@@ -104,21 +113,26 @@ class QueueScan {
         }
       }
       if (lastKey !== null)
-        this.#pages.push({ gte: ownCopy(keyAt(page.bytes, 0)), lt: ownCopy(keyAfter(lastKey)), firstBody, lastBody });
+        this.#pages.push({
+          gte: ownCopy(keyAt(page.bytes, 0)),
+          lt: ownCopy(keyAfter(lastKey)),
+          firstBody,
+          lastBody,
+          unwanted,
+        });
       yield found;
     }
   }
 
   /** Yields ranges of body numbers whose entries fit into memory. */
   async *bodyGroups(): AsyncGenerator<readonly [first: number, last: number]> {
-    const { entriesMax = memoryFraction(16, 128 * 1024 * 1024) / entryBytes } = this.#request;
     let [first, last, bodies, entries] = [1, 0, 0, 0];
     for await (const page of pagesOf(this.#database, { ...spaceRange(KeySpace.body), keysOnly: true })) {
       for (const [key] of entriesOf(page)) {
         last = numberIn(key);
         if (bodies++ === 0) first = last;
         entries += this.#counts.referencesTo(last);
-        if (entries < entriesMax && bodies < bodiesMax) continue;
+        if (entries < this.#entriesMax && bodies < bodiesMax) continue;
         yield [first, last];
         [bodies, entries] = [0, 0];
       }
@@ -127,7 +141,14 @@ class QueueScan {
   }
 
   async *shared(first: number, last: number): AsyncGenerator<readonly QueuedMessage[]> {
-    const lastEntries = await this.#collect(first, last);
+    for await (const lastEntries of this.#collect(first, last)) yield* this.#withBodies(first, last, lastEntries);
+  }
+
+  async *#withBodies(
+    first: number,
+    last: number,
+    lastEntries: ReadonlyMap<number, number>,
+  ): AsyncGenerator<readonly QueuedMessage[]> {
     const { bytes } = this.#entries;
     const range = { gte: numberKey(KeySpace.body, first), lt: keyAfter(numberKey(KeySpace.body, last)) };
     for await (const page of pagesOf(this.#database, range)) {
@@ -156,12 +177,12 @@ class QueueScan {
     }
   }
 
-  /** Fills `#entries`. Returns the offset + 1 of each body's last entry. */
-  async #collect(first: number, last: number): Promise<ReadonlyMap<number, number>> {
+  /** Fills `#entries` with each part of a group, and yields the offset + 1 of each body's last entry. */
+  async *#collect(first: number, last: number): AsyncGenerator<ReadonlyMap<number, number>> {
     const lastEntries = new Map<number, number>();
     const link = Buffer.alloc(numberBytes + 4);
     this.#entries.clear(Infinity);
-    for (const { gte, lt, firstBody, lastBody } of this.#pages) {
+    for (const { gte, lt, firstBody, lastBody, unwanted } of this.#pages) {
       if (lastBody < first || firstBody > last) continue;
       for await (const { bytes } of pagesOf(this.#database, { gte, lt, limit: Infinity })) {
         for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) {
@@ -170,7 +191,7 @@ class QueueScan {
           const body = bodyAt + numberBytes > entryEnd(bytes, at) ? 0 : bytes.readUIntBE(bodyAt, numberBytes);
           if (body < first || body > last) continue;
           const key = keyAt(bytes, at);
-          const value = this.#request.isWanted(numberIn(key)) ? openIfIntact(key, valueAt(bytes, at)) : null;
+          const value = unwanted.has(numberIn(key)) ? null : openIfIntact(key, valueAt(bytes, at));
           if (value === null || bodyReference(value) !== body) continue;
           link.writeUIntBE(numberIn(key), 0, numberBytes);
           link.writeUInt32BE(lastEntries.get(body) ?? 0, numberBytes);
@@ -178,8 +199,12 @@ class QueueScan {
           this.#entries.put(link, value);
         }
       }
+      if (this.#entries.count <= Math.min(this.#entriesMax * 2, lastEntries.size * entriesPerBodyMax)) continue;
+      yield lastEntries;
+      lastEntries.clear();
+      this.#entries.clear(Infinity);
     }
-    return lastEntries;
+    yield lastEntries;
   }
 }
 

@@ -20,7 +20,6 @@ import { readInboxBodies } from "./inbox-bodies.ts";
 import type { JournalDatabase } from "./journal-database.ts";
 import { LastWriteWins } from "./last-write-wins.ts";
 import { PageMemory } from "./page-memory.ts";
-import { type QueuedMessage, type QueuesRequest, readAllQueues } from "./read-all-queues.ts";
 import { type ForwardedEntry, type ForwardedRequest, type InboxChange, readForwardedPage } from "./read-forwarded.ts";
 import { readQueue } from "./read-queue.ts";
 import {
@@ -300,11 +299,6 @@ export class StoreWriter {
   async scan(visitor: EntryVisitor, onPage: PageRead): Promise<LastNumbers> {
     await using snapshot = this.#database.snapshot();
     return await this.#guarded(() => scan(snapshot, visitor, new BodyCounts(), onPage));
-  }
-
-  /** The messages in the queues of all sessions. */
-  queuedMessages(request: QueuesRequest): AsyncGenerator<readonly QueuedMessage[]> {
-    return readAllQueues(this.#database, request);
   }
 
   /**
