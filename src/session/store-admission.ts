@@ -17,6 +17,12 @@ export type WhenFull = "refuse" | "deliver" | "take";
 /** From this size on, finding the receivers first costs little in comparison. */
 const largeBytes = 64 * 1024;
 
+/** The entries of fewer receivers always fit into the store's reserve. */
+const broadcastReceivers = 2048;
+
+/** Half the size of a queue entry in the commit log, because the journal allows for two copies of a message. */
+const entryAdmissionBytes = 32;
+
 /** Asks the other shards whether their stored subscribers can take a message without the store. */
 export interface UnstoredPeers {
   /** Resolves when {@link refuses} knows the result. Returns null if it already does. */
@@ -73,12 +79,28 @@ export class StoreAdmission {
     let bytes = journal.log === null ? 0 : admissionBytes(publication);
     // Admitting a large message reserves disk space for it.
     if (bytes >= largeBytes && !publication.retain && !this.#needsStore(publication, topic)) bytes = 0;
+    if (bytes > 0 && publication.qos > 0 && publication.durable) bytes += this.#broadcastBytes(topic);
     if (journal.admit("add", bytes) === "admitted") return false;
     if (publication === this.unstored.publication) return false;
     // Other nodes may have subscribers that a partitioned node does not know of.
     if (publication.qos > 0 && journal.state === "cut_off") return true;
     if (whenFull === "take" && journal.admit("buffer") === "admitted") return false;
     return this.#needsStore(publication, topic);
+  }
+
+  /** Estimates a broadcast's queue entries. Other shards cannot refuse it, and have about as many receivers. */
+  #broadcastBytes(topic: Topic): number {
+    const { direct, remote } = this.#router.route(topic);
+    const shards = remote === null ? 1 : 1 + remote.persistent.length;
+    if (direct.length * shards < broadcastReceivers) return 0;
+    // A sample, because visiting a million sessions would pause the shard. An odd step also samples alternating kinds.
+    const step = (direct.length >> 8) | 1;
+    let stored = 0;
+    for (let index = 0; index < direct.length; index += step) {
+      const { subscriber, qos } = direct[index] as Subscription;
+      if (qos > 0 && (subscriber as Session).durable !== null) stored += step;
+    }
+    return stored * shards * entryAdmissionBytes;
   }
 
   /**
@@ -119,7 +141,12 @@ export class StoreAdmission {
 
   /** Returns true if the acknowledgement would have to wait for the store. */
   #needsStore(publication: Publication, topic: Topic): boolean {
-    if (publication.retain && publication.durable && !this.#fitsFullStore(publication)) return true;
+    // In this order, because another admission would replace the journal's reason for the refusal.
+    if (this.#isQueuedInStore(publication, topic)) return true;
+    return publication.retain && publication.durable && !this.#fitsFullStore(publication);
+  }
+
+  #isQueuedInStore(publication: Publication, topic: Topic): boolean {
     if (publication.qos === 0) return false;
     const route = this.#router.route(topic);
     const recorded = (entry: Subscription): boolean => {

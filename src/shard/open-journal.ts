@@ -7,6 +7,7 @@ import {
   type FromStore,
   type Journal,
   DiskStore,
+  holdsStore,
   localFlushPolicy,
   LocalJournal,
   MemoryJournal,
@@ -104,6 +105,7 @@ export async function sharedJournal(
   // Shards exchange messages and sessions through the store, so they cannot keep events in memory.
   const flushPolicy = policy === null ? null : { ...policy, bufferedBytesMax: 0 };
   const SharedJournal = await loadSharedJournal();
-  const reserve = flushPolicy === null || lease !== null ? null : reserveOf(config, shardIndex, flushPolicy);
+  // A stateless node has no store.
+  const reserve = holdsStore(config.data_dir) ? reserveOf(config, shardIndex, flushPolicy ?? localFlushPolicy) : null;
   return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, reserve, clock, pace: systemClock });
 }

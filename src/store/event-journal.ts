@@ -40,6 +40,9 @@ const lazyBytesMax = 1024 * 1024;
 /** Bytes of events buffered while the store is failing, not counting data that clients rely on. */
 const backlogBytesMax = 16 * 1024 * 1024;
 
+/** The key, lengths and checksum that the commit log adds to an event. They are 40 % of a broadcast's entries. */
+const entryOverheadBytes = 24;
+
 /**
  * One shard's journal on a durable store. Buffers events, writes them one segment at a time and tracks which are
  * durable. Events recorded during a write form the next segment.
@@ -166,7 +169,7 @@ export class EventJournal implements Journal {
   }
 
   get #unwrittenBytes(): number {
-    return this.log.bytes + (this.#writing?.bytes.length ?? 0);
+    return this.log.bytes + this.log.awaited * entryOverheadBytes + (this.#writing?.bytes.length ?? 0);
   }
 
   /** A message can be written twice, for example as a retained and as a queued message. */

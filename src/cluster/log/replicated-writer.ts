@@ -176,6 +176,11 @@ export class ReplicatedWriter implements SharedWriter {
     return this.#closed || this.#own.isQuorumLost ? withoutQuorum(state) : state;
   }
 
+  /** A node accepts only what its own replica can apply. A record that fits no replica would block all deletions. */
+  get roomBytes(): number {
+    return this.#options.replica.roomBytes;
+  }
+
   /** True while writes to the local disk fail, regardless of the quorum. */
   get storeFails(): boolean {
     return isFailing(this.#options.replica.state);

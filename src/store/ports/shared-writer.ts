@@ -21,7 +21,7 @@ export interface SharedWriter extends Pick<
   | "swept"
   | "close"
 > {
-  /** See `StoreWriter.roomBytes`. Absent in a cluster. */
+  /** See `StoreWriter.roomBytes`. Default: unlimited. */
   readonly roomBytes?: number;
   /** Absent in a cluster, where only the replicated log can order messages. */
   reserveForwarded?(count: number): number;
