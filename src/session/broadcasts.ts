@@ -9,6 +9,12 @@ export const broadcastAbove: number = 16_384;
 /** Subscribers per turn and commit. */
 const sliceSubscribers = 8192;
 
+/**
+ * Each commit stores the body again, but the store has admitted only one copy. Up to this size, a copy is smaller than
+ * the queue entries of its slice. A larger message is delivered in one turn.
+ */
+const messageBytesMax = 256 * 1024;
+
 /** Each broadcast holds a copy of its route. Further messages are delivered in one turn. */
 const concurrentMax = 16;
 
@@ -42,7 +48,7 @@ export class Broadcasts {
 
   /** Takes over a delivery, or returns false. The publisher's acknowledgement must wait for {@link pendingOf}. */
   start(publication: Publication, subscriptions: readonly Subscription[]): boolean {
-    if (this.count === concurrentMax) return false;
+    if (this.count === concurrentMax || publication.keptBytes > messageBytesMax) return false;
     const delivered = Promise.withResolvers<void>();
     // An error belongs to the publisher, whose connection may have been taken over.
     delivered.promise.catch(() => {});

@@ -112,6 +112,13 @@ test("a broadcast to a large fleet", async (t) => {
     assert.deepEqual(await received(2), ["client", "api"]);
   });
 
+  await t.test("stores a large payload only once", async () => {
+    const before = broker.journal.log.lastBody;
+    await broker.actions.publish({ topic: "all", payload: Buffer.alloc(300_000), qos: 1 });
+    await received(1);
+    assert.equal(broker.journal.log.lastBody - before, 1);
+  });
+
   for (const next of [{ topic: "other" }, { topic: "all", publisherId: "another" }]) {
     await t.test(
       `is not overtaken by a message with the same ${"publisherId" in next ? "topic" : "publisher"}`,
