@@ -53,3 +53,15 @@ it("a checkpoint of many slices stores every entry, also after a slice that was 
   await host.close();
   assert.deepEqual(stored, values);
 });
+
+it("a small result arrives in a small buffer", async () => {
+  using folder = testFolder();
+  const host = await startHost(folder.path);
+  await host.begin(1_000_000);
+  await host.apply(new EntryList().put(queuedKey(1, 1), Buffer.alloc(200, 7)).bytes);
+  await host.finish(1);
+  const page = await host.read({ gte: queuedKey(1, 0), lt: queuedKey(2, 0), limit: 100, bytesMax: 100_000 });
+  const [value] = await host.getMany([queuedKey(1, 1)]);
+  await host.close();
+  for (const bytes of [page.bytes, value]) assert.ok(bytes?.at(-1) === 7 && bytes.buffer.byteLength < 500);
+});

@@ -3,9 +3,18 @@ import { parentPort, workerData } from "node:worker_threads";
 import { freeBuffer, isError, systemCode } from "../../base/mod.ts";
 import { CheckpointDatabase } from "./checkpoint-database.ts";
 import type { ThreadCall, ThreadData, ThreadMessage } from "./checkpoint-host.ts";
+import { asBuffer, ownCopy } from "./entries.ts";
 
 function send(message: ThreadMessage, transferred: ArrayBuffer[] = []): void {
   parentPort?.postMessage(message, transferred);
+}
+
+/** The whole buffer counts toward the receiver's next full garbage collection, which is slow with a large fleet. */
+function trimmed(bytes: Uint8Array): Buffer {
+  if (bytes.length * 2 >= bytes.buffer.byteLength) return asBuffer(bytes);
+  const copy = ownCopy(bytes);
+  freeBuffer(bytes.buffer as ArrayBuffer);
+  return copy;
 }
 
 const { folder, skipsCorrupt } = workerData as ThreadData;
@@ -17,8 +26,12 @@ const database = new CheckpointDatabase(
 parentPort?.on("message", ({ id, call }: ThreadCall) => {
   try {
     const result = database.run(call);
-    const bytes = result === null || "firstLog" in result ? null : "count" in result ? result.bytes : result;
-    send({ kind: "result", id, result }, bytes === null ? [] : [bytes.buffer as ArrayBuffer]);
+    if (result === null || "firstLog" in result) send({ kind: "result", id, result });
+    else {
+      const bytes = trimmed("count" in result ? result.bytes : result);
+      const sent = "count" in result ? { ...result, bytes } : bytes;
+      send({ kind: "result", id, result: sent }, [bytes.buffer as ArrayBuffer]);
+    }
   } catch (error) {
     const code = systemCode(error) ?? "";
     send({ kind: "error", id, code, message: isError(error) ? error.message : String(error) });
