@@ -10,7 +10,7 @@ const setup =
   "CREATE TABLE sessions (client TEXT PRIMARY KEY, number INTEGER) WITHOUT ROWID";
 
 /**
- * The session numbers of an import, by client identifier. Those of a large import overflow into a temporary file.
+ * The session numbers of an import, by client identifier. A large import overflows into a temporary file.
  * The methods throw AkasaError `file_unwritable`.
  */
 export class SessionNumbers implements Disposable {

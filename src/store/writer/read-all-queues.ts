@@ -23,7 +23,7 @@ export interface QueuedMessage {
 
 /** Options of {@link readAllQueues}. */
 export interface QueuesRequest {
-  /** Returns those of the sessions whose queues are to be skipped. */
+  /** Returns the given sessions whose queues are to be skipped. */
   readonly unwanted: (sessions: readonly number[]) => Promise<readonly number[]>;
   /** Converts stored timestamps to this process's monotonic clock. */
   readonly monotonicOf: (stored: number) => number;
