@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testFolder } from "../store/contract/journal-kind.ts";
+import type { PacedChannel } from "../store/fuzz/paced-ports.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
 
@@ -160,4 +161,25 @@ test("a successor does not publish the will of a client that reconnected during 
   const { sessions } = cluster.shards[await cluster.replace()] ?? assert.fail();
   for (let pass = 0; pass < 1000 && sessions.awaited.size > 0; pass++) await cluster.pass();
   assert.equal(sessions.awaited.size, 0);
+});
+
+test("a handoff may take longer than five seconds while its steps make progress", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  (await connect(cluster, silent, persistent, 0)).disconnect();
+  await cluster.settled();
+  separate(cluster, "hold");
+  const moved = await connect(cluster, 0, persistent, 4000);
+  // The store's responses to the new shard take another three seconds.
+  const responses = cluster.answers[0] as PacedChannel;
+  const { onSent } = responses;
+  responses.onSent = () => {};
+  separate(cluster, "release");
+  do await cluster.pass();
+  while (cluster.network.waiting > 0 || cluster.journals[0]?.pending === cluster.journals[0]?.committed);
+  cluster.clock.advance(3000);
+  responses.onSent = onSent;
+  for (let waiting = responses.waiting; waiting > 0; waiting--) onSent();
+  await cluster.settled();
+  assert.deepEqual(moved.words(), ["connack present"]);
 });

@@ -55,7 +55,7 @@ const pollMilliseconds = 300;
 /** Claim timeout without a shared store. Shards that have not responded by then are ignored. */
 const memorySearchMilliseconds = 1000;
 
-/** How long a client waits for a shard that owns its session, or for a failover. */
+/** How long a client waits for a shard that owns its session, for a failover, or for one commit of the handoff. */
 const deadlineMilliseconds = 5000;
 
 /** The claiming shard's side of a handoff; see docs/internals/session-handoff.md. */
@@ -193,6 +193,16 @@ export class OwnClaim implements ClaimName {
     return this.#ask(shard);
   }
 
+  /**
+   * Gives the next step its own time. With one deadline for all steps, a client that tries the nodes of a slow cluster
+   * in turn would move its session each time, and never be accepted.
+   */
+  #progressed(): void {
+    if (this.#deadline === null) return;
+    this.#deadline.cancel();
+    this.#deadline = this.#dependencies.loop.after(deadlineMilliseconds, () => this.#onDeadline());
+  }
+
   #onDeadline(): void {
     const { forwarding, loop } = this.#dependencies;
     loop.wake();
@@ -233,6 +243,7 @@ export class OwnClaim implements ClaimName {
     forwarding?.control(ForwardedKind.request, slots, writeRequest(arrival.request));
     arrival.requested("written");
     this.#state = { name: "requested", arrival, from, round, entries: [] };
+    this.#progressed();
   }
 
   /** Continues a handoff whose request entry this shard's predecessor has written. */
@@ -248,7 +259,9 @@ export class OwnClaim implements ClaimName {
     const state = this.#state;
     if (state.name !== "requested") return false;
     state.entries.push({ shardIndex: entry.shardIndex, number: entry.number });
-    if (entry.what === ForwardedKind.request) state.arrival.requested("read");
+    if (entry.what !== ForwardedKind.request) return true;
+    state.arrival.requested("read");
+    this.#progressed();
     return true;
   }
 
