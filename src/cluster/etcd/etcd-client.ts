@@ -96,6 +96,9 @@ function needsToken(error: unknown): error is EtcdError {
 /** How long a rejected login is not repeated. etcd hashes the password for each attempt. */
 const loginPauseMilliseconds = 1000;
 
+/** Minimum time between a failover and the failback, so that a member which fails only some requests does little harm. */
+const failbackMilliseconds = 10_000;
+
 /**
  * A client for etcd 3.4 and later, with failover between members. It uses gRPC for bulk data and the JSON gateway for
  * everything else. The gateway encodes 64-bit integers as strings and bytes as base64.
@@ -108,6 +111,11 @@ export class EtcdClient {
   #connections: readonly GrpcConnection[];
   /** Index of the member to try first: the last one that responded. */
   #member = 0;
+  /** The connection of each open stream, with its member's URL. */
+  readonly #streams = new Map<GrpcConnection, string>();
+  #failedOverAt = -Infinity;
+  /** See {@link prefer}. */
+  #preferredUrl: string | null = null;
   /** Cluster ID in the latest response; empty before the first response. */
   #cluster: string;
   #isPinned: boolean;
@@ -262,13 +270,29 @@ export class EtcdClient {
    * Makes the next call or stream use another member. Does nothing if the client has already moved on from `member`.
    */
   skipMember(member: number): void {
-    if (this.#member === member) this.#member = (member + 1) % this.#urls.length;
+    if (this.#member !== member) return;
+    this.#member = (member + 1) % this.#urls.length;
+    if (this.#urls[member] === this.#preferredUrl) this.#failedOverAt = this.#options.clock.now();
+  }
+
+  /**
+   * Fails back to the nearest member, unless it has just failed. Streams from other members end, so that their owners
+   * reopen them. Call whenever that member is known to be healthy.
+   */
+  prefer(url: string): void {
+    this.#preferredUrl = url;
+    const member = this.#urls.indexOf(url);
+    if (member < 0 || this.#options.clock.now() - this.#failedOverAt < failbackMilliseconds) return;
+    this.#member = member;
+    for (const [connection, streamUrl] of this.#streams) if (streamUrl !== url) connection.close();
   }
 
   /** Opens a server stream to one member, on a dedicated connection. */
   stream(method: string, message: Pieces, { onAnswer, onProgress, onEnd }: StreamEvents): Stream {
     const member = this.#member;
-    const connection = this.#connect(this.#urls[member] as string);
+    const url = this.#urls[member] as string;
+    const connection = this.#connect(url);
+    this.#streams.set(connection, url);
     let open = true;
     const onMessage = (answer: Buffer<ArrayBuffer>): void => {
       if (open) onAnswer(answer);
@@ -280,6 +304,7 @@ export class EtcdClient {
     });
     if (onProgress !== undefined) stream.on("data", onProgress);
     void ended.then(() => {
+      this.#streams.delete(connection);
       connection.close();
       if (!open) return;
       open = false;

@@ -262,7 +262,9 @@ export class ManagedEtcd {
     if (this.#state === "replacing") this.#options.logger.info("local etcd member was replaced");
     this.#state = "healthy";
     this.#failedProbes = 0;
-    this.#member?.noteHealthy();
+    if (this.#member === null) return;
+    this.#member.noteHealthy();
+    this.#options.client.prefer(this.#member.settings.client);
   }
 
   /** Sets damaged data aside, but only while a majority without this member has every committed entry. */
