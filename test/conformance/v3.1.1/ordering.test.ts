@@ -80,8 +80,21 @@ async function publishNumbers(publisher: RawClient, count: number, qos: number):
   await Promise.all(underWay);
 }
 
+/** The QoS 2 exchanges overlap: waiting for each PUBREL would cost a stored session one commit per message. */
 async function expectNumbers(subscriber: RawClient, count: number): Promise<void> {
-  for (const number of numbersTo(count)) assert.equal((await subscriber.receive()).payload.toString(), `${number}`);
+  const unreleased: number[] = [];
+  for (let received = 0; received < count || unreleased.length > 0;) {
+    const packet = await subscriber.next();
+    if (packet.type === "pubrel") {
+      assert.equal(packet.packetId, unreleased.shift());
+      subscriber.send(packets.pubcomp(packet.packetId));
+      continue;
+    }
+    assert.equal(packet.type, "publish");
+    assert.equal(packet.payload.toString(), `${++received}`);
+    if (packet.qos === 2) unreleased.push(packet.packetId);
+    if (packet.qos > 0) subscriber.send((packet.qos === 1 ? packets.puback : packets.pubrec)(packet.packetId));
+  }
 }
 
 async function subscribers(broker: TestBroker, qos: number): Promise<RawClient[]> {
