@@ -185,6 +185,25 @@ export function hasSecondPacket({ bytes, length }: PartialFrame): boolean {
   }
 }
 
+/** Removes the PINGREQs from buffered input, up to a DISCONNECT or an invalid header. Returns their number. */
+export function removePingreqs(partial: PartialFrame): number {
+  const { bytes, length: end } = partial;
+  let at = 0;
+  let kept = 0;
+  try {
+    while (at < end && bytes[at] !== PacketType.disconnect << 4) {
+      const length = packetLength(bytes, at, end, end - at);
+      if (length === incomplete) break;
+      if (length > 2 || bytes[at] !== PacketType.pingreq << 4) kept += bytes.copy(bytes, kept, at, at + length);
+      at += length;
+    }
+  } catch {
+    // The packet is malformed, or longer than the input. The parser handles both cases later.
+  }
+  if (kept < at) partial.length = kept + bytes.copy(bytes, kept, at, end);
+  return (at - kept) / 2;
+}
+
 /** Buffers bytes for a paused target without parsing them. */
 export function keep(target: FrameTarget, bytes: Buffer, start: number, end: number): void {
   if (start >= end) return;

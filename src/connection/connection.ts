@@ -50,6 +50,7 @@ import type { ReceivedAliases } from "./received-aliases.ts";
 import type { SentAliases } from "./sent-aliases.ts";
 import type { Consumers } from "./stream-subscriptions.ts";
 import type { Namespace } from "./namespace.ts";
+import type { WaitingPings } from "./waiting-pings.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
 const progressBytes = 512;
@@ -136,6 +137,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   problemInformation = true;
   /** Keep Alive timeout in milliseconds; 0 disables it. */
   keepAliveTimeoutMilliseconds = 0;
+  /** Null unless back-pressure has recently made packets wait. */
+  waitingPings: WaitingPings | null = null;
   wheelNext: WheelEntry | null = null;
   wheelPrevious: WheelEntry | null = null;
   wheelSlot = -1;
@@ -252,7 +255,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** True while the channel is read although packets have to wait. */
-  get #readsAhead(): boolean {
+  get readsAhead(): boolean {
     if (this.leftover !== null || this.#watchesLogin) return true;
     return (this.held & ~(Hold.publish | Hold.shards)) === 0 && (this.partial?.length ?? 0) < readAheadBytes;
   }
@@ -260,7 +263,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Pauses reading if enough input waits behind a PUBLISH, or any input behind a login. */
   #endReadAhead(): void {
     if ((this.held & (Hold.login | Hold.publish | Hold.shards)) === 0) return;
-    if (!this.#readsAhead && !this.isOver) this.channel.pause();
+    if (!this.readsAhead && !this.isOver) this.channel.pause();
   }
 
   /** True while input is buffered instead of parsed. Leftover input is always parsed, into the backlog. */
@@ -293,7 +296,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   hold(reason: Hold): void {
     if ((this.held & reason) === reason) return;
     this.held |= reason;
-    if (!this.#readsAhead) this.channel.pause();
+    if (!this.readsAhead) this.channel.pause();
   }
 
   /** Clears one reason for pausing. Reading resumes when no reason is left. */
@@ -399,6 +402,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   #endInput(): boolean {
     const { meter, context, leftover } = this;
     context.departed.remove(this);
+    this.waitingPings?.stop();
     if (meter === null) return false;
     if (leftover !== null) {
       context.dependencies.loop.wheel.cancel(leftover);

@@ -33,6 +33,7 @@ import { PendingConnections } from "./pending-connections.ts";
 import { RetainedAuthors, RetainedSourceCheck } from "./retained-source.ts";
 import type { ConnectionSettings } from "./settings.ts";
 import { Hold } from "./state.ts";
+import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 import type { StreamSubscriptions } from "./stream-subscriptions.ts";
 import { Namespaces } from "./namespace.ts";
 
@@ -253,6 +254,7 @@ export class ConnectionContext {
     // A store that fails has its own backlog limit, and its clients must still get their refusals.
     if (this.dependencies.journal.admit("replace") !== "admitted") return;
     connection.hold(Hold.store);
+    keepAliveWhileWaiting(connection);
     this.#pausedForStore.add(connection);
   }
 

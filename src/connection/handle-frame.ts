@@ -10,6 +10,7 @@ import { handleSubscribe } from "./handle-subscribe.ts";
 import { handleUnsubscribe } from "./handle-unsubscribe.ts";
 import { sendPingresp } from "./send-packet.ts";
 import { Hold } from "./state.ts";
+import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 
 /** `Router.effort` after which the clock is checked; takes less than a millisecond. */
@@ -85,6 +86,7 @@ function waitForShards(connection: Connection, claims: SessionClaims): void {
   const drained = claims.drained(connection.clientId);
   if (drained === null || connection.phase !== "open" || (connection.held & Hold.publish) !== 0) return;
   connection.context.statistics.reached(Limit.shardWaiting);
+  keepAliveWhileWaiting(connection);
   handleInSteps(connection, awaitResult(drained), Hold.shards);
 }
 

@@ -13,6 +13,7 @@ import { ReceivedAliases } from "./received-aliases.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
 import { Hold } from "./state.ts";
+import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 
 const receiveMaximumOfV3 = 0xffff;
 
@@ -191,6 +192,7 @@ function* publishAfter(
   origin: PublishOrigin,
   publication: Publication,
 ): PacketSteps {
+  keepAliveWhileWaiting(connection);
   yield wait;
   const topic = connection.context.dependencies.router.topics.findName(publication.topic.name);
   publishAndAcknowledge(connection, session, origin, publication, topic);

@@ -24,6 +24,7 @@ import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import { awaitResult, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
+import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 
 type PublishVerdict = Refused | Dropped | Delayed | null;
 
@@ -82,6 +83,7 @@ function checkAndFinish(
   message.keep();
   // `origin` may be the shard's scratch frame, which the next packet overwrites.
   const { qos, packetId } = origin;
+  if (reachable !== null) keepAliveWhileWaiting(connection);
   const check = {
     target: message.topic,
     refusal: Promise.all([refusal, reachable]).then(([result]) => result),

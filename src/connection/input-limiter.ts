@@ -20,7 +20,7 @@ const freePacketsPerSecond = 100;
 const freeBodyBytesMax = 256;
 
 /** Maximum interval between PINGRESPs to a client that is not being read. Some clients wait only 10 s for one. */
-const pingrespMillisecondsMax = 5000;
+export const pingrespMillisecondsMax = 5000;
 
 /** Packets from the backlog that are handled before other clients get their turn. */
 const packetsPerTurnMax = 2048;

@@ -80,6 +80,47 @@ test("a burst of small messages waits at its publisher while the link is full", 
   assert.equal(site.subscriber.take().length, 20);
 });
 
+/** A client with a Keep Alive of one second, whose large message waits until the test releases the link. */
+async function waitingPublisher({ cluster, elapse }: Awaited<ReturnType<typeof slowLink>>) {
+  const client = cluster.stream(1);
+  client.connect("camera", { keepAlive: 1 });
+  await cluster.settled();
+  client.take();
+  cluster.network.carrier(remote).hold(1);
+  client.publish("a", large);
+  await elapse(1);
+  return client;
+}
+
+test("a PINGREQ behind a waiting message gets exactly one PINGRESP, within half of the Keep Alive", async () => {
+  await using site = await slowLink();
+  const client = await waitingPublisher(site);
+  await site.elapse(8, 100);
+  assert.deepEqual(client.take(), []);
+  client.publish("a", "before");
+  client.send({ type: "pingreq" });
+  client.publish("a", "after");
+  await site.elapse(4, 100);
+  assert.deepEqual(client.take(), [{ type: "pingresp" }]);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(30);
+  assert.equal(site.subscriber.inbox.shift()?.type, "publish");
+  assert.deepEqual([site.subscriber.words(), client.take()], [["before qos0", "after qos0"], []]);
+});
+
+test("a publisher gets PINGRESPs unasked only while a full link keeps its input from being read", async () => {
+  await using site = await slowLink();
+  const client = await waitingPublisher(site);
+  client.publish("a", large.subarray(0, 100_000));
+  await site.elapse(8, 100);
+  assert.deepEqual([client.take(), site.bystander.take()], [[{ type: "pingresp" }], []]);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(30);
+  client.take();
+  await site.elapse(8, 100);
+  assert.deepEqual([site.subscriber.take().length, client.take()], [2, []]);
+});
+
 test("the publisher of a large message continues when the receiving node fails", async () => {
   await using site = await slowLink();
   site.publisher.publish("a", large, { qos: 1 });
