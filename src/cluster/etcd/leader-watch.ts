@@ -6,11 +6,6 @@ import { readStatus } from "../log/log-messages.ts";
 const pollMilliseconds = 100;
 
 /**
- * Timeout of a status request. Not shorter than the append timeout, because a timeout closes their shared connection.
- */
-const statusMilliseconds = 1000;
-
-/**
  * Detects etcd leader changes. etcd silently drops requests that were forwarded to a failed leader, so waiting for the
  * request timeout would often add a second to the failover.
  */
@@ -30,12 +25,15 @@ export class LeaderWatch {
     this.#term = Math.max(this.#term, term);
   }
 
-  /** Runs an etcd request. The signal fires if the leader changes, in which case the request must be retried. */
-  async during<T>(ask: (isLost: AbortSignal) => Promise<T>): Promise<T> {
+  /**
+   * Runs an etcd request. The signal fires if the leader changes, in which case the request must be retried.
+   * @param statusMilliseconds timeout of each leader check. A timeout closes the connection that the request uses too.
+   */
+  async during<T>(ask: (isLost: AbortSignal) => Promise<T>, statusMilliseconds = 1000): Promise<T> {
     const lost = new AbortController();
     let isOver = false;
     const poll = async (): Promise<void> => {
-      const hasChanged = await this.#hasChanged();
+      const hasChanged = await this.#hasChanged(statusMilliseconds);
       if (isOver) return;
       if (hasChanged) lost.abort();
       else timer = this.#clock.after(pollMilliseconds, () => void poll());
@@ -49,7 +47,7 @@ export class LeaderWatch {
     }
   }
 
-  async #hasChanged(): Promise<boolean> {
+  async #hasChanged(statusMilliseconds: number): Promise<boolean> {
     const answer = await this.#client.callMethod("Maintenance/Status", [], statusMilliseconds).catch(() => null);
     const { hasLeader, term } = answer === null ? { hasLeader: false, term: 0 } : readStatus(answer);
     if (!hasLeader || term <= this.#term) return false;

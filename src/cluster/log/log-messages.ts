@@ -59,9 +59,9 @@ function put(key: string, value: Uint8Array): Pieces {
   return [...field(1, key), ...field(2, [value])];
 }
 
-/** `RangeRequest`: reads a key at a revision. */
-export function entryAt(key: string, revision: number): Pieces {
-  return [...field(1, key), ...numberField(4, revision)];
+/** `RangeRequest`: reads a key at a revision. @param from see {@link modified} */
+export function entryAt(key: string, revision: number, from: "member" | "quorum"): Pieces {
+  return [...field(1, key), ...numberField(4, revision), ...numberField(7, Number(from === "member"))];
 }
 
 /** `RangeRequest`: finds the most recently modified key in a range, without its value. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../base/mod.ts";
 import { type GrpcServer, startGrpcServer } from "../../../test/kit/grpc-server.ts";
-import { EtcdClient } from "../etcd/etcd-client.ts";
+import { compactedCode, EtcdClient, EtcdError } from "../etcd/etcd-client.ts";
 import { paddingKey, Prefix } from "../etcd/etcd-keys.ts";
 import { NodeLog } from "./node-log.ts";
 import { field, FieldReader, numberField } from "../etcd/protocol-buffers.ts";
@@ -150,3 +150,30 @@ test("a large record is stored in parts of at most 64 KiB, all of them before th
   assert.ok(storedBeforeEntry.equals(record));
   assert.equal(Math.max(...parts.map(({ length }) => length)), 64 * 1024);
 });
+
+for (const [name, isBehind] of [
+  ["without round trips to a quorum", false],
+  ["from a quorum if the member is behind", true],
+] as const) {
+  test(`the parts of a large record are read ${name}`, async () => {
+    const threeParts = Buffer.of(2, 0, 3);
+    const entry = [...field(1, `${Prefix.log}0`), ...numberField(3, 5), ...field(5, [threeParts])];
+    const events = [Promise.resolve(Buffer.concat(field(11, field(2, entry))))];
+    await using etcd = await startEtcd(() => events.shift() ?? new Promise(() => {}));
+    const client = new EtcdClient({ urls: [etcd.url], clock: systemClock, tls: null });
+    let quorumReads = 0;
+    client.callMethod = (_, message) => {
+      const request = Buffer.concat(message);
+      if (!request.includes(Buffer.concat(numberField(7, 1)))) quorumReads++;
+      else if (isBehind) return Promise.reject(new EtcdError(compactedCode, "required revision is a future revision"));
+      return Promise.resolve(Buffer.concat(field(2, field(5, [fieldAt(request, 1).bytes.subarray(-1)]))));
+    };
+    const log = new NodeLog({ client, node: 1, clock: systemClock });
+    const record = await new Promise<string>((resolve) => {
+      log.follow(4, { onRecord: ({ bytes }) => resolve(bytes.toString()), onLost: resolve });
+    });
+    log.close();
+    client.close();
+    assert.deepEqual([record, quorumReads], ["012", isBehind ? 3 : 0]);
+  });
+}

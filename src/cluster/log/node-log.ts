@@ -102,6 +102,9 @@ const logKeys = { from: Prefix.log, to: prefixEnd(Prefix.log) };
 const appendMilliseconds = 1000;
 const pauseMilliseconds = 100;
 
+/** Limit of the time that an append gets in addition, for the latency of a distant or busy quorum. */
+const latencyMillisecondsMax = 2000;
+
 /** The time that a request gets for its size grows with each attempt, up to this factor. */
 const attemptsMax = 16;
 
@@ -143,6 +146,8 @@ export class NodeLog {
   #idleChecksAllowed = 1;
   readonly #windows: Readonly<Record<"KV/Txn" | "KV/Range", PartWindow>>;
   #busyUntil = -Infinity;
+  /** Added to the timeout of an append: twice the duration of the previous attempt, up to a limit. */
+  #latencyMilliseconds = 0;
 
   constructor(options: NodeLogOptions) {
     this.#options = options;
@@ -200,11 +205,15 @@ export class NodeLog {
     this.#progressed(value.length);
     for (let attempt = 1; !this.#closed; attempt++) {
       const message = overwrite(this.#key, value, this.#last);
-      // A fixed timeout would resend a large record forever on a link that is too slow for it.
-      const timeout = appendMilliseconds + Math.min(attempt, attemptsMax) * transferMilliseconds(value.length);
+      // A fixed timeout would resend a record forever on a link that is too slow or too long for it.
+      const roundTrips = appendMilliseconds + this.#latencyMilliseconds;
+      const timeout = roundTrips + Math.min(attempt, attemptsMax) * transferMilliseconds(value.length);
       const append = (isLost: AbortSignal): Promise<Buffer> =>
         this.#options.client.callMethod("KV/Txn", message, timeout, isLost);
-      const answer = await this.#attempt(() => this.#leader.during(append), onFailed);
+      const startedAt = this.#options.clock.now();
+      const answer = await this.#attempt(() => this.#leader.during(append, roundTrips), onFailed);
+      const duration = Math.ceil(this.#options.clock.now() - startedAt);
+      this.#latencyMilliseconds = Math.min(2 * duration, latencyMillisecondsMax);
       if (answer === null) continue;
       const { succeeded, revision, term, found } = readOverwritten(answer);
       this.#leader.heardOf(term);
@@ -433,8 +442,12 @@ export class NodeLog {
     if (value[0] === Kind.chained) return value.subarray(chainedHeadBytes);
     if (value[0] !== Kind.parts) return value.subarray(1);
     // Read at the record's revision, because its node may have overwritten the parts since.
-    const getPart = (part: number): Pieces => entryAt(partKey(node, part), position);
-    const responses = await this.#callForParts("KV/Range", value.readUInt16BE(1), getPart, () => {});
+    const read = (from: "member" | "quorum"): Promise<Buffer[] | null> => {
+      const getPart = (part: number): Pieces => entryAt(partKey(node, part), position, from);
+      return this.#callForParts("KV/Range", value.readUInt16BE(1), getPart, () => {});
+    };
+    // A revision never changes, so only a member that has not reached it needs the round trips to a quorum.
+    const responses = await read("member").catch(() => read("quorum"));
     return responses && Buffer.concat(responses.map((response) => readFirst(response)?.value ?? Buffer.alloc(0)));
   }
 

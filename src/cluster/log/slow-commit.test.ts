@@ -11,6 +11,7 @@ import { OwnRecords } from "./own-records.ts";
 class SlowEtcd extends EtcdClient {
   bytesPerMillisecond: number;
   longestWait = 0;
+  latencyMilliseconds = 0;
   readonly #clock: ManualClock;
   #freeAt = 0;
 
@@ -24,7 +25,7 @@ class SlowEtcd extends EtcdClient {
     if (method !== "KV/Txn") return Promise.resolve(Buffer.alloc(0));
     const now = this.#clock.now();
     this.#freeAt = Math.max(now, this.#freeAt) + Buffer.concat(message).length / this.bytesPerMillisecond;
-    const wait = this.#freeAt - now;
+    const wait = this.#freeAt - now + this.latencyMilliseconds;
     this.longestWait = Math.max(this.longestWait, wait);
     return new Promise((resolve, reject) => {
       const response = Buffer.concat([...field(1, numberField(3, 1)), ...numberField(2, 1)]);
@@ -58,7 +59,7 @@ function commit(bytes: number, megabits: number) {
     }
     return events;
   };
-  return { client, run };
+  return { client, records, run };
 }
 
 for (const [bytes, megabits] of [
@@ -82,4 +83,12 @@ test("a large commit that stops making progress reports the loss of the quorum",
   assert.deepEqual(await run(5), []);
   client.bytesPerMillisecond = 0;
   assert.deepEqual(await run(5), ["quorum changed"]);
+});
+
+test("small commits that take more than a second complete without a reported loss of the quorum", async () => {
+  const { client, records, run } = commit(100, 20);
+  client.latencyMilliseconds = 1200;
+  assert.deepEqual(await run(4), ["committed"]);
+  records.append([]);
+  assert.deepEqual(await run(1.5), ["committed", "committed"]);
 });
