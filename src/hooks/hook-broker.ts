@@ -25,6 +25,11 @@ export interface OutgoingMessage {
   readonly publisherId?: string;
   /** The `userName` that flows see. Default: empty for the server, and unknown if `publisherId` is set. */
   readonly userName?: string;
+  /**
+   * In a cluster, wait for room on the links to other nodes, as a client's message does. Later calls can overtake the
+   * message until its promise resolves. Default false.
+   */
+  readonly paced?: boolean;
 }
 
 /** The result of publishing an {@link OutgoingMessage}. */

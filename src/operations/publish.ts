@@ -24,7 +24,7 @@ const shardsReadyTimeoutMilliseconds = 5000;
  * @throws TypeError synchronously, if the message is invalid
  */
 export function publish(shard: OperationShard, message: OutgoingMessage): Promise<PublishReport> {
-  const { router, dispatcher, turn, journal, retained } = shard.context.dependencies;
+  const { router, dispatcher, turn, journal, retained, claims } = shard.context.dependencies;
   const topic = router.topics.findName(routedTopicOf(message));
   const publication = publicationOf(message, topic, turn.now, dispatcher);
   // Allow deleting a retained message that predates a lower topic limit. Nothing else could delete it.
@@ -32,6 +32,7 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
   // Refuse instead of throwing: the caller may have the topic from a client and need not know the topic limits.
   if (limitOf(router, topic) !== null && !isDeletion) return Promise.resolve(refused);
   const isSystem = message.topic.startsWith("$SYS/");
+  const mustPace = message.paced === true && claims?.mustPace(publication, publication.payload.length, topic) === true;
   const run = (): Promise<PublishReport> =>
     shard.act(refused, async () => {
       if (isBeingDeleted(shard, message)) return refused;
@@ -39,7 +40,7 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
       if (isSystem) shard.context.statistics.systemMessagesPublished++;
       const { broadcasts } = dispatcher;
       broadcasts.awaited = publication.qos === 1 && !isSystem ? publication : null;
-      const outcome = dispatcher.publish(publication, topic);
+      const outcome = dispatcher.publish(publication, mustPace ? router.topics.findName(topic.name) : topic);
       broadcasts.awaited = null;
       const delivered = broadcasts.count === 0 || isSystem ? null : broadcasts.pendingOf(publication.publisherId);
       if (delivered !== null && journal.log !== null) {
@@ -49,7 +50,9 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
       if (journal.ticket > journal.committed) await shard.safe();
       return reports.get(outcome) ?? refused;
     });
-  return publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
+  const route = (): Promise<PublishReport> =>
+    publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
+  return mustPace ? claims.pace(publication, topic).then(route) : route();
 }
 
 /** A message that must not make the messages of other tenants wait. */

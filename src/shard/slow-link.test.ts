@@ -63,6 +63,16 @@ for (const [kind, filter, change] of [
   });
 }
 
+test("a large paced message from the server does not delay the messages of clients", async () => {
+  await using site = await slowLink();
+  const report = site.cluster.actions[1]?.publish({ topic: "a", payload: large, qos: 1, paced: true });
+  await site.elapse(2);
+  site.bystander.publish("a", "other");
+  await site.elapse(30);
+  const sizes = site.subscriber.take().map((packet) => packet.type === "publish" && packet.payload.length);
+  assert.deepEqual([sizes, await report], [[5, large.length], { outcome: "matched" }]);
+});
+
 test("a burst of small messages waits at its publisher while the link is full", async () => {
   await using site = await slowLink();
   site.cluster.network.carrier(remote).hold(1);

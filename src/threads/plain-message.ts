@@ -38,7 +38,7 @@ export function readMessage(message: PlainMessage): ReadonlyMessage {
 
 /** Converts a message to be published to plain values. */
 export function plainOutgoing(message: OutgoingMessage): OutgoingMessage {
-  const { topic, tenant, payload, qos, retain, properties, publisherId, userName } = message;
+  const { topic, tenant, payload, qos, retain, properties, publisherId, userName, paced } = message;
   return {
     topic,
     ...(tenant === undefined ? {} : { tenant }),
@@ -48,6 +48,7 @@ export function plainOutgoing(message: OutgoingMessage): OutgoingMessage {
     ...(properties === undefined ? {} : { properties: plainProperties(properties) }),
     ...(publisherId === undefined ? {} : { publisherId }),
     ...(userName === undefined ? {} : { userName }),
+    ...(paced === undefined ? {} : { paced }),
   };
 }
 

@@ -133,7 +133,7 @@ function addPublishRoutes(api: FastifyInstance, broker: Broker): void {
     "/publish",
     { ...options, schema: { body: Publish } },
     async ({ body }, reply) => {
-      const result = resultOf(await broker.publish(outgoing(body, "")));
+      const result = resultOf(await broker.publish({ ...outgoing(body, ""), paced: true }));
       return reply.code("id" in result ? 200 : result.reason_code === 16 ? 202 : 503).send(result);
     },
   );

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { nextTurn } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
+import type { OutgoingMessage } from "../../hooks/mod.ts";
 import { publishAll } from "./message-routes.ts";
 
 it("clients have their turn while a list of messages is published, even if nothing is stored", async () => {
@@ -19,4 +21,17 @@ it("clients have their turn while a list of messages is published, even if nothi
   assert.equal((await publishAll({ publish } as unknown as Broker, messages)).length, 1000);
   clearImmediate(turning);
   for (const { length } of Map.groupBy(publishedIn, (turn) => turn).values()) assert.ok(length <= 100, `${length}`);
+});
+
+it("bulk data in a list of messages waits for the links, and stays in order", async () => {
+  const published: string[] = [];
+  const publish = async ({ topic, paced }: OutgoingMessage): Promise<object> => {
+    if (paced === true) await nextTurn();
+    published.push(paced === true ? `${topic} paced` : topic);
+    return { outcome: "matched" };
+  };
+  const sizes = [1, 1_000_000, 200_000, 200_000, 1];
+  const messages = sizes.map((size, index) => ({ topic: `${index}`, payload: Buffer.alloc(size) }));
+  assert.equal((await publishAll({ publish } as unknown as Broker, messages)).length, 5);
+  assert.deepEqual(published, ["0", "1 paced", "2", "3 paced", "4"]);
 });

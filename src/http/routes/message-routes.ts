@@ -22,6 +22,9 @@ const messagesMax = 1000;
 const messageBytesMax = 16 * 1024 * 1024;
 /** Messages published per event loop turn. A batch blocks MQTT clients. */
 const batchSize = 50;
+
+/** Payload bytes that a request publishes before it waits for room on the links to other nodes. */
+const unpacedBytesMax = 256 * 1024;
 /** Maximum size of an MQTT string or binary field. */
 const fieldBytesMax = 65_535;
 
@@ -141,13 +144,19 @@ async function publishPaced(
 /** Publishes messages in order, in batches. */
 export async function publishAll(broker: ScopedBroker, messages: readonly OutgoingMessage[]): Promise<PublishReport[]> {
   const reports: PublishReport[] = [];
-  for (let at = 0; at < messages.length; at += batchSize) {
+  const batch: Promise<PublishReport>[] = [];
+  let unpacedBytes = 0;
+  for (const message of messages) {
     // Yield explicitly: without durable writes, all promises resolve in the same turn.
-    if (at > 0) await nextTurn();
-    const batch = messages.slice(at, at + batchSize);
-    reports.push(...(await Promise.all(batch.map((message) => broker.publish(message)))));
+    if (batch.length === 0 && reports.length > 0) await nextTurn();
+    unpacedBytes += Buffer.byteLength(message.payload ?? "");
+    const paced = unpacedBytes > unpacedBytesMax;
+    if (paced) unpacedBytes = 0;
+    batch.push(broker.publish(paced ? { ...message, paced } : message));
+    // A paced message ends its batch, because later messages would overtake it.
+    if (paced || batch.length === batchSize) reports.push(...(await Promise.all(batch.splice(0))));
   }
-  return reports;
+  return [...reports, ...(await Promise.all(batch))];
 }
 
 /** Registers the /retained/TOPIC routes. */
@@ -157,7 +166,7 @@ export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void
     checkLength(request, message.topic, "path.topic");
     // Deleting is how a tenant gets back within its quotas.
     if (request.method !== "DELETE") await chargeTenant(broker, request, [message]);
-    const { outcome } = await inTenant(broker, request).publish(message);
+    const { outcome } = await inTenant(broker, request).publish({ ...message, paced: true });
     if (outcome === "refused")
       throw new Problem("store-refuses", "the retained message was not changed: a limit was reached");
   };
