@@ -58,3 +58,19 @@ test("a link to an earlier release, which reports no progress, stays connected w
   everySecond(60, () => link.takeBytes(socket, 20));
   assert.equal(link.isConnected, true);
 });
+
+test("a heartbeat at the end of a large frame does not make a slow link look fast", () => {
+  const clock = new ManualClock();
+  const link = new NodeLink({ clock, onFrame: () => {}, hasRoom: () => true });
+  const send = (bytes: number, milliseconds: number): void => {
+    link.send(frameHead(Frame.listed, 0, bytes), Buffer.alloc(bytes));
+    clock.advance(milliseconds);
+  };
+  send(1_000_000, 390);
+  send(0, 10);
+  link.attach(new Socket(), link.sent);
+  const { windowBytes } = link.state;
+  link.close();
+  // 2,500 bytes per millisecond, for the round trip plus 100 ms.
+  assert.equal(Math.round(windowBytes / 2500), 110);
+});

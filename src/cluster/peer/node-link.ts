@@ -27,6 +27,8 @@ interface Sent {
   readonly sentAt: number;
   /** The unacknowledged bytes at that time, including this frame. */
   readonly pendingBytes: number;
+  /** When the link began to transfer those bytes. */
+  readonly pendingSince: number;
   /** Called when the peer has acknowledged the frame. */
   readonly onAcked: () => void;
 }
@@ -51,6 +53,9 @@ const overdueMilliseconds = 1000;
 
 /** The age of the confirmation with which a link starts: long expired. */
 const unconfirmedMilliseconds = 3_600_000;
+
+/** A larger frame that has partly arrived would distort the bandwidth estimate. */
+const smallFrameBytesMax = 64 * 1024;
 
 const numberBytes = 6;
 
@@ -90,6 +95,8 @@ export class NodeLink {
   /** Unacknowledged frames. The last one has the number {@link sent}. */
   readonly #unacked: Sent[] = [];
   #unackedBytes = 0;
+  /** Since when the oldest unacknowledged frame has been the oldest. */
+  #pendingSince = 0;
   /** When the outgoing transfer began or last made progress. */
   #progressAt: number;
   #idleChecks = 0;
@@ -148,7 +155,11 @@ export class NodeLink {
     this.sent++;
     if (this.#data !== null && this.#unacked.length === 0) this.#progressed();
     this.#unackedBytes += head.readUInt32BE(0);
-    this.#unacked.push({ head, body, sentAt: this.#options.clock.now(), pendingBytes: this.#unackedBytes, onAcked });
+    const sentAt = this.#options.clock.now();
+    if (this.#unacked.length === 0) this.#pendingSince = sentAt;
+    const oldestBytes = this.#unacked[0]?.head.readUInt32BE(0) ?? 0;
+    const pendingSince = oldestBytes > smallFrameBytesMax ? this.#pendingSince : sentAt;
+    this.#unacked.push({ head, body, sentAt, pendingBytes: this.#unackedBytes, pendingSince, onAcked });
     this.state.setLoad(this.#unackedBytes, this.#window.bytes);
     this.#data?.write(head, body);
     this.#checkLater();
@@ -259,7 +270,9 @@ export class NodeLink {
     if (!this.#closed) {
       // A peer closes its link when it sees this node's eviction, so it had not seen one when the frame was sent.
       this.confirm(last.sentAt);
-      this.#window.acknowledged(last.pendingBytes, last.sentAt, this.#options.clock.now());
+      const now = this.#options.clock.now();
+      this.#window.acknowledged(last.pendingBytes, last.sentAt, now, last.pendingSince);
+      this.#pendingSince = now;
       this.#options.onProgress?.();
     }
     for (const { head, onAcked } of acked) {

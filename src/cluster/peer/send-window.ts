@@ -22,13 +22,17 @@ export class SendWindow {
   #roundTrip = Infinity;
   #usedAt = -Infinity;
 
-  /** Takes the acknowledgement of a frame. @param pendingBytes the bytes in transit just after the frame was sent */
-  acknowledged(pendingBytes: number, sentAt: number, now: number): void {
+  /**
+   * Takes the acknowledgement of a frame.
+   * @param pendingBytes the unacknowledged bytes just after the frame was sent
+   * @param pendingSince when the link began to transfer those bytes. Most of a large frame may arrive before `sentAt`.
+   */
+  acknowledged(pendingBytes: number, sentAt: number, now: number, pendingSince: number = sentAt): void {
     const delay = Math.max(1, now - sentAt);
     if (pendingBytes < emptyBytes || delay < this.#roundTrip) this.#roundTrip = delay;
     const hasQueued = delay - this.#roundTrip >= targetMilliseconds / 2;
     this.saturatedSince = hasQueued ? Math.min(this.saturatedSince, sentAt) : Infinity;
-    const factor = Math.min(growthFactor, (this.#roundTrip + targetMilliseconds) / delay);
+    const factor = Math.min(growthFactor, (this.#roundTrip + targetMilliseconds) / Math.max(1, now - pendingSince));
     const estimate = Math.floor(pendingBytes * factor);
     if (factor >= 1 && estimate < this.bytes && now - this.#usedAt < unusedMilliseconds) return;
     this.bytes = Math.min(windowBytesMax, Math.max(windowBytesMin, estimate));
