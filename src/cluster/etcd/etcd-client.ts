@@ -96,7 +96,7 @@ function needsToken(error: unknown): error is EtcdError {
 /** How long a rejected login is not repeated. etcd hashes the password for each attempt. */
 const loginPauseMilliseconds = 1000;
 
-/** Minimum time between a failover and the failback, so that a member which fails only some requests does little harm. */
+/** Minimum time from a failover to the failback, which limits the harm of a member that fails only some requests. */
 const failbackMilliseconds = 10_000;
 
 /**
