@@ -49,6 +49,7 @@ export function describeLoss(loss: StoreLoss): string {
   }
   if (loss.kind === "jobs") return `jobs of queue ${quotedName(loss.queue)}: ${loss.count}`;
   const what = contents[spaceName(loss.space)] ?? "internal records";
+  if (loss.kind === "messages") return `${what}: ${loss.isUpperBound === true ? "at most " : ""}${loss.count}`;
   if (loss.kind === "rows") return `${what}: ${loss.count} groups of up to 16 KB`;
   return `${what}: ${loss.isLowerBound === true ? "at least " : ""}${loss.count}`;
 }

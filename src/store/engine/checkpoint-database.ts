@@ -164,9 +164,10 @@ export class CheckpointDatabase {
       const isRead = "snapshot" in call;
       if (!isRead || (this.#update !== null && !this.#database.isTransaction)) this.#rollBack();
       const failure = translated(error);
-      if (isDamage(failure)) this.#totals.discard("corrupt");
+      // Complete totals stay valid, because an unreadable row never changes. The next start and a repair need them.
+      if (isDamage(failure) && call.kind === "recount") this.#totals.discard("corrupt");
       // The retry writes no totals, so they never keep a full disk from deleting data.
-      else if (call.kind === "apply" || call.kind === "finish") this.#totals.discard("invalid");
+      if (!isDamage(failure) && (call.kind === "apply" || call.kind === "finish")) this.#totals.discard("invalid");
       throw failure;
     }
   }

@@ -6,7 +6,7 @@ import { crc32 } from "node:zlib";
 import { KeySpace } from "../events/store-keys.ts";
 import { corruptValue, hasValidChecksum, isCorrupt } from "../events/value-checksum.ts";
 import { checkpointFile } from "./checkpoint-database.ts";
-import { asBuffer, entryEnd, entryHead, EntryList, keyAt, valueAt } from "./entries.ts";
+import { asBuffer, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
 import { nextHeader, readRecords } from "./log-records.ts";
 import { type CheckpointHeader, RunReader } from "./run-reader.ts";
@@ -14,11 +14,15 @@ import { intactEntries, isMessageSpace, runChecksum } from "./runs.ts";
 import { readBlock } from "./segment-files.ts";
 import { type PageRow, readDamagedFile, SqlitePages } from "./sqlite-pages.ts";
 import { openCheckpoint } from "./sqlite.ts";
+import { readTotals } from "./totals-table.ts";
+import { TotalKind, TotalsCursor } from "./totals.ts";
 
 /** A part of a store that could not be read. */
 export type StoreLoss =
   /** Corrupt entries of a key space. A part in which the keys are lost too counts once, and sets `isLowerBound`. */
   | { readonly kind: "entries"; readonly space: number; readonly count: number; readonly isLowerBound?: true }
+  /** Queued messages or bodies, according to the totals. With `isUpperBound`, the log may have deleted some of them. */
+  | { readonly kind: "messages"; readonly space: number; readonly count: number; readonly isUpperBound?: true }
   /** Jobs and dead letters of a work queue, according to its counters. */
   | { readonly kind: "jobs"; readonly queue: string; readonly count: number }
   /** Rows of a key space, each with any number of entries. */
@@ -49,10 +53,22 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
     for (let offset = 0; bytes !== null && offset < bytes.length;) {
       const batches: Buffer[] = [];
       const end = readRecords(bytes, { file, offset }, (batch) => batches.push(batch));
+      for (const batch of batches) markUpperBounds(losses, batch);
       yield* batches;
       const next = nextHeader(bytes, { file, offset: end });
       offset = next < 0 ? bytes.length : next;
       if (offset > end) losses.push({ kind: "log", file: files.pathOf(file), bytes: offset - end });
+    }
+  }
+}
+
+/** The keys of lost messages are unknown, so any later deletion in their key space may refer to a lost message. */
+function markUpperBounds(losses: StoreLoss[], batch: Buffer): void {
+  for (const [index, loss] of losses.entries()) {
+    if (loss.kind !== "messages" || loss.isUpperBound === true) continue;
+    for (let at = 0; at < batch.length; at = entryEnd(batch, at)) {
+      if (batch[at + entryHead] === loss.space && valueLength(batch, at) < 0)
+        losses[index] = { ...loss, isUpperBound: true };
     }
   }
 }
@@ -80,17 +96,43 @@ function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buff
   if (saved.count === 0 && lacksRows()) losses.push({ kind: "checkpoint" });
   else if (header === null) losses.push({ kind: "header" });
   if (saved.count > certain) losses.push({ kind: "deletions", file: path });
+  const parts: StoreLoss[] = [];
   for (const [space, count] of saved.corrupt) {
-    losses.push({ kind: "entries", space, count, ...(saved.uncounted.has(space) && { isLowerBound: true }) });
+    parts.push({ kind: "entries", space, count, ...(saved.uncounted.has(space) && { isLowerBound: true }) });
   }
-  if (header !== null) losses.push(...saved.missing(header));
+  if (header !== null) parts.push(...saved.missing(header));
+  const totals = database && header && saved.count === certain ? orNull(() => readTotals(database, header)) : null;
+  losses.push(...(totals === null ? parts : withMessages(parts, asBuffer(totals), saved.intact)));
   return header;
+}
+
+/** Replaces the corrupt parts of queues and bodies with numbers of messages. @param intact entries by key space */
+function withMessages(
+  parts: readonly StoreLoss[],
+  totals: Buffer,
+  intact: ReadonlyMap<number, number>,
+): readonly StoreLoss[] {
+  const stored = { [KeySpace.queued]: 0, [KeySpace.body]: 0 };
+  for (const total = new TotalsCursor(totals); !total.isDone; total.advance()) {
+    if (total.kind === TotalKind.queue) stored[KeySpace.queued] += total.count;
+    else if (total.kind === TotalKind.body) stored[KeySpace.body] += total.size;
+  }
+  let losses = parts;
+  for (const space of [KeySpace.queued, KeySpace.body]) {
+    const own = parts.filter((loss) => "space" in loss && loss.space === space);
+    const count = stored[space] - (intact.get(space) ?? 0);
+    if (count <= 0 || own.every((loss) => loss.kind === "entries" && loss.isLowerBound !== true)) continue;
+    losses = [...losses.filter((loss) => !own.includes(loss)), { kind: "messages", space, count }];
+  }
+  return losses;
 }
 
 /** Verifies rows, and counts what they have lost. */
 class SavedRuns {
   /** The number of corrupt entries, by key space. */
   readonly corrupt = new Map<number, number>();
+  /** The number of intact entries, by key space. */
+  readonly intact = new Map<number, number>();
   /** The key spaces that have lost an unknown number of entries. */
   readonly uncounted = new Set<number>();
   readonly #folder: string;
@@ -117,7 +159,11 @@ class SavedRuns {
       if (run.omitted > 0) this.corrupt.set(space, (this.corrupt.get(space) ?? 0) + run.omitted);
       if (run.omitted > 0) this.uncounted.add(space);
       // Even in an intact run, a value may have changed before the engine got it.
-      yield intactOf(space === KeySpace.block ? withBlocks(run.entries, this.#folder) : run.entries, this.corrupt);
+      yield intactOf(
+        space === KeySpace.block ? withBlocks(run.entries, this.#folder) : run.entries,
+        this.corrupt,
+        this.intact,
+      );
     }
   }
 
@@ -207,14 +253,16 @@ function withBlocks(pointers: Buffer, folder: string): Buffer {
 /**
  * Leaves out the corrupt entries, except messages, whose readers report the loss.
  * @param corrupt counts all corrupt entries, by key space
+ * @param valid counts the other entries
  */
-export function intactOf(entries: Buffer, corrupt: Map<number, number>): Buffer {
+export function intactOf(entries: Buffer, corrupt: Map<number, number>, valid?: Map<number, number>): Buffer {
   const intact = new EntryList(entries.length);
   for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
     const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
     const space = key[0] as number;
     const isValid = hasValidChecksum(key, value);
-    if (!isValid) corrupt.set(space, (corrupt.get(space) ?? 0) + 1);
+    const counts = isValid ? valid : corrupt;
+    counts?.set(space, (counts.get(space) ?? 0) + 1);
     if (isValid) intact.put(key, value);
     else if (isMessageSpace(space)) intact.put(key, corruptValue(value.length));
   }

@@ -2,10 +2,11 @@
 // row has the totals whose ids are above the previous row's id, up to its own id.
 import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
+import { isDamage } from "../events/damaged.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { asBuffer, compareKey, entryEnd, entryHead } from "./entries.ts";
 import type { CheckpointHeader, RunReader, TotalsHeader } from "./run-reader.ts";
-import { isCorruptPage } from "./sqlite.ts";
+import { isCorruptPage, translated } from "./sqlite.ts";
 import {
   countedKeys,
   InvalidTotals,
@@ -108,6 +109,7 @@ export class TotalsWriter {
     try {
       if (this.isValid && header.totals !== undefined && changes.length > 0) this.#write(changes, header.totals);
     } catch (error) {
+      if (isDamage(translated(error))) this.discard("corrupt");
       if (!(error instanceof InvalidTotals)) throw error;
       this.discard("invalid");
     }

@@ -19,7 +19,11 @@ const entryOverhead = 32;
  */
 export async function readQueue(database: Database, request: QueueRequest, allocate: Allocate): Promise<PackedValues> {
   const { messagesMax, bytesMax } = request;
-  const range = { gte: queuedKey(request.session, request.after + 1), lt: queuedKey(request.session + 1, 0) };
+  // With the bare prefix as its end, the range does not touch the first row of the next queue, which may be unreadable.
+  const range = {
+    gte: queuedKey(request.session, request.after + 1),
+    lt: numberKey(KeySpace.queued, request.session + 1),
+  };
   const pages: Page[] = [];
   for (let next = { ...range, limit: messagesMax, bytesMax }; next.limit > 0 && next.bytesMax > 0;) {
     const page = await database.read(next);
