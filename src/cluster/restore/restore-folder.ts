@@ -13,7 +13,7 @@ const stagingFolder = "restore-unfinished";
 const restoredFile = "RESTORED";
 
 /** What an interrupted {@link commitRestore} can leave behind. Other files are never deleted. */
-const movedEntries = [storeFolder, "db", "RESERVE", membersFolder, restoredFile];
+const movedEntries = [storeFolder, "db", "RESERVE", "RESERVE-purge", membersFolder, restoredFile];
 
 /** The FORMAT file is moved last, so a directory that has one is complete. */
 function isUnfinished(path: string): boolean {

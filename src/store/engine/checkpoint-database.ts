@@ -359,6 +359,7 @@ export class CheckpointDatabase {
       unusedBytes,
       pendingBytes,
       changedRows: this.#writer.changedRows,
+      largestSegmentBytes: segmentBytes > 0 ? this.#segments.largestBytes() : 0,
     };
   }
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, existsSync, readdirSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { diskTest, SmallDisk } from "../../../test/kit/small-disk.ts";
@@ -24,6 +24,11 @@ function open(folder: string, volume = new FolderVolume(folder)): Promise<Engine
 
 function logFilesIn(folder: string): number {
   return readdirSync(folder).filter((name) => name.startsWith("log-")).length;
+}
+
+function logBytesIn(folder: string): number {
+  const logs = readdirSync(folder).filter((name) => name.startsWith("log-"));
+  return logs.reduce((sum, name) => sum + statSync(join(folder, name)).size, 0);
 }
 
 /** Writes to the queues in turn, until the log has 8 files, or 25 batches. Returns the number of messages. */
@@ -100,3 +105,28 @@ for (const limit of ["disk", "quota"]) {
     await engine.close();
   });
 }
+
+diskTest("a log that has grown on a full disk is removed with less free space than its own size", async () => {
+  using disk = new SmallDisk(32);
+  await createStore(disk.path);
+  const spares = Array.from({ length: 24 }, (_, index) => join(disk.path, `spare-${index}`));
+  for (const spare of spares) writeFileSync(spare, Buffer.alloc(330_000));
+  disk.fill();
+  const free = (files: number): void => spares.splice(0, files).forEach((spare) => rmSync(spare));
+  free(1);
+  const engine = await open(disk.path);
+  // Like a purge, each step frees as much as it writes.
+  let count = 0;
+  while (spares.length > 6) {
+    free(1);
+    const batch = new EntryList();
+    while (batch.count < batchSize) batch.put(queuedKey(1, count), Buffer.alloc(300, count++));
+    await engine.write(batch, "later");
+    await idle(engine, 1);
+  }
+  free(6);
+  await idle(engine, 20);
+  assert.equal(logBytesIn(disk.path), 0);
+  await assertComplete(engine, count);
+  await engine.close();
+});

@@ -15,6 +15,8 @@ export interface CheckpointStatus {
   readonly pendingBytes?: number;
   /** The number of separate places at which the last update has written rows. Default: 0. */
   readonly changedRows?: number;
+  /** The size of the largest segment that exists or that a rewrite may create. Default: 0. */
+  readonly largestSegmentBytes?: number;
 }
 
 /** Reads a checkpoint. A page may be empty although the range has further entries. */

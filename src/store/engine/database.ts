@@ -80,6 +80,8 @@ export interface Database extends DatabaseReader {
   maintain(): Promise<void>;
   /** Takes one short step towards rebuilding missing totals. Returns true if another call should follow soon. */
   recountTotals?(): Promise<boolean>;
+  /** Adds the disk space that is reserved for purges to {@link rewriteBytes}. */
+  releasePurgeReserve?(): Promise<void>;
   /** Removes deleted and replaced values from the files now. Later blocks of the stream go to a new segment. */
   scrub(stream: number): Promise<void>;
   close(): Promise<void>;

@@ -5,6 +5,9 @@
 // * The *reserve* is a file that is released when another program has filled the disk. While a checkpoint is deferred,
 //   the *log reserve* adds to it.
 //
+// A purge copies the remaining messages of a segment before it frees that segment. The *purge reserve* is a further file
+// with that space.
+//
 // A quota is not part of the free space that a file system reports, so it is learned from the first write that fails.
 import { isError, systemCode } from "../../base/mod.ts";
 import type { Volume } from "./disk.ts";
@@ -24,6 +27,12 @@ const growthFactor = 3;
 
 /** The log reserve is this part of the log. Checkpoints of its oldest files free the rest of the space they need. */
 const logReserveFactor = 0.6;
+
+/**
+ * The purge reserve exceeds the largest segment by `extra`, for the log and for SQLite. The reserve covers segments up
+ * to that size. Commits wait while the file grows by a step. After a failure, some calls are skipped.
+ */
+const purgeReserve = { extra: 2 * megabyte, step: 16 * megabyte, skippedCalls: 600 } as const;
 
 /** A store that has reached its quota tests at every Nth measurement whether the quota still applies. */
 const quotaTestInterval = 5;
@@ -56,6 +65,9 @@ export class DiskSpace {
   /** The size of the store and the reserve at which a write has failed although the file system had space. */
   #quotaBytes = Infinity;
   #measurementsAtQuota = 0;
+  /** The size of the purge reserve; null until it has been read. */
+  #purgeReserved: number | null = null;
+  #purgeCallsToSkip = 0;
 
   constructor(volume: Volume) {
     this.#volume = volume;
@@ -152,6 +164,30 @@ export class DiskSpace {
     return bytes;
   }
 
+  /** Adapts the purge reserve to the size of the largest segment, as far as the disk has space to spare. */
+  async reserveForPurge(segmentBytes: number, storeBytes: number): Promise<void> {
+    const { extra, step, skippedCalls } = purgeReserve;
+    const wanted = segmentBytes > extra ? Math.ceil(segmentBytes / megabyte) * megabyte + extra : 0;
+    const held = this.#purgeReserved ?? (await this.#resizePurgeReserve());
+    const bytes = Math.min(wanted, held + step);
+    // Segments vary in size, and following each change would wear the disk.
+    if (bytes <= held && bytes >= held / 2) return;
+    if (bytes > held) {
+      const fits = (): boolean => !this.isFull && this.freeBytes - (bytes - held) >= this.headroomBytes * 1.5;
+      if (!fits() || this.#purgeCallsToSkip-- > 0) return;
+      await this.refresh(storeBytes);
+      if (!fits()) return;
+    }
+    this.#purgeCallsToSkip = (await this.#resizePurgeReserve(bytes)) < bytes ? skippedCalls : 0;
+    await this.refresh(storeBytes);
+  }
+
+  /** Returns the number of released bytes. */
+  async releasePurgeReserve(): Promise<number> {
+    const held = this.#purgeReserved ?? (await this.#resizePurgeReserve());
+    return held === 0 ? 0 : held - (await this.#resizePurgeReserve(0));
+  }
+
   /** See {@link Volume.releaseCommitReserves}. */
   async releaseCommitReserves(): Promise<boolean> {
     return (await this.#volume.releaseCommitReserves?.()) === true;
@@ -167,7 +203,8 @@ export class DiskSpace {
     const reserved = await this.#volume.reserved();
     const isQuota = storeBytes !== null && (await this.#volume.free()) > this.headroomBytes;
     await this.#resizeLogReserve();
-    const released = reserved + (await this.releaseLogReserve());
+    // The purge reserve is the last resort, because the other program may take the released space too.
+    const released = reserved + (await this.releaseLogReserve()) || (await this.releasePurgeReserve());
     if (isQuota) this.#quotaBytes = storeBytes + released;
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved);
     await this.releaseCommitReserves();
@@ -200,6 +237,15 @@ export class DiskSpace {
   /** Without a size, only reads the current size. */
   async #resizeLogReserve(bytes?: number): Promise<void> {
     this.logReserveBytes = (await this.#volume.logReserve?.(bytes)) ?? 0;
+  }
+
+  /** Returns the resulting size. Without a size, only reads the current size. */
+  async #resizePurgeReserve(bytes?: number): Promise<number> {
+    const size = (await this.#volume.purgeReserve?.(bytes)) ?? 0;
+    // The known quota is the part that this file leaves.
+    this.#quotaBytes += (this.#purgeReserved ?? size) - size;
+    this.#purgeReserved = size;
+    return size;
   }
 
   async #resize(bytes: number): Promise<void> {

@@ -38,6 +38,8 @@ export interface Volume {
   reserve(bytes: number): Promise<void>;
   /** Returns the size of a second reserve, after changing it like {@link reserve} if a size is given. */
   logReserve?(bytes?: number): Promise<number>;
+  /** Like {@link logReserve}, for the reserve of purges. */
+  purgeReserve?(bytes?: number): Promise<number>;
   /** Frees the space that shards have reserved for large commits. Returns false if there was none. Never rejects. */
   releaseCommitReserves?(): Promise<boolean>;
 }

@@ -94,7 +94,7 @@ for (const seed of [1, 2]) {
 }
 
 function filesIn(folder: string): Map<string, number> {
-  const names = readdirSync(folder).filter((name) => name !== "RESERVE");
+  const names = readdirSync(folder).filter((name) => !name.startsWith("RESERVE"));
   return new Map(names.map((name) => [name, statSync(join(folder, name)).size]));
 }
 

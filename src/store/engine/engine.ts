@@ -57,6 +57,9 @@ const pageFactor = 1.4;
 /** Less garbage is not worth the disk wear of removing it. */
 const garbageBytesMin = 512 * 1024;
 
+/** On a full disk, a log file ends once it has this many bytes of values, if as much space is free. */
+const splitBytes = 256 * 1024;
+
 /** Deleted data is removed after a second without writes, or after this many seconds. */
 const garbageSecondsMax = 60;
 
@@ -129,6 +132,7 @@ export class Engine implements Database {
     const engine = new Engine(parts, log, layers);
     engine.lostBytes = contents.interrupted?.lostBytes ?? 0;
     await parts.space.measure(engine.bytes);
+    await engine.#reserveForPurge();
     return engine;
   }
 
@@ -242,7 +246,20 @@ export class Engine implements Database {
     }
     if (this.#space.logReserveBytes > 0 || this.#deferral.wasDeferred)
       await this.#writes.run(() => this.#endDeferral());
+    await this.#writes.run(() => this.#reserveForPurge());
     if (this.#background.phase === "idle") await this.#beginDueWork(isQuiet);
+  }
+
+  async #reserveForPurge(): Promise<void> {
+    if (this.#closing !== null) return;
+    await this.#space.reserveForPurge(this.#checkpoint.status.largestSegmentBytes ?? 0, this.bytes);
+  }
+
+  releasePurgeReserve(): Promise<void> {
+    return this.#writes.run(async () => {
+      if (this.#closing === null && (await this.#space.releasePurgeReserve()) > 0)
+        await this.#space.refresh(this.bytes);
+    });
   }
 
   async #beginDueWork(isQuiet: boolean): Promise<void> {
@@ -388,8 +405,8 @@ export class Engine implements Database {
     const changes = fits ? "all" : "deletions";
     try {
       // A checkpoint may become durable in parts, so the log must have all of its changes first. Only an attempt that
-      // is likely to succeed starts a new file. Replaying the current file after the checkpoint is harmless.
-      if (fits && this.#failure === null) await this.#log.rotate();
+      // is likely to succeed, or a large file, starts a new file. Replaying the current file afterwards is harmless.
+      if (fits ? this.#failure === null : this.#shouldSplitLog()) await this.#log.rotate();
       else await this.#log.append(Buffer.alloc(0), "now");
     } catch (error) {
       return this.#noteFailure(error);
@@ -403,6 +420,12 @@ export class Engine implements Database {
     const firstLog = keptLog ?? this.#log.file;
     const options = { firstLog, changes, isCancelled, onProgress, transactionBytes: this.#transactionBytes } as const;
     this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, options, unused) };
+  }
+
+  /** Values leave the log a file at a time, so a file that grows while they do not fit might never fit again. */
+  #shouldSplitLog(): boolean {
+    const [bytes = 0] = valueBytesByFile(this.#table, this.#log.file, this.#log.file);
+    return Math.min(bytes, this.#space.freeBytes) >= splitBytes;
   }
 
   /** Returns null if all values fit. Values that do not fit would use up the space for further deletions. */

@@ -150,8 +150,16 @@ export class FolderVolume implements Volume {
     return resize(this.#file, bytes);
   }
 
-  async logReserve(bytes?: number): Promise<number> {
-    const path = `${this.#file}-log`;
+  logReserve(bytes?: number): Promise<number> {
+    return this.#namedReserve("log", bytes);
+  }
+
+  purgeReserve(bytes?: number): Promise<number> {
+    return this.#namedReserve("purge", bytes);
+  }
+
+  async #namedReserve(name: string, bytes?: number): Promise<number> {
+    const path = `${this.#file}-${name}`;
     if (bytes !== undefined) await resize(path, bytes);
     return sizeOf(path);
   }

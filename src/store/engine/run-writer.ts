@@ -94,7 +94,8 @@ export class RunWriter {
       const kept = old;
       while (old < stored.length && compareEntries(stored, old, changes, at) < 0) old = entryEnd(stored, old);
       if (old > kept) merged.copy(stored, kept, old);
-      if (old < stored.length && compareEntries(stored, old, changes, at) === 0) {
+      const replaces = old < stored.length && compareEntries(stored, old, changes, at) === 0;
+      if (replaces) {
         if (isBlock) this.#segments.release(keyAt(stored, old), valueAt(stored, old));
         this.#totals.count(stored, old, -1);
         old = entryEnd(stored, old);
@@ -104,7 +105,10 @@ export class RunWriter {
       isChanged = true;
       this.#totals.count(changes, at, 1);
       if (!isBlock) merged.copy(changes, at, entryEnd(changes, at));
-      else merged.put(keyAt(changes, at), this.#segments.append(keyAt(changes, at), valueAt(changes, at), header));
+      else {
+        const key = keyAt(changes, at);
+        merged.put(key, this.#segments.append(key, valueAt(changes, at), header, replaces ? "rewritten" : "new"));
+      }
     }
     merged.copy(stored, old, stored.length);
     return isChanged;

@@ -44,3 +44,17 @@ test("a read error other than a bad sector is reported, and does not count as a 
   mkdirSync(join(folder.path, firstSegment));
   assert.throws(read, { code: "EISDIR" });
 });
+
+test("a rewrite shares its segments neither with new blocks nor with the next rewrite", () => {
+  using folder = testFolder();
+  using database = new DatabaseSync(":memory:");
+  database.exec(segmentsSchema);
+  const writer = new SegmentWriter(folder.path, database);
+  const totals = { nextSegment: 1, segmentBytes: 0 };
+  const segments = [1, 8, 2, 9, 1].map((offset) => {
+    const key = Buffer.of(KeySpace.block, 0, 0, 0, 1, offset);
+    return writer.append(key, Buffer.from("block"), totals, offset < 8 ? "rewritten" : "new").readUInt32BE(1);
+  });
+  writer.sync();
+  assert.deepEqual(segments, [1, 2, 1, 2, 3]);
+});

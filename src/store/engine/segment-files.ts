@@ -11,6 +11,8 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { syncDirectorySync } from "../../base/mod.ts";
 import { openIfIntact, sealValue } from "../events/value-checksum.ts";
 import type { Entry } from "./database.ts";
+import { ownCopy } from "./entries.ts";
+import { isCorruptPage } from "./sqlite.ts";
 
 const pointerTag = 0x42;
 const pointerBytes = 13;
@@ -36,12 +38,20 @@ export interface SegmentTotals {
   segmentBytes: number;
 }
 
+/**
+ * New and rewritten blocks go to separate segments, so that each segment has consecutive blocks. Otherwise a few new
+ * blocks would keep every segment from being deleted until the end of the next purge.
+ */
+const origins = ["new", "rewritten"] as const;
+type BlockOrigin = (typeof origins)[number];
+
 /** A segment that is being appended to. */
 interface OpenSegment {
   readonly id: number;
   bytesMax: number;
   bytes: number;
   committedBytes: number;
+  lastKey: Buffer;
 }
 
 /**
@@ -79,9 +89,11 @@ export function readBlock(
 /** Writes and deletes segments, as part of the transactions of the checkpoint database. */
 export class SegmentWriter {
   readonly #folder: string;
-  readonly #sql: Readonly<Record<"insert" | "grow" | "count" | "reset" | "size" | "unused" | "delete", StatementSync>>;
-  /** By stream. */
-  readonly #open = new Map<number, OpenSegment>();
+  readonly #sql: Readonly<
+    Record<"insert" | "grow" | "count" | "reset" | "size" | "largest" | "unused" | "delete", StatementSync>
+  >;
+  /** By stream and origin. */
+  readonly #open = new Map<`${number} ${BlockOrigin}`, OpenSegment>();
   /** The descriptors of the files with unsynced blocks, by segment. */
   readonly #unsynced = new Map<number, number>();
   #hasNewFiles = false;
@@ -94,14 +106,18 @@ export class SegmentWriter {
       count: database.prepare("UPDATE segments SET blocks = blocks + ? WHERE id = ?"),
       reset: database.prepare("UPDATE segments SET blocks = 0 WHERE stream = ?"),
       size: database.prepare("SELECT total(bytes) AS bytes FROM segments WHERE stream = ?"),
+      largest: database.prepare(
+        "SELECT max(max(bytes), min(sum(bytes) / ?, ?)) AS size FROM segments GROUP BY stream ORDER BY size DESC LIMIT 1",
+      ),
       unused: database.prepare("SELECT id, stream, bytes FROM segments WHERE blocks = 0"),
       delete: database.prepare("DELETE FROM segments WHERE id = ?"),
     };
   }
 
   /** Appends a block to its stream's segment. Returns the pointer, which is valid until the next call. */
-  append(key: Buffer, block: Buffer, totals: SegmentTotals): Buffer {
-    const segment = this.#segmentOf(key.readUInt32BE(1), totals);
+  append(key: Buffer, block: Buffer, totals: SegmentTotals, origin: BlockOrigin = "new"): Buffer {
+    const segment = this.#segmentOf(key, origin, totals);
+    segment.lastKey = ownCopy(key);
     const file = this.#descriptorOf(segment);
     for (let done = 0; done < block.length;) {
       done += writeSync(file, block, done, block.length - done, segment.bytes + done);
@@ -118,8 +134,10 @@ export class SegmentWriter {
 
   /** Makes the next block of a stream begin a new segment. */
   close(stream: number): void {
-    const segment = this.#open.get(stream);
-    if (segment !== undefined) segment.bytesMax = 0;
+    for (const origin of origins) {
+      const segment = this.#open.get(`${stream} ${origin}`);
+      if (segment !== undefined) segment.bytesMax = 0;
+    }
   }
 
   /** Notes that a stored pointer is being deleted. */
@@ -173,7 +191,9 @@ export class SegmentWriter {
   removeUnused(totals: SegmentTotals): boolean {
     const unused = this.#sql.unused.all() as { id: number; stream: number; bytes: number }[];
     for (const { id, stream } of unused) {
-      if (this.#open.get(stream)?.id === id) this.#open.delete(stream);
+      for (const origin of origins) {
+        if (this.#open.get(`${stream} ${origin}`)?.id === id) this.#open.delete(`${stream} ${origin}`);
+      }
       rmSync(pathOf(this.#folder, id), { force: true });
     }
     for (const { id, bytes } of unused) {
@@ -188,14 +208,28 @@ export class SegmentWriter {
     return (this.#sql.unused.all() as { bytes: number }[]).reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  #segmentOf(stream: number, totals: SegmentTotals): OpenSegment {
-    const current = this.#open.get(stream);
-    if (current !== undefined && current.bytes < current.bytesMax) return current;
+  /** Returns the size of the largest segment that exists or that a rewrite may create; 0 if it is unknown. */
+  largestBytes(): number {
+    try {
+      // During a rewrite, a stream is larger by one segment.
+      return Number(this.#sql.largest.get(segmentBytes.divisor - 1, segmentBytes.most)?.["size"] ?? 0);
+    } catch (error) {
+      // Readers do not need this table, so the store still opens.
+      if (isCorruptPage(error)) return 0;
+      throw error;
+    }
+  }
+
+  #segmentOf(key: Buffer, origin: BlockOrigin, totals: SegmentTotals): OpenSegment {
+    const stream = key.readUInt32BE(1);
+    const current = this.#open.get(`${stream} ${origin}`);
+    // A lower key belongs to the next rewrite of the stream.
+    if (current !== undefined && current.bytes < current.bytesMax && key.compare(current.lastKey) >= 0) return current;
     const { bytes } = this.#sql.size.get(stream) as { bytes: number };
     const bytesMax = Math.min(segmentBytes.most, Math.max(segmentBytes.least, bytes / segmentBytes.divisor));
-    const segment = { id: totals.nextSegment++, bytesMax, bytes: 0, committedBytes: 0 };
+    const segment = { id: totals.nextSegment++, bytesMax, bytes: 0, committedBytes: 0, lastKey: key };
     this.#sql.insert.run(segment.id, stream);
-    this.#open.set(stream, segment);
+    this.#open.set(`${stream} ${origin}`, segment);
     return segment;
   }
 
