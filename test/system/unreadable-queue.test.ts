@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describeLoss, exportLines, repairFolder } from "../../src/archive/mod.ts";
-import { pageBytes } from "../../src/store/engine/sqlite.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { collect } from "../kit/collect.ts";
 import { RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
@@ -12,6 +11,7 @@ import { persistent } from "./persistent.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
+const pageBytes = 4096;
 const count = 100;
 const payloadOf = (clientId: string, number: number): Buffer =>
   Buffer.alloc(clientId === "large" ? 90_000 : 1000, `${clientId} ${number},`);

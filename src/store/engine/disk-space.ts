@@ -5,8 +5,8 @@
 // * The *reserve* is a file that is released when another program has filled the disk. While a checkpoint is deferred,
 //   the *log reserve* adds to it.
 //
-// A purge copies the remaining messages of a segment before it frees that segment. The *purge reserve* is a further file
-// with that space.
+// A purge copies the remaining messages of a segment before it frees that segment. The *purge reserve* is a further
+// file with that space.
 //
 // A quota is not part of the free space that a file system reports, so it is learned from the first write that fails.
 import { isError, systemCode } from "../../base/mod.ts";
