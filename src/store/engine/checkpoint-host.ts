@@ -251,6 +251,9 @@ export class CheckpointHost implements Checkpoint {
       return result as CheckpointResults[Call["kind"]];
     } finally {
       if (--this.#callsInFlight === 0) worker.unref();
+      // Node.js handles up to 1,000 messages of a port in one turn, including the results of calls made in that turn.
+      // That takes seconds during a full garbage collection, where every new buffer costs a step of marking.
+      await nextTurn();
     }
   }
 
