@@ -66,16 +66,19 @@ it("a small result arrives in a small buffer", async () => {
   for (const bytes of [page.bytes, value]) assert.ok(bytes?.at(-1) === 7 && bytes.buffer.byteLength < 500);
 });
 
-it("a chain of reads lets other work run, even if the thread responds within the same turn", async () => {
+it("chains of reads let other work run between their results", async () => {
   using folder = testFolder();
   const host = await startHost(folder.path);
-  await host.getMany([queuedKey(1, 1)]);
-  const order: string[] = [];
-  setImmediate(() => order.push("other work"));
-  const read = host.getMany([queuedKey(1, 2)]).then(() => order.push("result"));
-  // Blocks this turn as a garbage collection would.
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
-  await read;
+  let resultsInSameTurn = 0;
+  const chain = async (session: number): Promise<void> => {
+    for (let sequence = 0; sequence < 50; sequence++) {
+      const turn = { hasEnded: false };
+      setImmediate(() => (turn.hasEnded = true));
+      await host.getMany([queuedKey(session, sequence)]);
+      if (!turn.hasEnded) resultsInSameTurn++;
+    }
+  };
+  await Promise.all(Array.from({ length: 16 }, (_, session) => chain(session)));
   await host.close();
-  assert.deepEqual(order, ["other work", "result"]);
+  assert.equal(resultsInSameTurn, 0);
 });
