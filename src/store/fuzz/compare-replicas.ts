@@ -32,22 +32,30 @@ export function differencesOf(stored: readonly Entries[]): string[] {
   });
 }
 
-/** Replaces the blocks of each compacted stream with its remaining records, because replicas rewrite at other times. */
+/**
+ * Replaces the blocks of each compacted or purged stream with its remaining records, because replicas rewrite at other
+ * times, and then merge other blocks.
+ */
 function withoutSuperseded(entries: Entries): Entries {
   const result = new Map(entries);
   for (const text of entries.keys()) {
     if (text.charCodeAt(0) !== KeySpace.destination) continue;
     const id = Buffer.from(text, "latin1").readUInt32BE(1);
     const limit = limitPerTopic(entries, id);
-    if (limit === undefined) continue;
-    result.delete(trimmedKey(id).toString("latin1"));
+    if (limit === undefined && !hasGaps(entries, id)) continue;
+    if (limit !== undefined) result.delete(trimmedKey(id).toString("latin1"));
     for (const records of Map.groupBy(takeRecords(result, id), topicKeyOf).values()) {
-      for (const { offset, bytes } of records.slice(-limit)) {
+      for (const { offset, bytes } of records.slice(-(limit ?? Infinity))) {
         result.set(offsetKey(KeySpace.block, id, offset).toString("latin1"), bytes);
       }
     }
   }
   return result;
+}
+
+function hasGaps(entries: Entries, id: number): boolean {
+  const offsets = takeRecords(new Map(entries), id).map(({ offset }) => offset);
+  return offsets.some((offset, index) => offset !== (offsets[0] as number) + index);
 }
 
 function limitPerTopic(entries: Entries, id: number): number | undefined {

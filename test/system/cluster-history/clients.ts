@@ -11,13 +11,24 @@ export interface Endpoint {
 /** PUBCOMP's reason code for a message that is done with: MQTT.js takes it for a failure. */
 const packetIdentifierNotFound = 0x92;
 
+/** How long a client waits for CONNACK if the links have no delay. */
+const connackMilliseconds = 5000;
+
+/** A handoff and its CONNACK take three commits. Each can wait for another, and a commit is two round trips. */
+const roundTripsPerHandoff = 20;
+
 const lasting: IClientOptions = {
   protocolVersion: 5,
   clean: false,
   properties: { sessionExpiryInterval: 3600 },
   keepalive: 2,
-  connectTimeout: 5000,
+  connectTimeout: connackMilliseconds,
 };
+
+/** Adapts the timeout of later connections to the round trip between the nodes. */
+export function allowForRoundTrip(milliseconds: number): void {
+  lasting.connectTimeout = connackMilliseconds + roundTripsPerHandoff * milliseconds;
+}
 
 /** A client that goes on at the next node, with its session, wherever it is let down. */
 export function wanderer(endpoints: readonly Endpoint[], clientId: string): MqttClient {
@@ -25,6 +36,7 @@ export function wanderer(endpoints: readonly Endpoint[], clientId: string): Mqtt
   // With `resubscribe`, MQTT.js reports success for a repeated subscription without sending it.
   const again = { reconnectPeriod: 100, reconnectOnConnackError: true, resubscribe: false };
   const client = connect({ ...lasting, ...again, servers, clientId });
+  client.on("reconnect", () => Object.assign(client.options, { connectTimeout: lasting.connectTimeout }));
   // Nodes end, hang and refuse here.
   client.on("error", () => {});
   return client;

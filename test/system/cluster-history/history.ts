@@ -59,7 +59,7 @@ export class History {
     this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
     this.#streams = new StreamCheck(endpoints, this.#changes);
-    world.purge = (machine) => this.#streams.purge(world.machines.dataOf(machine));
+    world.purge = (machine) => this.#streams.purge(world.machines, machine);
     const entries = world.balancer === undefined ? endpoints : [world.balancer];
     const client = (name: string): MqttClient => wanderer(shuffled(entries, world.random), name);
     this.#receivers = ["one", "two"].map((name) => ({ client: client(name), judge: new Judge(name) }));
@@ -150,6 +150,7 @@ export class History {
     // Last, because a member that resumes can still revoke leases, and a node takes time to notice that.
     await healthy?.finish();
     if (healthy !== null) this.#endPhase("healthy clients");
+    this.#streams.resume();
     for (const publisher of this.#publishers) publisher.resume();
   }
 

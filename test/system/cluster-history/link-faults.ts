@@ -1,6 +1,7 @@
 // Faults of links that keep working: delay, limited bandwidth, and stalls that are shorter than the lease.
 import { systemClock } from "../../../src/base/mod.ts";
 import type { ShapedLinks } from "../../kit/shaped-links.ts";
+import { allowForRoundTrip } from "./clients.ts";
 import type { Fault, World } from "./faults.ts";
 
 const isPossible = ({ links }: World): boolean => links !== undefined;
@@ -12,7 +13,11 @@ function shaped(what: string, shape: Parameters<ShapedLinks["shape"]>[0]): Fault
     hasLargeMessage: true,
     strike({ links }) {
       links?.shape(shape);
-      return Promise.resolve(() => links?.shape({}));
+      allowForRoundTrip(shape.roundTripMilliseconds ?? 0);
+      return Promise.resolve(() => {
+        links?.shape({});
+        allowForRoundTrip(0);
+      });
     },
   };
 }

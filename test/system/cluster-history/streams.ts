@@ -2,6 +2,7 @@
 import { systemClock, type Timer } from "../../../src/base/mod.ts";
 import type { ConfigSettings } from "../../../src/config/mod.ts";
 import { akasaMain } from "../../kit/akasa-main.ts";
+import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 import { run } from "../../kit/mod.ts";
 import type { Changes } from "./changes.ts";
 import type { Endpoint, Publisher } from "./clients.ts";
@@ -77,8 +78,13 @@ export class StreamCheck {
     if (faults.length > 0) throw new Error(faults.slice(0, 10).join("\n"));
   }
 
-  /** Purges one key of the keyed stream, through the node with this data directory. */
-  async purge(dataDirectory: string): Promise<void> {
+  /** Continues the keyed workload, which {@link check} has stopped. */
+  resume(): void {
+    this.#keyed.resume();
+  }
+
+  /** Purges one key of the keyed stream, with a command on this machine. */
+  async purge(machines: ClusterMachines, machine: number): Promise<void> {
     const keyed = this.#keyed;
     keyed.drain();
     await this.#changes.until(
@@ -86,9 +92,15 @@ export class StreamCheck {
       () => `each key is finished before a purge (${keyed.progress})`,
     );
     const argv = [akasaMain, "streams", "purge", keyedPurge.name, "--filter", keyedPurge.filter, "--yes"];
-    const attempt = async (): Promise<true | null> =>
-      (await run(process.execPath, [...argv, "--data-dir", dataDirectory]).finished).exitCode === 0 || null;
-    await this.#changes.attempts(attempt, () => "a purge succeeds");
+    const command = [process.execPath, ...argv, "--data-dir", machines.dataOf(machine)];
+    const [program = "", ...args] = machines.site.at(machine, command);
+    let lastErrors = "";
+    const attempt = async (): Promise<true | null> => {
+      const { exitCode, errors } = await run(program, args).finished;
+      lastErrors = errors;
+      return exitCode === 0 || null;
+    };
+    await this.#changes.attempts(attempt, () => `a purge succeeds (${lastErrors.trim()})`);
     keyed.purged();
     keyed.resume();
   }
@@ -154,9 +166,7 @@ export class StreamCheck {
       this.#stationary.delete(replay);
       replay.cut();
     }
-    const faults = pairs.flatMap((pair) => keyed.faultsOf(pair));
-    keyed.resume();
-    return faults;
+    return pairs.flatMap((pair) => keyed.faultsOf(pair));
   }
 
   async #checkJobs(jobs: number): Promise<void> {
