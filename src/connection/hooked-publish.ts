@@ -75,7 +75,7 @@ function checkAndFinish(
   const needsCheck =
     connection.context.settings.checksRewrittenTopics && isPublished && message.routedTopic !== topic.name;
   const refusal = needsCheck ? authorizeTarget(connection, rightOf(message)) : null;
-  const reachable = isPublished ? waitForLinks(connection, origin, message, topic) : null;
+  const reachable = isPublished ? waitForLinks(connection, origin, message, topic, verdict) : null;
   if (!(refusal instanceof Promise) && reachable === null) {
     finish(connection, session, origin, message, topic, refusal ?? verdict);
     return null;
@@ -98,12 +98,15 @@ function waitForLinks(
   { qos }: PublishOrigin,
   message: HookMessage,
   topic: Topic,
+  verdict: PublishVerdict,
 ): Promise<void> | null {
   const { claims, router } = context.dependencies;
   if (claims === null) return null;
   const { routedTopic } = message;
   const target = routedTopic === topic.name ? topic : router.topics.findName(routedTopic);
-  if (!claims.mustPace(message, message.payloadBytes, target)) return qos > 0 ? claims.reachable(target) : null;
+  // A delayed message is paced when it is due.
+  const mustPace = verdict?.kind !== "delayed" && claims.mustPace(message, message.payloadBytes, target);
+  if (!mustPace) return qos > 0 ? claims.reachable(target) : null;
   message.keep();
   return claims.pace(message.result(), target);
 }

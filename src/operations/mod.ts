@@ -6,7 +6,7 @@ export type { ClientFilter, ClientReport, ClientsArgs, ClientArgs } from "./clie
 export { deliveryCauses, requestCauses, requestRemarks } from "./explain-causes.ts";
 export type { RequestExplanation } from "./explain-request.ts";
 export { isCursor, type Page, pageItemsMax, type PageArgs } from "./pages.ts";
-export { publishInOrder } from "./publish.ts";
+export { type InOrderOptions, publishInOrder } from "./publish.ts";
 export { type ShardCalls, ShardOperations } from "./shard-operations.ts";
 export { type ClientFilterArgs, subscribeEntry } from "./client-actions.ts";
 export type {

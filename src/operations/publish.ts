@@ -61,49 +61,82 @@ interface TenantLimited {
   readonly onTenantLimit?: () => void;
 }
 
+/** Options of {@link publishInOrder}. */
+export interface InOrderOptions<Message> {
+  /** Returns true for a message that full queues must accept beyond their limits. */
+  readonly mustTake?: (message: Message) => boolean;
+  /** The total time that the messages may wait for full links. The rest is then sent unpaced. Default 0. */
+  readonly paceMillisecondsMax?: number;
+}
+
 /**
  * Publishes messages from the server in order, and stops at the first refusal so that later messages cannot overtake
  * it. Resolves with the number of accepted messages once they are committed at their durability levels.
  * @param onImpossible called for an invalid message, which counts as accepted
- * @param mustTake returns true for a message that full queues must accept beyond their limits
  */
-export function publishInOrder<Message extends OutgoingMessage>(
+export async function publishInOrder<Message extends OutgoingMessage>(
   shard: OperationShard,
   messages: readonly Message[],
   onImpossible: (message: Message, reason: string) => void,
-  mustTake: (message: Message) => boolean = () => false,
+  { mustTake, paceMillisecondsMax = 0 }: InOrderOptions<Message> = {},
 ): Promise<number> {
-  const { router, dispatcher, turn, journal, claims } = shard.context.dependencies;
-  const isTaken = (message: Message): boolean => {
-    try {
-      const topic = router.topics.findName(routedTopicOf(message));
-      const limit = limitOf(router, topic);
-      if (limit !== null) throw new TypeError(`not a topic name: ${limit}`);
-      if (isBeingDeleted(shard, message)) throw new TypeError("the tenant is being deleted");
-      const whenFull = mustTake(message) ? "take" : "refuse";
-      const publication = publicationOf(message, topic, turn.now, dispatcher);
-      if (publication.qos > 0 && whenFull === "refuse" && (claims?.reachable(topic) ?? null) !== null) return false;
-      const outcome = dispatcher.publish(publication, topic, whenFull);
-      if (reports.has(outcome)) return true;
-      const { onTenantLimit } = message as TenantLimited;
-      if (onTenantLimit === undefined || !dispatcher.isTenantLimit(outcome, publication, topic)) return false;
-      onTenantLimit();
-      return true;
-    } catch (error) {
-      if (!(error instanceof TypeError)) throw error;
-      onImpossible(message, error.message);
-      return true;
+  const { router, journal, claims, loop } = shard.context.dependencies;
+  const pacesUntil = loop.now() + paceMillisecondsMax;
+  let taken = 0;
+  let pacedIndex = -1;
+  /** Resolves with the next message if it has to wait for a link. */
+  const publishSome = async (): Promise<Publication | null> => {
+    journal.begin();
+    const hasTime = loop.now() < pacesUntil;
+    let result: boolean | Publication = true;
+    while (result === true && taken < messages.length) {
+      const message = messages[taken] as Message;
+      try {
+        const whenFull = mustTake?.(message) === true ? "take" : "refuse";
+        result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex });
+      } catch (error) {
+        if (!(error instanceof TypeError)) throw error;
+        onImpossible(message, error.message);
+      }
+      if (result === true) taken++;
     }
+    if (journal.ticket > journal.committed) await shard.safe();
+    return typeof result === "boolean" ? null : result;
   };
-  return whenShardsReady(shard, 0, () =>
-    shard.act(0, async () => {
-      journal.begin();
-      let taken = 0;
-      while (taken < messages.length && isTaken(messages[taken] as Message)) taken++;
-      if (journal.ticket > journal.committed) await shard.safe();
-      return taken;
-    }),
-  );
+  for (;;) {
+    const committed = taken;
+    const waiting = await whenShardsReady(shard, undefined, () => shard.act(undefined, publishSome));
+    if (waiting === undefined) return committed;
+    if (waiting === null || claims === null) return taken;
+    pacedIndex = taken;
+    const room = claims.pace(waiting, router.topics.findName(waiting.topic.name));
+    await isInTime(room, loop, Math.max(0, pacesUntil - loop.now()));
+  }
+}
+
+/**
+ * Returns true if the message is accepted, false if it is refused, and its publication if it has to wait for a link.
+ * @throws TypeError if the message is invalid
+ */
+function offer(
+  shard: OperationShard,
+  message: OutgoingMessage & TenantLimited,
+  { whenFull, mayWait }: { readonly whenFull: "take" | "refuse"; readonly mayWait: boolean },
+): boolean | Publication {
+  const { router, dispatcher, turn, claims } = shard.context.dependencies;
+  const topic = router.topics.findName(routedTopicOf(message));
+  const limit = limitOf(router, topic);
+  if (limit !== null) throw new TypeError(`not a topic name: ${limit}`);
+  if (isBeingDeleted(shard, message)) throw new TypeError("the tenant is being deleted");
+  const publication = publicationOf(message, topic, turn.now, dispatcher);
+  if (publication.qos > 0 && whenFull === "refuse" && (claims?.reachable(topic) ?? null) !== null) return false;
+  if (mayWait && claims?.mustPace(publication, publication.payload.length, topic) === true) return publication;
+  const outcome = dispatcher.publish(publication, topic, whenFull);
+  if (reports.has(outcome)) return true;
+  const { onTenantLimit } = message;
+  if (onTenantLimit === undefined || !dispatcher.isTenantLimit(outcome, publication, topic)) return false;
+  onTenantLimit();
+  return true;
 }
 
 function isBeingDeleted({ context }: OperationShard, { tenant }: OutgoingMessage): boolean {
@@ -122,13 +155,13 @@ async function whenShardsReady<Result>(
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
   const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
-  return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
+  return ready === null || (await isInTime(ready, loop, shardsReadyTimeoutMilliseconds)) ? run() : otherwise;
 }
 
 /** Returns false on timeout. */
-async function isInTime(ready: Promise<void>, loop: Loop): Promise<boolean> {
+async function isInTime(ready: Promise<void>, loop: Loop, milliseconds: number): Promise<boolean> {
   const timeout = Promise.withResolvers<boolean>();
-  const timer = loop.after(shardsReadyTimeoutMilliseconds, () => timeout.resolve(false));
+  const timer = loop.after(milliseconds, () => timeout.resolve(false));
   const isReady = await Promise.race([ready.then(() => true), timeout.promise]);
   timer.cancel();
   return isReady;

@@ -3,6 +3,7 @@ import type { HookRunner } from "../hooks/mod.ts";
 import { tenantOf } from "../protocol/mod.ts";
 import type { Router, Topic } from "../router/mod.ts";
 import { admissionBytes, type Journal, type Publication, type StoredDelayed } from "../store/mod.ts";
+import type { SessionClaims } from "./claims.ts";
 import { type DelayedMessage, DelayedQueue } from "./delayed-queue.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
@@ -22,6 +23,8 @@ export interface DelayedDependencies {
   readonly hooks: HookRunner;
   readonly loop: Loop;
   readonly settings: Pick<SessionSettings, "tenants">;
+  /** Returns null in a broker with one shard. */
+  readonly pacing: () => Pick<SessionClaims, "mustPace" | "pace"> | null;
 }
 
 /** Limits on delayed messages. Tenants share them as `shareLeft` describes. */
@@ -71,7 +74,7 @@ export class DelayedMessages implements WheelEntry {
   readonly #queue = new DelayedQueue();
   readonly #withoutTenant = { delayedMessages: 0, delayedBytes: 0 };
   #guard: DelayGuard | null = null;
-  /** Due messages that have left the queue until their sender is checked. */
+  /** Due messages that have left the queue until their sender is checked, and their links have room. */
   readonly #checking = new Set<DelayedMessage>();
   /** The last pending check of each publisher. Its later messages wait behind that check; other publishers do not. */
   readonly #lastChecks = new Map<string, Promise<void>>();
@@ -89,7 +92,7 @@ export class DelayedMessages implements WheelEntry {
   /** Number of messages that are in memory only, and are lost when the process stops. */
   get unstored(): number {
     let count = 0;
-    for (const { stored } of this.#queue.values()) if (stored === null) count++;
+    for (const { stored } of [...this.#queue.values(), ...this.#checking]) if (stored === null) count++;
     return count;
   }
 
@@ -135,9 +138,9 @@ export class DelayedMessages implements WheelEntry {
       dropMessage(this.#dependencies, DropReason.denied, null, publication);
   }
 
-  /** The messages that wait for their time. */
+  /** The messages that are not published yet. */
   publications(): Publication[] {
-    return Array.from(this.#queue.values(), ({ publication }) => publication);
+    return [...this.#queue.values(), ...this.#checking].map(({ publication }) => publication);
   }
 
   #remove(matches: (message: Publication) => boolean): DelayedMessage[] {
@@ -222,11 +225,15 @@ export class DelayedMessages implements WheelEntry {
 
   /** Returns null if the message has to wait. It then returns to the queue with the result. */
   #checkSender(message: DelayedMessage): boolean | null {
-    const { publisherId } = message.publication;
-    const result = this.#guard?.allows(message.publication) ?? true;
+    const { publication } = message;
+    const { publisherId } = publication;
+    const result = this.#guard?.allows(publication) ?? true;
     const earlier = this.#lastChecks.get(publisherId);
-    if (typeof result === "boolean" && earlier === undefined) return result;
-    const check = Promise.all([result, earlier]).then(([isAllowed]) => {
+    if (typeof result === "boolean" && earlier === undefined && !this.#mustPace(publication)) return result;
+    const check = Promise.all([result, earlier]).then(async ([isAllowed]) => {
+      const { pacing, router } = this.#dependencies;
+      if (isAllowed && this.#mustPace(publication))
+        await pacing()?.pace(publication, router.topics.findName(publication.topic.name));
       if (this.#lastChecks.get(publisherId) === check) this.#lastChecks.delete(publisherId);
       if (this.#checking.delete(message)) this.#queue.add({ ...message, isAllowed });
       this.#schedule();
@@ -234,6 +241,12 @@ export class DelayedMessages implements WheelEntry {
     this.#checking.add(message);
     this.#lastChecks.set(publisherId, check);
     return null;
+  }
+
+  #mustPace(publication: Publication): boolean {
+    const { pacing, router } = this.#dependencies;
+    const { payloadStart, payloadEnd, topic } = publication;
+    return pacing()?.mustPace(publication, payloadEnd - payloadStart, router.topics.findName(topic.name)) === true;
   }
 
   #publish(message: DelayedMessage, now: number): void {

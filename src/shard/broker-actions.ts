@@ -13,6 +13,7 @@ import type {
 import {
   type CallOperation,
   type DestinationStats,
+  type InOrderOptions,
   publishInOrder,
   sessionKeyOf,
   ShardOperations,
@@ -116,9 +117,9 @@ export class BrokerActions extends ClientMethods implements HookBroker {
   publishInOrder<Message extends OutgoingMessage>(
     messages: readonly Message[],
     onImpossible: (message: Message, reason: string) => void,
-    mustTake?: (message: Message) => boolean,
+    options?: InOrderOptions<Message>,
   ): Promise<number> {
-    return publishInOrder(this.#operations, messages, onImpossible, mustTake);
+    return publishInOrder(this.#operations, messages, onImpossible, options);
   }
 
   /** For bridges: runs `work` in a turn. Resolves with true when its changes are committed. */

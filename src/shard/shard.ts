@@ -178,6 +178,7 @@ export class Shard {
       journal,
       loop,
       settings: settings.session,
+      pacing: () => this.mesh,
       ...reports,
     });
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { delayedPublish } from "../builtins/mod.ts";
 import { LinkState } from "../mesh/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
@@ -41,6 +42,10 @@ async function slowLink(filter = "a") {
   };
 }
 
+function sizesAt({ subscriber }: Awaited<ReturnType<typeof slowLink>>) {
+  return subscriber.take().map((packet) => packet.type === "publish" && packet.payload.length);
+}
+
 for (const [kind, filter, change] of [
   ["message", "a", {}],
   ["retained message", "a", { retain: true, qos: 1 }],
@@ -69,8 +74,53 @@ test("a large paced message from the server does not delay the messages of clien
   await site.elapse(2);
   site.bystander.publish("a", "other");
   await site.elapse(30);
-  const sizes = site.subscriber.take().map((packet) => packet.type === "publish" && packet.payload.length);
-  assert.deepEqual([sizes, await report], [[5, large.length], { outcome: "matched" }]);
+  assert.deepEqual([sizesAt(site), await report], [[5, large.length], { outcome: "matched" }]);
+});
+
+const flowOutput = [
+  { topic: "a", payload: "1", qos: 1 },
+  { topic: "a", payload: large, qos: 1 },
+  { topic: "a", payload: "333", qos: 1 },
+] as const;
+
+test("a large message from a flow delays only the later messages of that flow", async () => {
+  await using site = await slowLink();
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { paceMillisecondsMax: 9000 });
+  await site.elapse(2);
+  site.bystander.publish("a", "other");
+  await site.elapse(30);
+  assert.deepEqual([sizesAt(site), await taken], [[1, 5, large.length, 3], 3]);
+});
+
+test("a flow's batch that cannot be paced in time is still published once, in order", async () => {
+  await using site = await slowLink();
+  site.cluster.network.carrier(remote).hold(1);
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { paceMillisecondsMax: 20 });
+  await site.elapse(10);
+  assert.equal(await taken, 3);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(30);
+  assert.deepEqual(sizesAt(site), [1, large.length, 3]);
+});
+
+test("a large delayed message delays only the later delayed messages of its publisher", async () => {
+  await using site = await slowLink();
+  site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
+  site.cluster.shards[1]?.delayed.start();
+  site.publisher.publish("$delayed/1/a", large);
+  site.publisher.publish("$delayed/1/a", "333");
+  site.bystander.publish("$delayed/1/a", "other");
+  await site.elapse(100, 20);
+  assert.deepEqual(sizesAt(site), [5, large.length, 3]);
+});
+
+test("a large delayed message does not use the link before it is due", async () => {
+  await using site = await slowLink();
+  site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
+  site.publisher.publish("$delayed/60/a", large);
+  site.publisher.publish("a", "next");
+  await site.elapse(2);
+  assert.deepEqual(site.subscriber.words(), ["next qos0"]);
 });
 
 test("a burst of small messages waits at its publisher while the link is full", async () => {

@@ -13,7 +13,7 @@ export interface OutputDependencies {
   readonly publish: (
     messages: readonly PublishedMessage[],
     onImpossible: (message: { readonly topic: string }, reason: string) => void,
-    mustTake?: (message: PublishedMessage) => boolean,
+    options?: { readonly mustTake?: (message: PublishedMessage) => boolean; readonly paceMillisecondsMax?: number },
   ) => Promise<number>;
   readonly logger: Logger;
   /** The flows of this shard. */
@@ -43,7 +43,9 @@ export async function publishOutput(
   const onImpossible = ({ topic }: { readonly topic: string }, reason: string): void => {
     logger.warn("flow message permanently rejected by this broker", { topic, reason });
   };
-  let taken = await publish(messages, onImpossible);
+  // A write that timed out would be repeated, and would fill the link with the same messages again.
+  const paceMillisecondsMax = ((flow?.definition.timeout_seconds ?? 0) * 1000) / 2;
+  let taken = await publish(messages, onImpossible, { paceMillisecondsMax });
   // Messages from a source wait at the source, so they cannot be part of a deadlock.
   if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, overLimit };
   const isInCycle = (message: PublishedMessage): boolean => {
@@ -54,7 +56,7 @@ export async function publishOutput(
   const refused = messages[taken];
   if (refused !== undefined && isInCycle(refused) && flow.mayOverfill) {
     // Each message published this way also leaves this flow's own queue.
-    taken += await publish(messages.slice(taken), onImpossible, isInCycle);
+    taken += await publish(messages.slice(taken), onImpossible, { mustTake: isInCycle });
   }
   if (taken === messages.length) flow.refusedBy([]);
   return { taken, overLimit };
