@@ -32,7 +32,8 @@ static void stay_awake(int core) {
   /* Without the lowest priority it would be in the way. */
   if (sched_setaffinity(0, sizeof only, &only) != 0 || sched_setscheduler(0, SCHED_IDLE, &none) != 0) _exit(0);
   alarm(AWAKE_SECONDS_MAX);
-  for (;;) __asm__ volatile("");
+  /* Linux grants even that priority a whole tick now and then, while the broker waits. */
+  for (;;) sched_yield();
 }
 
 static unsigned long read_stolen(void) {
