@@ -293,7 +293,7 @@ export class BatchMesh implements Mesh {
 
   readonly mustPace: SessionClaims["mustPace"] = (message, size, topic) => this.#pacing.mustPace(message, size, topic);
 
-  readonly pace: SessionClaims["pace"] = (publication, topic) => this.#pacing.pace(publication, topic);
+  readonly pace: SessionClaims["pace"] = (...given) => this.#pacing.pace(...given);
 
   propagated(): Promise<void> | null {
     return this.#announcements.propagated();

@@ -65,8 +65,8 @@ interface TenantLimited {
 export interface InOrderOptions<Message> {
   /** Returns true for a message that full queues must accept beyond their limits. */
   readonly mustTake?: (message: Message) => boolean;
-  /** The total time that the messages may wait for full links. The rest is then sent unpaced. Default 0. */
-  readonly paceMillisecondsMax?: number;
+  /** The messages wait for full links while this returns true. Default: they do not wait. */
+  readonly mayWait?: () => boolean;
 }
 
 /**
@@ -78,16 +78,15 @@ export async function publishInOrder<Message extends OutgoingMessage>(
   shard: OperationShard,
   messages: readonly Message[],
   onImpossible: (message: Message, reason: string) => void,
-  { mustTake, paceMillisecondsMax = 0 }: InOrderOptions<Message> = {},
+  { mustTake, mayWait }: InOrderOptions<Message> = {},
 ): Promise<number> {
-  const { router, journal, claims, loop } = shard.context.dependencies;
-  const pacesUntil = loop.now() + paceMillisecondsMax;
+  const { router, journal, claims } = shard.context.dependencies;
   let taken = 0;
   let pacedIndex = -1;
   /** Resolves with the next message if it has to wait for a link. */
   const publishSome = async (): Promise<Publication | null> => {
     journal.begin();
-    const hasTime = loop.now() < pacesUntil;
+    const hasTime = mayWait?.() === true;
     let result: boolean | Publication = true;
     while (result === true && taken < messages.length) {
       const message = messages[taken] as Message;
@@ -109,8 +108,7 @@ export async function publishInOrder<Message extends OutgoingMessage>(
     if (waiting === undefined) return committed;
     if (waiting === null || claims === null) return taken;
     pacedIndex = taken;
-    const room = claims.pace(waiting, router.topics.findName(waiting.topic.name));
-    await isInTime(room, loop, Math.max(0, pacesUntil - loop.now()));
+    await claims.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
   }
 }
 
@@ -155,13 +153,13 @@ async function whenShardsReady<Result>(
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
   const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
-  return ready === null || (await isInTime(ready, loop, shardsReadyTimeoutMilliseconds)) ? run() : otherwise;
+  return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
 }
 
 /** Returns false on timeout. */
-async function isInTime(ready: Promise<void>, loop: Loop, milliseconds: number): Promise<boolean> {
+async function isInTime(ready: Promise<void>, loop: Loop): Promise<boolean> {
   const timeout = Promise.withResolvers<boolean>();
-  const timer = loop.after(milliseconds, () => timeout.resolve(false));
+  const timer = loop.after(shardsReadyTimeoutMilliseconds, () => timeout.resolve(false));
   const isReady = await Promise.race([ready.then(() => true), timeout.promise]);
   timer.cancel();
   return isReady;

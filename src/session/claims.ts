@@ -53,8 +53,12 @@ export interface SessionClaims {
   reachable(topic: Topic): Promise<void> | null;
   /** True if a message with a payload of `size` bytes needs a link to another node that has no room for it. */
   mustPace(message: PacedMessage, size: number, topic: Topic): boolean;
-  /** Resolves when such a message can be routed. Includes the wait of {@link reachable}. @param publication a copy */
-  pace(publication: Publication, topic: Topic): Promise<void>;
+  /**
+   * Resolves when such a message can be routed.
+   * @param publication a copy
+   * @param mayWait ends the wait by returning false. Without it, the wait includes that of {@link reachable}.
+   */
+  pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void>;
   /**
    * Resolves when every other shard's backlog is below its limit, or has made no progress for one second. Returns null
    * if no backlog is over the limit. A client waits for this after each PUBLISH (backpressure).

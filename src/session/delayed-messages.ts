@@ -79,6 +79,8 @@ export class DelayedMessages implements WheelEntry {
   /** The last pending check of each publisher. Its later messages wait behind that check; other publishers do not. */
   readonly #lastChecks = new Map<string, Promise<void>>();
   #lastOrder = 0;
+  /** The number of messages that have waited for a link. */
+  #pacedCount = 0;
   /** False until all sessions and subscriptions are restored. */
   #isStarted = false;
   #publishing = false;
@@ -230,10 +232,12 @@ export class DelayedMessages implements WheelEntry {
     const result = this.#guard?.allows(publication) ?? true;
     const earlier = this.#lastChecks.get(publisherId);
     if (typeof result === "boolean" && earlier === undefined && !this.#mustPace(publication)) return result;
-    const check = Promise.all([result, earlier]).then(async ([isAllowed]) => {
-      const { pacing, router } = this.#dependencies;
-      if (isAllowed && this.#mustPace(publication))
-        await pacing()?.pace(publication, router.topics.findName(publication.topic.name));
+    const pacedBefore = this.#pacedCount;
+    const check = Promise.all([result, earlier]).then(async ([wasAllowed]) => {
+      if (wasAllowed && this.#mustPace(publication)) await this.#pace(publication);
+      // The sender may have lost its access while this or an earlier message waited for a link.
+      const isStale = wasAllowed && this.#pacedCount !== pacedBefore;
+      const isAllowed = isStale ? await (this.#guard?.allows(publication) ?? true) : wasAllowed;
       if (this.#lastChecks.get(publisherId) === check) this.#lastChecks.delete(publisherId);
       if (this.#checking.delete(message)) this.#queue.add({ ...message, isAllowed });
       this.#schedule();
@@ -247,6 +251,13 @@ export class DelayedMessages implements WheelEntry {
     const { pacing, router } = this.#dependencies;
     const { payloadStart, payloadEnd, topic } = publication;
     return pacing()?.mustPace(publication, payloadEnd - payloadStart, router.topics.findName(topic.name)) === true;
+  }
+
+  /** Does not wait for a stalled node, because the publisher has been acknowledged already. */
+  async #pace(publication: Publication): Promise<void> {
+    const { pacing, router } = this.#dependencies;
+    await pacing()?.pace(publication, router.topics.findName(publication.topic.name), () => true);
+    this.#pacedCount++;
   }
 
   #publish(message: DelayedMessage, now: number): void {

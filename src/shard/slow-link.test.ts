@@ -85,22 +85,43 @@ const flowOutput = [
 
 test("a large message from a flow delays only the later messages of that flow", async () => {
   await using site = await slowLink();
-  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { paceMillisecondsMax: 9000 });
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { mayWait: () => true });
   await site.elapse(2);
   site.bystander.publish("a", "other");
   await site.elapse(30);
   assert.deepEqual([sizesAt(site), await taken], [[1, 5, large.length, 3], 3]);
 });
 
-test("a flow's batch that cannot be paced in time is still published once, in order", async () => {
+test("a flow's batch that cannot wait any longer leaves at once, and crosses the link only once", async () => {
   await using site = await slowLink();
-  site.cluster.network.carrier(remote).hold(1);
-  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { paceMillisecondsMax: 20 });
-  await site.elapse(10);
+  const carrier = site.cluster.network.carrier(remote);
+  carrier.hold(1);
+  let isRunning = true;
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { mayWait: () => isRunning });
+  await site.elapse(3);
+  isRunning = false;
+  await site.elapse(2);
   assert.equal(await taken, 3);
-  site.cluster.network.carrier(remote).release(1);
-  await site.elapse(30);
+  const inTransit = site.cluster.network.carrier(1).waiting(remote);
+  assert.ok(inTransit < large.length * 1.02, `${inTransit}`);
+  carrier.release(1);
+  await site.elapse(2);
   assert.deepEqual(sizesAt(site), [1, large.length, 3]);
+});
+
+test("delayed messages are dropped if their sender loses its access while they wait for a link", async () => {
+  await using site = await slowLink();
+  let revoked = "";
+  site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
+  site.cluster.shards[1]?.delayed.start({ allows: ({ publisherId }) => publisherId !== revoked, release() {} });
+  site.cluster.network.carrier(remote).hold(1);
+  for (const payload of [large, "333"]) site.publisher.publish("$delayed/1/a", payload);
+  site.bystander.publish("$delayed/1/a", large.subarray(1));
+  await site.elapse(13, 100);
+  revoked = "publisher";
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(80, 20);
+  assert.deepEqual(sizesAt(site), [large.length - 1]);
 });
 
 test("a large delayed message delays only the later delayed messages of its publisher", async () => {

@@ -49,7 +49,7 @@ export interface FlowsDependencies {
    * Publishes messages in order until the broker refuses one temporarily. Resolves with the number handled, once they
    * are stored at their durability levels. That number includes permanently rejected messages, which are reported to
    * `onImpossible`. Full queues exceed their limits for messages for which `mustTake` returns true. The messages
-   * wait for full cluster links for at most `paceMillisecondsMax`.
+   * wait for full cluster links while `mayWait` returns true.
    */
   readonly publish: OutputDependencies["publish"];
   /** Sessions of in-process clients. */

@@ -1,5 +1,5 @@
 // Publishes the output of a flow on this broker.
-import type { Logger } from "../../base/mod.ts";
+import type { Clock, Logger } from "../../base/mod.ts";
 import { readBatch } from "../batch.ts";
 import { isDeadlocked } from "./deadlock.ts";
 import type { FlowTable } from "./flow-table.ts";
@@ -13,9 +13,10 @@ export interface OutputDependencies {
   readonly publish: (
     messages: readonly PublishedMessage[],
     onImpossible: (message: { readonly topic: string }, reason: string) => void,
-    options?: { readonly mustTake?: (message: PublishedMessage) => boolean; readonly paceMillisecondsMax?: number },
+    options?: { readonly mustTake?: (message: PublishedMessage) => boolean; readonly mayWait?: () => boolean },
   ) => Promise<number>;
   readonly logger: Logger;
+  readonly clock: Clock;
   /** The flows of this shard. */
   readonly flows: FlowTable;
 }
@@ -30,7 +31,7 @@ export interface PublishedOutput {
 
 /** @param flow the batch's flow; undefined if it is closing */
 export async function publishOutput(
-  { publish, logger, flows }: OutputDependencies,
+  { publish, logger, clock, flows }: OutputDependencies,
   flow: Flow | IncomingFlow | undefined,
   bytes: Uint8Array,
 ): Promise<PublishedOutput> {
@@ -43,9 +44,9 @@ export async function publishOutput(
   const onImpossible = ({ topic }: { readonly topic: string }, reason: string): void => {
     logger.warn("flow message permanently rejected by this broker", { topic, reason });
   };
-  // A write that timed out would be repeated, and would fill the link with the same messages again.
-  const paceMillisecondsMax = ((flow?.definition.timeout_seconds ?? 0) * 1000) / 2;
-  let taken = await publish(messages, onImpossible, { paceMillisecondsMax });
+  const startedAt = clock.now();
+  const mayWait = (): boolean => flow !== undefined && mayWaitForLinks(flows, flow, clock.now() - startedAt);
+  let taken = await publish(messages, onImpossible, { mayWait });
   // Messages from a source wait at the source, so they cannot be part of a deadlock.
   if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, overLimit };
   const isInCycle = (message: PublishedMessage): boolean => {
@@ -60,4 +61,11 @@ export async function publishOutput(
   }
   if (taken === messages.length) flow.refusedBy([]);
   return { taken, overLimit };
+}
+
+/** A batch must leave before anything repeats it: an HTTP sender, the flow's next version, or a write timeout. */
+function mayWaitForLinks(flows: FlowTable, flow: Flow | IncomingFlow, waitedMilliseconds: number): boolean {
+  const { name, source, timeout_seconds: timeoutSeconds } = flow.definition;
+  const isRunning = flows.running(name)?.flow === flow && flow.pauseReason === null;
+  return source?.connection !== null && isRunning && waitedMilliseconds < (timeoutSeconds * 1000) / 2;
 }

@@ -56,6 +56,7 @@ interface Waiter {
   /** Null if the message only waits for room. */
   readonly staged: StagedPayload | null;
   sentBytes: number;
+  readonly mayWait: (() => boolean) | undefined;
   readonly resolve: () => void;
 }
 
@@ -95,7 +96,7 @@ export class Pacing {
   }
 
   /** See `SessionClaims.pace`. */
-  async pace(publication: Publication, topic: Topic): Promise<void> {
+  async pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void> {
     const { carrier, upgraded, reachability, loop } = this.#dependencies;
     const { payload: bytes, qos } = publication;
     const size = bytes.length;
@@ -113,7 +114,7 @@ export class Pacing {
         ([node, ofNode]) => {
           const { promise, resolve } = Promise.withResolvers<void>();
           const queue = this.#queues.get(node) ?? [];
-          queue.push({ links: ofNode, size, staged: payload, sentBytes: 0, resolve });
+          queue.push({ links: ofNode, size, staged: payload, sentBytes: 0, mayWait, resolve });
           this.#queues.set(node, queue);
           return promise;
         },
@@ -121,7 +122,7 @@ export class Pacing {
     const inline = links.filter((link) => !staging.includes(link));
     this.#serveLater(0);
     await Promise.all([...enqueue(staging, staged), ...enqueue(inline, null)]);
-    if (qos > 0) await reachability.reachable(topic);
+    if (qos > 0 && mayWait === undefined) await reachability.reachable(topic);
     staged.releaseAt = loop.now() + unusedMilliseconds;
     if (staging.length > 0) this.#staged.add(staged);
   }
@@ -198,11 +199,21 @@ export class Pacing {
       this.#isScheduled = false;
       loop.wake();
       for (const [node, queue] of this.#queues) {
+        this.#flushUrgent(queue);
         this.#serve(queue);
         if (queue.length === 0) this.#queues.delete(node);
       }
       if (this.#queues.size > 0) this.#serveLater(pollMilliseconds);
     });
+  }
+
+  /** Completes the payloads of messages that cannot wait any longer, so that the parts already sent stay useful. */
+  #flushUrgent(queue: Waiter[]): void {
+    for (const waiter of queue.filter(({ mayWait }) => mayWait?.() === false)) {
+      while (waiter.staged !== null && waiter.sentBytes < waiter.size) this.#sendPart(waiter, waiter.staged);
+      queue.splice(queue.indexOf(waiter), 1);
+      waiter.resolve();
+    }
   }
 
   #serve(queue: Waiter[]): void {
