@@ -92,7 +92,7 @@ test("a large message from a flow delays only the later messages of that flow", 
   assert.deepEqual([sizesAt(site), await taken], [[1, 5, large.length, 3], 3]);
 });
 
-test("a flow's batch that cannot wait any longer leaves at once, and crosses the link only once", async () => {
+test("a flow's batch that cannot wait any longer leaves immediately, and crosses the link only once", async () => {
   await using site = await slowLink();
   const carrier = site.cluster.network.carrier(remote);
   carrier.hold(1);
