@@ -196,3 +196,37 @@ it("a slow flow that others publish to takes little beyond its limit, however mu
   await stopping;
   assert.equal(queuedMessages, 1100);
 });
+
+for (const end of ["half of its timeout passes", "it stops"]) {
+  it(`a flow's output waits for cluster links until ${end}`, async () => {
+    await using broker = new MemoryBroker();
+    const { shard, clock } = broker;
+    const directory = temporaryFolder("flows-paced");
+    writeFileSync(join(directory, "copy.yaml"), JSON.stringify({ from: ["a"], to: { topic: "'b'" } }));
+    const taken = Promise.withResolvers<number>();
+    const batches: { mayWait?: () => boolean }[] = [];
+    const flows = new Flows({
+      directory,
+      openClient: (given) => shard.openLocalClient(given),
+      publish(_messages, _onImpossible, options = {}) {
+        batches.push(options);
+        return taken.promise;
+      },
+      sessions: shard.sessions.local,
+      wallTimeOf: (moment) => moment,
+      clock,
+      logger: silentLogger,
+    });
+    const publisher = broker.stream();
+    publisher.connect("p");
+    publisher.publish("a", "x", { qos: 1 });
+    while (batches.length === 0) await broker.advance(0.0001);
+    const before = batches[0]?.mayWait?.();
+    const stopping = end === "it stops" ? flows.stop() : null;
+    if (stopping === null) clock.advance(15_001);
+    const after = batches[0]?.mayWait?.();
+    taken.resolve(1);
+    await Promise.all([stopping ?? flows.stop(), broker.advance(10)]);
+    assert.deepEqual([before, after], [true, false]);
+  });
+}
