@@ -170,6 +170,23 @@ const delayedMessages: Feature = {
   verify: async (site) => expectOnly(site, await site.connect("later"), "later", ["due"]),
 };
 
+const groupBacklog: Feature = {
+  name: "the backlog of a shared subscription goes to a new member",
+  since: "cb751d19",
+  async firstRun(site) {
+    await subscribeOffline(site, "absent-member", "$share/workers/backlog");
+    await publish(site, "backlog", backlog.slice(0, 20));
+  },
+  lastRun: (site) => publish(site, "backlog", backlog.slice(20)),
+  async verify(site) {
+    const member = await site.connect("new-member");
+    await member.subscribe("$share/workers/backlog", { qos: 1 });
+    // Each shard has its own backlog, so only the set is certain.
+    assert.deepEqual(textsOf(await receive(member, backlog.length)).toSorted(), backlog.toSorted());
+    await expectOnly(site, member, "backlog", []);
+  },
+};
+
 export const sessionFeatures: readonly Feature[] = [
   queuedMessages,
   messageContents,
@@ -179,4 +196,5 @@ export const sessionFeatures: readonly Feature[] = [
   incomingInFlight,
   wills,
   delayedMessages,
+  groupBacklog,
 ];
