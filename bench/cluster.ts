@@ -288,9 +288,9 @@ function nodeDies(setup: Setup, leads: boolean): Promise<Measurement> {
     const back = Array.from({ length: returning }, async (_, index) => {
       for (;;) {
         const client = await RawClient.open(targetOf(cluster, (dying + 1 + (index % 2)) % nodes), 4);
-        const connack = await client.connect({ clientId: `idle-${index * 100}`, cleanStart: false });
+        const connack = await client.connect({ clientId: `idle-${index * 100}`, cleanStart: false }).catch(() => null);
         client.close();
-        if (connack.reasonCode !== 0) {
+        if (connack?.reasonCode !== 0) {
           await pause(againMilliseconds);
           continue;
         }

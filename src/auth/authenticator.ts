@@ -32,8 +32,10 @@ export interface Refused {
   readonly reason: string;
   /** Reason String for the client. Default: a generic "not authorized" text. */
   readonly told?: string;
-  /** True if the credentials may be valid, so that the refusal is not a failed login. */
+  /** True if the credentials may be valid, so that the refusal is temporary and not a failed login. */
   readonly isUncertain?: boolean;
+  /** True for a hook's own refusal, which the client gets in a CONNACK whatever its reason code. */
+  readonly isFinal?: boolean;
 }
 
 /**

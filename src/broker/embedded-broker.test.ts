@@ -214,7 +214,9 @@ describe("an embedded broker", () => {
     const [listener] = clientListeners(createConfig(anyPort).listeners);
     const limits = listener?.settings.limits ?? assert.fail("no listener");
     const mqtt = { ...anyPort.listeners.mqtt, limits: { ...limits, max_connects_per_second: 1 } };
-    await broker.applyConfig(createConfig({ durability: "memory", listeners: { mqtt } }));
+    await broker.applyConfig(
+      createConfig({ temporary_refusals: "reason_code", durability: "memory", listeners: { mqtt } }),
+    );
     let reasonCode: number = ReasonCode.success;
     // More than one, for a busy machine that takes a second for each of the first.
     for (let count = 0; count < 20 && reasonCode === ReasonCode.success; count++) {

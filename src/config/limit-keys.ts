@@ -201,7 +201,7 @@ export const limitKeys = {
     default: 0,
     description: [
       "Number of failed logins within failed_login_window_seconds after which an address is banned for ban_seconds:",
-      "its CONNECTs are refused with 0x8A Banned. IPv6 addresses of one /64 count as one. 0: no bans.",
+      "its CONNECTs are refused. IPv6 addresses of one /64 count as one. 0: no bans.",
     ],
   },
   failed_login_window_seconds: {
@@ -219,7 +219,7 @@ export const limitKeys = {
     default: 0,
     description: [
       "Number of connections within connects_per_client_window_seconds after which a client identifier is banned",
-      "for ban_seconds, with 0x8A Banned. This stops clients that reconnect constantly, or that share an",
+      "for ban_seconds. This stops clients that reconnect constantly, or that share an",
       "identifier. 0: no bans.",
     ],
   },
@@ -404,7 +404,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Maximum size of the durable store. Above it, requests that would add data are refused (0x97 Quota exceeded;",
-      "no acknowledgement before 5.0).",
+      "a disconnect before 5.0).",
     ],
   },
   max_queued_bytes_per_session: {
@@ -420,7 +420,7 @@ export const limitKeys = {
     default: "drop_newest",
     description: [
       "The policy of a session whose queue is full. drop_newest: further messages are dropped. drop_oldest: the oldest",
-      "unsent messages make room. refuse: publishers at QoS 1 and 2 get 0x97 Quota exceeded (no acknowledgement before",
+      "unsent messages make room. refuse: publishers at QoS 1 and 2 get 0x97 Quota exceeded (a disconnect before",
       "5.0), and no subscriber gets the message.",
     ],
   },

@@ -191,7 +191,16 @@ export const protocolKeys = {
     description: [
       "What happens to a refused message of a 3.1 or 3.1.1 client (these versions cannot report an error): ignore",
       "(drop it without an acknowledgement, so many clients send it again when they reconnect), acknowledge (and drop it),",
-      "or disconnect.",
+      "or disconnect. A message that is refused only for now always closes the connection.",
+    ],
+  },
+  temporary_refusals: {
+    enum: ["close", "reason_code"],
+    default: "close",
+    description: [
+      "What happens to a CONNECT in a temporary condition, such as a lost quorum, a full store, an authenticator that",
+      "is down or a limit: close (it waits up to 3 seconds, and the connection is then closed, so that the client",
+      "reconnects) or reason_code (an immediate CONNACK with the reason, after which many clients give up).",
     ],
   },
 } as const;

@@ -1,18 +1,35 @@
 import { ackPacketSize, encodeAckPacket, trimProperties } from "../codec/mod.ts";
 import { type AckPacket, PacketType, ProtocolError, type Qos, ReasonCode } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import { AckTracker, type DelayLimits, DelayOutcome, PublishOutcome, type Session } from "../session/mod.ts";
+import {
+  AckTracker,
+  type DelayLimits,
+  DelayOutcome,
+  DropReason,
+  dropUnhandled,
+  PublishOutcome,
+  type Session,
+} from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { limitsOf } from "./close.ts";
 import { broadcastAck, trackedAck } from "./tracked-ack.ts";
 import { sendPacket } from "./send-packet.ts";
+import { pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
 
 /** The fields of a received PUBLISH that its acknowledgement depends on. */
 export interface PublishOrigin {
   readonly qos: Qos;
   readonly packetId: number;
 }
+
+const queueFull: PublishRefusal = {
+  reasonCode: ReasonCode.quotaExceeded,
+  reason: "the queue of a subscriber or flow, or a work queue, is full",
+  dropReason: DropReason.queueFull,
+};
+
+const delayedFull: PublishRefusal = { ...queueFull, reason: "delayed message limit reached" };
 
 /** Dispatches a publication and acknowledges or rejects its PUBLISH. */
 export function publishAndAcknowledge(
@@ -62,7 +79,11 @@ function publishUnstored(
   receivers: readonly Session[],
 ): PublishOutcome {
   const { dispatcher } = connection.context.dependencies;
-  const tracker = new AckTracker(() => connection.context.releaseAcksOf(connection));
+  const tracker = new AckTracker(({ state }) => {
+    if (state === "confirmed" || connection.version === 5) return connection.context.releaseAcksOf(connection);
+    dropUnhandled(connection.context.dependencies, connection.clientId, 1, DropReason.storeRefused);
+    return pausePublisher(connection, storeRefusal(connection));
+  });
   let outcome: PublishOutcome = PublishOutcome.storeRefused;
   dispatcher.storeAdmission.unstored.track(publication, receivers, tracker, () => {
     outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
@@ -85,16 +106,8 @@ function successCodeOf(outcome: PublishOutcome, { qos }: PublishOrigin): ReasonC
 function refuse(connection: Connection, origin: PublishOrigin, outcome: PublishOutcome): void {
   if (outcome === PublishOutcome.retainRefused) {
     refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
-  } else if (outcome === PublishOutcome.queueRefused) {
-    refuseForNow(
-      connection,
-      origin,
-      ReasonCode.quotaExceeded,
-      "the queue of a subscriber or flow, or a work queue, is full",
-    );
-  } else {
-    refuseUnstored(connection, origin);
-  }
+  } else if (outcome === PublishOutcome.queueRefused) refuseForNow(connection, origin, queueFull);
+  else refuseUnstored(connection, origin);
 }
 
 /** Returns false if {@link refusePublish} would look like success to the publisher. */
@@ -122,9 +135,8 @@ export function delayAndAcknowledge(
   const kept = publication.keep();
   connection.context.rechecks?.delayedSenders.record(connection, kept);
   const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);
-  if (outcome === DelayOutcome.full) {
-    refusePublish(connection, origin, ReasonCode.quotaExceeded, "delayed message limit reached");
-  } else if (outcome === DelayOutcome.storeRefused) refuseUnstored(connection, origin);
+  if (outcome === DelayOutcome.full) refuseForNow(connection, origin, delayedFull);
+  else if (outcome === DelayOutcome.storeRefused) refuseUnstored(connection, origin);
   else acknowledgePublish(connection, session, origin, ReasonCode.success);
 }
 
@@ -165,13 +177,16 @@ export function refusePublish(
 
 /** Rejects a message because the store is failing or full. */
 function refuseUnstored(connection: Connection, origin: PublishOrigin): void {
-  refuseForNow(connection, origin, connection.context.dependencies.journal.refusal, "the message cannot be stored now");
+  refuseForNow(connection, origin, storeRefusal(connection));
 }
 
-/**
- * Rejects a message temporarily. An MQTT 5.0 publisher gets the reason. An older one gets no acknowledgement, and
- * resends the message after reconnecting.
- */
-function refuseForNow(connection: Connection, origin: PublishOrigin, reasonCode: ReasonCode, reason: string): void {
-  if (connection.version === 5) refusePublish(connection, origin, reasonCode, reason);
+function storeRefusal({ context }: Connection): PublishRefusal {
+  const reasonCode = context.dependencies.journal.refusal;
+  return { reasonCode, reason: "the message cannot be stored now", dropReason: DropReason.storeRefused };
+}
+
+/** Rejects a message temporarily. An MQTT 5.0 publisher gets the reason. An older one has to reconnect and resend. */
+export function refuseForNow(connection: Connection, origin: PublishOrigin, refusal: PublishRefusal): void {
+  if (connection.version === 5) refusePublish(connection, origin, refusal.reasonCode, refusal.reason);
+  else if (origin.qos > 0) pausePublisher(connection, refusal);
 }

@@ -1,9 +1,9 @@
 import { noRates, rateNames, type Replaced } from "../admission/mod.ts";
 import type { Accepted, AuthenticationResult, Refused, Verdict } from "../auth/mod.ts";
-import { ProtocolError, qualified, ReasonCode } from "../protocol/mod.ts";
+import { qualified, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
-import { closeConnection, ConnectRefused } from "./close.ts";
+import { closeConnection, ConnectRefused, type RefusalKind } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
 import type { ConnectParameters } from "./negotiate.ts";
@@ -23,8 +23,20 @@ export function checkConnectRate({ listener, context }: Connection): void {
 export function checkBan(connection: Connection): void {
   if (isOnBanList(connection)) refuseBanned(connection);
   if (!isBanned(connection)) return;
-  connection.context.statistics.reached(Limit.bannedAddress);
-  throw new ConnectRefused(ReasonCode.banned, "too many failed logins from this address; try again later");
+  const { statistics, dependencies, turn } = connection.context;
+  statistics.reached(Limit.bannedAddress);
+  const left = dependencies.admission.banLeft("logins", connection.channel.peer.address, turn.now);
+  throw automaticBan("too many failed logins from this address; try again later", left);
+}
+
+/** A ban that ends within a minute is a temporary refusal. */
+function automaticBan(reason: string, millisecondsLeft: number): ConnectRefused {
+  return new ConnectRefused(
+    ReasonCode.banned,
+    reason,
+    reason,
+    Math.floor(millisecondsLeft) > 60_000 ? "final" : "temporary",
+  );
 }
 
 /** Returns true if the client's address is banned for failed logins, possibly since this login started. */
@@ -105,9 +117,15 @@ export function checkLogin(connection: Connection, verdict: Verdict): Accepted {
   const refusal =
     verdict.kind === "unknown"
       ? new ConnectRefused(badUserNameOrPassword, reasonString, "no authenticator recognizes the client")
-      : new ConnectRefused(verdict.reasonCode, verdict.told ?? reasonString, verdict.reason);
+      : new ConnectRefused(verdict.reasonCode, verdict.told ?? reasonString, verdict.reason, kindOf(verdict));
   noteFailedLogin(connection, verdict.kind === "refused" ? verdict : refusal);
   throw refusal;
+}
+
+/** Returns undefined if the reason code decides. */
+function kindOf({ isUncertain, isFinal }: Refused): RefusalKind | undefined {
+  if (isUncertain === true) return "temporary";
+  return isFinal === true ? "final" : undefined;
 }
 
 /** Counts a failed login towards an address ban. Refusals that are not the client's fault do not count. */
@@ -125,8 +143,10 @@ export function noteFailedLogin(
 
 /** @throws ConnectRefused if the client is flapping */
 export function checkFlapping({ context }: Connection, clientId: string): void {
-  if (context.dependencies.admission.mayOpen(clientId, context.turn.now)) return;
-  throw new ConnectRefused(ReasonCode.banned, "the client connects too often; try again later");
+  const { admission } = context.dependencies;
+  if (admission.mayOpen(clientId, context.turn.now)) return;
+  const left = admission.banLeft("flapping", clientId, context.turn.now);
+  throw automaticBan("the client connects too often; try again later", left);
 }
 
 /** Like {@link checkFlapping}, but does not count this connection. */
@@ -156,7 +176,7 @@ export function checkWillSize({ context }: Connection, clientId: string, will: A
 }
 
 /**
- * @throws ProtocolError if a persistent session is requested while the store rejects writes, and the session is either
+ * @throws ConnectRefused if a persistent session is requested while the store rejects writes, and the session is either
  * not stored yet or may now belong to another node
  */
 export function checkStore({ context }: Connection, { clientId, cleanStart, expirySeconds }: ConnectParameters): void {
@@ -167,7 +187,7 @@ export function checkStore({ context }: Connection, { clientId, cleanStart, expi
     journal.log === null ||
     (sessions.get(clientId) !== null && (!cleanStart || journal.admit("replace") === "admitted"));
   if (isStored && journal.state !== "cut_off") return;
-  throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session cannot be stored now");
+  throw new ConnectRefused(ReasonCode.serverUnavailable, "the session cannot be stored now");
 }
 
 /** @throws ConnectRefused if the client needs a new session and the session limit is reached */

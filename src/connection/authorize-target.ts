@@ -11,6 +11,9 @@ export const targetDenied: Refused = refuse(
   "the access rules do not allow publishing to the rewritten topic",
 );
 
+/** The refusal while the source of the access rights is unavailable. */
+export const targetUnchecked: Refused = refuse(ReasonCode.notAuthorized, "the access rights cannot be checked now");
+
 /**
  * Applies the checks that a PUBLISH to the target would pass: the access rules, then the `authorizePublish` hooks.
  * @returns null if the client may publish there
@@ -28,6 +31,7 @@ function afterAccessRules(
   decision: Decision,
 ): Refused | null | Promise<Refused | null> {
   if (!decision.allowed) {
+    if (decision.isTemporary === true) return targetUnchecked;
     const { denied } = context.statistics;
     denied[DeniedAction.publish] = (denied[DeniedAction.publish] as number) + 1;
     return targetDenied;

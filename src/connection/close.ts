@@ -18,15 +18,35 @@ import { logClosedByBroker, reportRefused } from "./report-denial.ts";
 /** Milliseconds that a peer has to close its side after we closed ours. */
 export const lingerMilliseconds = 5000;
 
+/**
+ * * `final`: will still apply in a minute, or is a hook's own decision. The client gets a CONNACK.
+ * * `temporary`: the CONNECT is retried briefly, and the connection is then closed: see `temporary-refusals.ts`.
+ * * `superseded`: closed like `temporary`, but a retry would take over the client's newer connection.
+ */
+export type RefusalKind = "final" | "temporary" | "superseded";
+
+/** The codes that describe the state of the broker, and not the client's request. */
+const temporaryCodes: ReadonlySet<ReasonCode> = new Set([
+  ReasonCode.serverUnavailable,
+  ReasonCode.serverBusy,
+  ReasonCode.quotaExceeded,
+  ReasonCode.connectionRateExceeded,
+]);
+
 /** Rejects a CONNECT that is valid under the protocol [MQTT-3.2.2-7]. */
 export class ConnectRefused extends ProtocolError {
   /** The Reason String sent to the client. */
   readonly clientReason: string;
+  readonly kind: RefusalKind;
 
-  /** @param reason the logged reason; defaults to `clientReason` */
-  constructor(reasonCode: ReasonCode, clientReason: string, reason: string = clientReason) {
+  /**
+   * @param reason the logged reason; defaults to `clientReason`
+   * @param kind by default, the reason code decides
+   */
+  constructor(reasonCode: ReasonCode, clientReason: string, reason: string = clientReason, kind?: RefusalKind) {
     super(reasonCode, "MQTT-3.2.2-7", reason);
     this.clientReason = clientReason;
+    this.kind = kind ?? (temporaryCodes.has(reasonCode) ? "temporary" : "final");
   }
 }
 
@@ -38,7 +58,7 @@ export function closeOnError(connection: Connection, error: unknown): void {
   const { statistics, dependencies } = connection.context;
   const clientId = connection.session?.clientId;
   if (error instanceof ConnectRefused) {
-    refuseConnect(connection, error.reasonCode, error.clientReason, error.message);
+    refuseConnect(connection, error);
     return;
   }
   if (error instanceof ProtocolError) {
@@ -54,7 +74,7 @@ export function closeOnError(connection: Connection, error: unknown): void {
       reasonCode,
     }));
     if (connection.phase === "open") closeConnection(connection, reasonCode, message);
-    else refuseConnect(connection, reasonCode, message);
+    else refuseConnect(connection, { reasonCode, message, clientReason: message, kind: "final" });
     return;
   }
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -77,23 +97,22 @@ export function guarded(connection: Connection, run: () => void): void {
 }
 
 /**
- * Rejects a CONNECT and closes the connection [MQTT-3.2.2-7]. `clientReason` is sent and `reason` is logged. No CONNACK
- * is sent if the client's protocol version has no matching code.
+ * Rejects a CONNECT and closes the connection [MQTT-3.2.2-7]. `clientReason` is sent and `message` is logged. No CONNACK
+ * is sent for a temporary refusal, or if the client's protocol version has no matching code.
  */
 function refuseConnect(
   connection: Connection,
-  reasonCode: ReasonCode,
-  clientReason: string,
-  reason: string = clientReason,
+  { reasonCode, clientReason, message, kind }: Pick<ConnectRefused, "reasonCode" | "clientReason" | "message" | "kind">,
 ): void {
   if (connection.isOver) return;
   connection.context.statistics.connectionsRefused++;
-  reportRefused(connection, reasonCode, reason);
+  reportRefused(connection, reasonCode, message);
+  const isAnswered = kind === "final" || connection.context.settings.reportsTemporaryRefusals;
   const properties: Properties = connection.version === 5 ? { reasonString: clientReason } : noProperties;
   // [MQTT-3.2.2-6]
   const whole: ConnackPacket = { type: "connack", sessionPresent: false, reasonCode, properties };
   const packet = trimProperties(whole, limitsOf(connection));
-  const size = mayRespond(connection, reasonCode) ? connackSize(packet, connection.version) : 0;
+  const size = isAnswered && mayRespond(connection, reasonCode) ? connackSize(packet, connection.version) : 0;
   if (size > 0 && size <= connection.clientPacketSizeMax) {
     sendPacket(connection, PacketType.connack, size, (target, at) =>
       encodeConnack(target, at, packet, connection.version),

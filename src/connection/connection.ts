@@ -50,6 +50,7 @@ import type { ReceivedAliases } from "./received-aliases.ts";
 import type { SentAliases } from "./sent-aliases.ts";
 import type { Consumers } from "./stream-subscriptions.ts";
 import type { Namespace } from "./namespace.ts";
+import type { PublishRefusal } from "./temporary-refusals.ts";
 import type { WaitingPings } from "./waiting-pings.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
@@ -99,6 +100,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   rateLimiter: InputLimiter | null = null;
   /** Null unless the connection was taken over while its input waited. {@link session} then holds only the will. */
   leftover: LeftoverInput | null = null;
+  /** Null unless a 3.x client must resend a message. None of its later messages is accepted on this connection. */
+  publishRefusal: PublishRefusal | null = null;
   #acks: PendingAcks | null = null;
   /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
   connectBytes = 0;

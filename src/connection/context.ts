@@ -127,6 +127,8 @@ export class ConnectionContext {
   missingDestinationWarnedAt: number = -Infinity;
   /** The state of the pass that applies new limits; `again` if the limits changed during the pass. */
   renewal: "none" | "running" | "again" = "none";
+  /** The number of CONNECTs that wait for a temporary condition to end. */
+  waitingConnects = 0;
   /** Connections with acknowledgements that wait for a commit. */
   readonly waitingForCommit: Set<Connection> = new Set();
   /** Connections that are not read because the store is behind. */

@@ -1,6 +1,6 @@
-import { allowed, type AuthenticationRequest, type Permissions, type Verdict } from "../auth/mod.ts";
+import { allowed, type Accepted, type AuthenticationRequest, type Permissions } from "../auth/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
-import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
+import { type ConnackPacket, type ConnectPacket, isAnnouncement, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
 import { encodeLastConnection, isDeleteOnly } from "../store/mod.ts";
 import { withCredential } from "./stored-credential.ts";
@@ -37,10 +37,10 @@ import {
   withUserNameAsClientId,
 } from "./negotiate.ts";
 import { permissionsOf, withPeer } from "./principal.ts";
-import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
-import { Hold } from "./state.ts";
+import { awaitLogin, awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 import { checkTenantLock } from "./locked-tenants.ts";
+import { withRetries } from "./temporary-refusals.ts";
 import { checkTenantWill } from "./tenant-quotas.ts";
 
 /** The result of a session claim. */
@@ -76,7 +76,21 @@ export function handleConnect(connection: Connection, first: number, bytes: Buff
  * allocate a promise only if they do.
  */
 function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
-  const { hooks, claims, dispatcher } = connection.context.dependencies;
+  const login = yield* withRetries(connection, () => logIn(connection, packet));
+  yield* withRetries(connection, (isRetry) => admit(connection, packet, login, { isRetry }));
+}
+
+/** The result of authentication. A retry of the later steps reuses it, because credentials may be valid only once. */
+interface Login {
+  /** The CONNECT as hooks have changed it. */
+  readonly wanted: ConnectPacket;
+  readonly terms: ConnectParameters;
+  readonly identity: Accepted;
+  readonly data: AuthenticationOutcome["data"];
+}
+
+function* logIn(connection: Connection, packet: ConnectPacket): PacketSteps<Login> {
+  const { hooks } = connection.context.dependencies;
 
   // 1. Hooks may change the request. CONNACK reports the values that differ from the original `packet`.
   const wanted = hooks.beforeConnect === null ? packet : yield* changedByHooks(connection, packet, hooks.beforeConnect);
@@ -93,6 +107,17 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const identity = checkLogin(connection, verdict);
   const terms = withUserNameAsClientId(connection, wanted, requested, identity.userName);
   joinTenant(connection, identity);
+  return { wanted, terms, identity, data };
+}
+
+function* admit(
+  connection: Connection,
+  packet: ConnectPacket,
+  { wanted, terms, identity, data }: Login,
+  { isRetry }: { readonly isRetry: boolean },
+): PacketSteps {
+  const { hooks, claims, dispatcher } = connection.context.dependencies;
+  if (isRetry) connection.context.rechecks?.checkCutOff();
   checkTenantLock(connection);
 
   // 4. Access rules, and hooks that authorize the will.
@@ -121,22 +146,21 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   checkSessionUser(connection, keyed.clientId);
   // The session and the will that this client replaces may be on another shard.
   const isSessionKnown = claims === null || connection.context.dependencies.sessions.get(keyed.clientId) !== null;
-  // Attempts of other users must not get the session's own user banned.
-  const mayBeForeign = !isSessionKnown && connection.context.settings.checksSessionUser;
-  if (mayBeForeign) checkFlappingBan(connection, keyed.clientId);
-  else checkFlapping(connection, keyed.clientId);
+  checkFlappingBan(connection, keyed.clientId);
   if (isSessionKnown) checkWill(connection, keyed);
   applyLimits(connection, identity);
   // A full store can still hand a session off, so the check then waits until the session is here.
   const onlyDeletes = isDeleteOnly(connection.context.dependencies.journal.state);
   if (!onlyDeletes) checkStore(connection, keyed);
+  // Neither an outage nor the attempts of other users may get a client banned, so those are counted only on success.
+  const countsLater = isSessionKnown || onlyDeletes || connection.context.settings.checksSessionUser;
+  if (!countsLater && !isRetry) checkFlapping(connection, keyed.clientId);
   const connack = makeConnack(connection, packet, keyed, data);
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
   const claimStart = connection.context.turn.now;
   const { isOnOtherShard, claimedAt } =
     claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
-  if (mayBeForeign) checkFlapping(connection, keyed.clientId);
   if (onlyDeletes) checkStore(connection, keyed);
   // The tenant may have been suspended during the claim.
   checkTenantLock(connection);
@@ -144,6 +168,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   checkSessionCount(connection, keyed.clientId, replaced);
   checkTenantQuotas(connection, keyed.clientId, replaced);
   if (!isSessionKnown && willBytesOf(keyed.will) > replaced.willBytes) checkWill(connection, keyed);
+  if (countsLater) checkFlapping(connection, keyed.clientId);
   applyRates(connection, identity);
 
   // 7. Open the session and send CONNACK.
@@ -187,14 +212,6 @@ function* authenticate(
   return { verdict: answer instanceof Promise ? yield* awaitLogin(connection, answer) : answer, data: null };
 }
 
-function* awaitLogin(connection: Connection, pending: Promise<Verdict>): PacketSteps<Verdict> {
-  connection.hold(Hold.login);
-  const verdict = yield* awaitResult(pending);
-  connection.channel.pause();
-  connection.release(Hold.login);
-  return verdict;
-}
-
 /**
  * Checks that an authenticated client may connect and publish its will. Bridges use a will for their connection status,
  * which Mosquitto ACLs usually do not cover. If such a will is not allowed, the client connects without it.
@@ -213,12 +230,15 @@ function* authorize(
     [toConnect, toPublish] = yield* awaitResult(Promise.all([toConnect, toPublish]));
   }
   if (toConnect.allowed && toPublish.allowed) return will;
+  const refusal = toConnect.allowed ? toPublish : toConnect;
+  if (!refusal.allowed && refusal.isTemporary === true) {
+    throw new ConnectRefused(ReasonCode.notAuthorized, refusal.reason, refusal.reason, "temporary");
+  }
   if (toConnect.allowed && topic !== undefined && isAnnouncement(topic)) return null;
   const { denied } = connection.context.statistics;
   const action = toConnect.allowed ? DeniedAction.will : DeniedAction.connect;
   denied[action] = (denied[action] as number) + 1;
   if (toConnect.allowed && connection.context.settings.dropsDeniedWills) return null;
-  const refusal = toConnect.allowed ? toPublish : toConnect;
   // [MQTT-3.1.4-2]
   throw new ConnectRefused(ReasonCode.notAuthorized, refusal.allowed ? "" : refusal.reason);
 }
@@ -245,10 +265,11 @@ function* claimSession(
   if (outcome === ClaimOutcome.foreign) refuseForeignSession();
   // A superseded claim has not learned whose session it is.
   if (outcome === ClaimOutcome.superseded && checksSessionUser) {
-    throw new ConnectRefused(ReasonCode.serverUnavailable, "a newer connection uses the same client identifier");
+    const reason = "a newer connection uses the same client identifier";
+    throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "superseded");
   }
   if (outcome === ClaimOutcome.unavailable) {
-    throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session is temporarily unavailable");
+    throw new ConnectRefused(ReasonCode.serverUnavailable, "the session is temporarily unavailable");
   }
   // [MQTT-3.1.4-3] The client has since connected to another shard, so this older connection is accepted and then taken
   // over. Its will is published, and the session stays where it is. If the session has already arrived here, the other

@@ -61,7 +61,7 @@ export function beginPublish(
   // An alias mapping takes effect even if the message is rejected below.
   const topic = topicOf(connection, frame);
   checkOffered(connection, frame);
-  if (connection.leftover !== null && isSkipped(connection, first)) return null;
+  if ((connection.leftover !== null || connection.publishRefusal !== null) && isSkipped(connection, first)) return null;
   const { qos, packetId } = frame;
   // [MQTT-4.3.3-10] The packet identifier alone identifies a duplicate, regardless of DUP.
   if (qos === 2 && session.hasReceived(packetId)) {
@@ -94,10 +94,10 @@ async function afterWait(wait: Promise<void>, decision: Decision | Promise<Decis
   return (await Promise.all([wait, decision]))[1];
 }
 
-/** Returns true, and counts the message, if a takeover has left it to the client's retransmission. */
-function isSkipped({ leftover, context, clientId }: Connection, first: number): boolean {
-  if (leftover?.skips(first) !== true) return false;
-  dropUnhandled(context.dependencies, clientId, 1);
+/** Returns true, and counts the message, if a takeover or a refusal has left it to the client's retransmission. */
+function isSkipped({ leftover, publishRefusal, context, clientId }: Connection, first: number): boolean {
+  if (publishRefusal === null && leftover?.skips(first) !== true) return false;
+  dropUnhandled(context.dependencies, clientId, 1, publishRefusal?.dropReason);
   return true;
 }
 

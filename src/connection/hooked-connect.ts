@@ -1,6 +1,6 @@
 import type { AuthenticationRequest, Verdict } from "../auth/mod.ts";
 import type { Peer } from "../base/mod.ts";
-import type { Accepted, ConnectAttempt, HookPoint, Refused } from "../hooks/mod.ts";
+import { type Accepted, type ConnectAttempt, hookFailureOf, type HookPoint, type Refused } from "../hooks/mod.ts";
 import { type ConnectPacket, PacketType } from "../protocol/mod.ts";
 import type { ArmedWill, Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
@@ -54,7 +54,8 @@ export function authenticateByHooks(
       return { ...verdict, userName: verdict.userName === undefined ? userName : verdict.userName };
     const reasonCode = failureIn(PacketType.connack, verdict.reasonCode);
     const reason = verdict.reason ?? refusedText;
-    return { kind: "refused", reasonCode, reason, told: reason };
+    const isUncertain = hookFailureOf(verdict) !== null;
+    return { kind: "refused", reasonCode, reason, told: reason, isUncertain, isFinal: !isUncertain };
   };
   const answer = hooks.decide(point, attempt);
   return answer instanceof Promise ? answer.then(resolveVerdict) : resolveVerdict(answer);
@@ -78,8 +79,10 @@ export function* authorizeWill(
   if (verdict?.kind === "refused") throw refusedByHook(verdict, "a hook refused the will");
 }
 
-function refusedByHook({ reasonCode, reason }: Refused, otherwise: string): ConnectRefused {
-  return new ConnectRefused(failureIn(PacketType.connack, reasonCode), reason ?? otherwise);
+function refusedByHook(verdict: Refused, otherwise: string): ConnectRefused {
+  const { reasonCode, reason = otherwise } = verdict;
+  const kind = hookFailureOf(verdict) === null ? "final" : "temporary";
+  return new ConnectRefused(failureIn(PacketType.connack, reasonCode), reason, reason, kind);
 }
 
 /** Reports an accepted connection to the checks of its will and to the `afterConnect` hooks. */

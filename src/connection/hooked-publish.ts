@@ -2,6 +2,7 @@ import type { PublishFrame } from "../codec/mod.ts";
 import {
   type Delayed,
   type Dropped,
+  hookFailureOf,
   HookMessage,
   type HookRunner,
   type PublishRight,
@@ -10,16 +11,17 @@ import {
 import { PacketType, ReasonCode } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
-import { PublishOutcome, type Session } from "../session/mod.ts";
+import { DropReason, PublishOutcome, type Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
 import {
   acknowledgePublish,
   delayAndAcknowledge,
   publishAndAcknowledge,
   type PublishOrigin,
+  refuseForNow,
   refusePublish,
 } from "./acknowledge-publish.ts";
-import { authorizeTarget, targetDenied } from "./authorize-target.ts";
+import { authorizeTarget, targetDenied, targetUnchecked } from "./authorize-target.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import { awaitResult, type PacketSteps } from "./packet-steps.ts";
@@ -167,7 +169,10 @@ function finish(
     note(connection, message, summary);
     reportDenied(connection, "publish", message.topic, code, summary);
     message.seal();
-    refusePublish(connection, origin, code, reason);
+    // An error is not temporary: a message that makes a hook throw would block its publisher forever.
+    const isTemporary = verdict === targetUnchecked || hookFailureOf(verdict) === "overload";
+    if (isTemporary) refuseForNow(connection, origin, { reasonCode: code, reason, dropReason: DropReason.rateLimited });
+    else refusePublish(connection, origin, code, reason);
     return;
   }
   if (verdict?.kind === "dropped") {

@@ -194,7 +194,7 @@ for (const [what, settings] of [
 }
 
 test("clients over the connection rate get 0x9F, and may connect again a second later", async () => {
-  await using broker = new MemoryBroker({ max_connects_per_second: 2 });
+  await using broker = new MemoryBroker({ temporary_refusals: "reason_code", max_connects_per_second: 2 });
   const words: string[][] = [];
   for (const clientId of ["a", "b", "c"]) words.push((await connected(broker, clientId)).words());
   assert.deepEqual(words, [["connack"], ["connack"], ["refused 159"]]);
@@ -207,7 +207,12 @@ test("clients over the connection rate get 0x9F, and may connect again a second 
 });
 
 test("an address with too many failed logins is banned, longer each time, also with the right password", async () => {
-  const settings = { max_failed_logins_per_address: 2, ban_seconds: 10, ban_seconds_max: 100 };
+  const settings = {
+    max_failed_logins_per_address: 2,
+    ban_seconds: 10,
+    ban_seconds_max: 100,
+    temporary_refusals: "reason_code",
+  } as const;
   await using broker = new MemoryBroker(settings, { authenticator: new ManualAuthenticator() });
   const login = async (change = {}): Promise<string | undefined> => (await connected(broker, "c", change)).words()[0];
   assert.deepEqual([await login(), await login(), await login()], ["refused 134", "refused 134", "refused 138"]);
@@ -223,7 +228,11 @@ test("an address with too many failed logins is banned, longer each time, also w
 });
 
 test("a client that keeps reconnecting is banned temporarily; other clients are not", async () => {
-  await using broker = new MemoryBroker({ max_connects_per_client: 3, ban_seconds: 10 });
+  await using broker = new MemoryBroker({
+    temporary_refusals: "reason_code",
+    max_connects_per_client: 3,
+    ban_seconds: 10,
+  });
   const words: (string | undefined)[] = [];
   for (let time = 0; time < 4; time++) words.push((await connected(broker, "c")).words()[0]);
   assert.deepEqual(words, ["connack", "connack", "refused 138", "refused 138"]);
@@ -234,7 +243,7 @@ test("a client that keeps reconnecting is banned temporarily; other clients are 
 });
 
 test("at the session limit, a new session is refused with 0x97 and an existing one is resumed", async () => {
-  await using broker = new MemoryBroker({ max_sessions: 2 });
+  await using broker = new MemoryBroker({ temporary_refusals: "reason_code", max_sessions: 2 });
   const first = await connected(broker, "a", persistent);
   await connected(broker, "b");
   assert.deepEqual((await connected(broker, "c")).words(), ["refused 151"]);
@@ -432,7 +441,10 @@ test("logins that wait while others from their address fail are refused unseen, 
     });
   };
   const authenticator = { authenticate, close() {} };
-  await using broker = new MemoryBroker({ max_failed_logins_per_address: 2 }, { authenticator });
+  await using broker = new MemoryBroker(
+    { temporary_refusals: "reason_code", max_failed_logins_per_address: 2 },
+    { authenticator },
+  );
   const clients = [{}, {}, {}, withPassword].map((change, index) => {
     const client = broker.stream();
     client.connect(`c${index}`, change);

@@ -36,7 +36,7 @@ test("a shared subscription with a name that is too long is refused", async () =
 });
 
 test("wills have a limit until they are removed; a reconnect with a new will needs no more capacity", async () => {
-  await using broker = new MemoryBroker({ max_queued_bytes: 3000 });
+  await using broker = new MemoryBroker({ temporary_refusals: "reason_code", max_queued_bytes: 3000 });
   const { statistics } = broker.shard;
   const first = await connected(broker, "a", { ...persistent, ...willOf("t", "x".repeat(2000)) });
   assert.deepEqual(first.words(), ["connack"]);

@@ -24,6 +24,17 @@ export function* awaitResult<Value>(result: Promise<Value> | Continuation<Value>
   return (yield result) as Value;
 }
 
+/** Like {@link awaitResult} before CONNACK, but notices if the client disconnects: see `Hold.login`. */
+export function* awaitLogin<Value>(connection: Connection, pending: Promise<Value>): PacketSteps<Value> {
+  connection.hold(Hold.login);
+  // An earlier wait of this CONNECT has paused the channel.
+  if (connection.readsAhead) connection.channel.resume();
+  const result = yield* awaitResult(pending);
+  connection.channel.pause();
+  connection.release(Hold.login);
+  return result;
+}
+
 /**
  * Runs a handler for the current packet, pausing input until it completes.
  * @throws errors from before the first wait; later errors close the connection

@@ -39,6 +39,8 @@ export interface ConnectionSettings {
   readonly retainedBatch: number;
   /** How to handle a rejected PUBLISH from a 3.1 or 3.1.1 client. Those versions have no negative acknowledgement. */
   readonly refusedPublishV3: "ignore" | "acknowledge" | "disconnect";
+  /** Refuse a CONNECT with its reason code in a temporary condition too, instead of closing the connection. */
+  readonly reportsTemporaryRefusals: boolean;
   /** Also check the topic that `beforePublish` hooks set against the permissions of the publisher. */
   readonly checksRewrittenTopics: boolean;
   /** Disconnect a client that exceeds its rate limit, instead of throttling it. */

@@ -15,7 +15,8 @@ export function trackedAck(
   const { ticket, refusal } = connection.context.dependencies.journal;
   return {
     get ticket() {
-      return tracker.state === "open" ? Infinity : ticket;
+      // A 3.x publisher must resend the later messages too, or the refused message would arrive after them.
+      return tracker.state === "open" || (tracker.state === "failed" && connection.version !== 5) ? Infinity : ticket;
     },
     type: PacketType.puback,
     packetId,
@@ -23,8 +24,7 @@ export function trackedAck(
     write() {
       if (tracker.state === "confirmed") return connection.writeAck(PacketType.puback, packetId, reasonCode);
       dropUnhandled(connection.context.dependencies, connection.clientId, 1, DropReason.storeRefused);
-      // Older versions have no negative acknowledgement, and resend the message after reconnecting.
-      return connection.version === 5 ? connection.writeAck(PacketType.puback, packetId, refusal) : undefined;
+      return connection.writeAck(PacketType.puback, packetId, refusal);
     },
     next: null,
   };

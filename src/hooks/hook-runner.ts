@@ -91,6 +91,12 @@ const failed = refuse(ReasonCode.implementationSpecificError, "a hook has failed
 const timedOut = refuse(ReasonCode.implementationSpecificError, "a hook timed out");
 const tooManyPending = refuse(ReasonCode.quotaExceeded, "too many packets are waiting for hooks");
 
+/** Returns why the hooks gave no verdict, or null if the refusal is a hook's own. */
+export function hookFailureOf(verdict: Refused): "error" | "overload" | null {
+  if (verdict === failed) return "error";
+  return verdict === timedOut || verdict === tooManyPending ? "overload" : null;
+}
+
 /**
  * Runs the hooks of one shard. A point without hooks is null, so it costs the caller one comparison. A reload replaces
  * all points between two packets.

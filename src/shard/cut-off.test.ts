@@ -23,10 +23,11 @@ test("a node whose lease has expired acknowledges nothing, and QoS 0 continues",
   client.publish("t", "goes on");
   const lasting = await cluster.persistent(0, "lasting");
   assert.deepEqual(client.words(), ["puback #3 0x83", "pubrec #4 0x83", "goes on qos0"]);
-  assert.deepEqual(lasting.words(), ["refused 136"]);
+  assert.deepEqual(lasting.words(), []);
   cluster.server.lease?.extend(10_000);
   client.publish("nobody", "again", { qos: 1 });
-  await cluster.settled();
+  await cluster.advance(1);
+  assert.deepEqual(lasting.words(), ["connack"]);
   assert.deepEqual(client.words(), ["puback #5 0x10"]);
 });
 

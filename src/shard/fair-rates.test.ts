@@ -147,7 +147,11 @@ test("a client that is not read because its backlog is full still gets PINGRESPs
 });
 
 test("a client at its tenant's quotas can take over its connection on another shard", async () => {
-  const settings = { max_sessions: 1, tenant_defaults: { max_connections: 1, max_sessions: 1 } };
+  const settings = {
+    max_sessions: 1,
+    tenant_defaults: { max_connections: 1, max_sessions: 1 },
+    temporary_refusals: "reason_code",
+  } as const;
   await using broker = new MemoryCluster({ shards: 3, seed: 5, settings, hooks: tenantLogin });
   for (let shard = 0; shard < 12; shard++) {
     await connect(broker, "c", { shard, cleanStart: shard % 4 < 2, properties: { sessionExpiryInterval: shard % 2 } });
@@ -160,7 +164,12 @@ test("a client at its tenant's quotas can take over its connection on another sh
 
 for (const settings of [{ max_queued_bytes: 4000 }, { tenant_defaults: { max_will_bytes: 4000 } }]) {
   test(`a client can take over its own will on another shard at ${JSON.stringify(settings)}`, async () => {
-    await using broker = new MemoryCluster({ shards: 2, seed: 5, settings, hooks: tenantLogin });
+    await using broker = new MemoryCluster({
+      shards: 2,
+      seed: 5,
+      settings: { ...settings, temporary_refusals: "reason_code" },
+      hooks: tenantLogin,
+    });
     const will = { topic: "will", payload: Buffer.alloc(2000), qos: 0, retain: false, properties: {} } as const;
     for (let shard = 0; shard < 6; shard++) {
       await connect(broker, "c", { shard, will, cleanStart: shard < 3, properties: { sessionExpiryInterval: 60 } });

@@ -88,11 +88,15 @@ describe("a beforeConnect hook", () => {
   });
 
   it("that fails results in 0x83", async (t) => {
-    const broker = brokerOf(t, {
-      beforeConnect() {
-        throw new Error("oops");
+    const broker = brokerOf(
+      t,
+      {
+        beforeConnect() {
+          throw new Error("oops");
+        },
       },
-    });
+      { temporary_refusals: "reason_code" },
+    );
     const client = broker.stream();
     client.connect("c");
     await broker.settled();

@@ -21,6 +21,7 @@ const connectionKeys = {
   check_v310_client_id_length: "clientIdLimited31",
   retained_replay_batch: "retainedBatch",
   denied_publish_v3: "refusedPublishV3",
+  temporary_refusals: "reportsTemporaryRefusals",
   rate_exceeded: "rateExceededCloses",
   max_sessions: "sessionsMax",
   max_subscription_bytes: "subscriptionBytesMax",

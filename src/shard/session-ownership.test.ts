@@ -7,7 +7,12 @@ import type { MemoryClient } from "./fuzz/memory-client.ts";
 import { MemoryCluster } from "./fuzz/memory-cluster.ts";
 
 const hooks: Hooks = { authenticate: ({ userName }) => ({ kind: "accepted", userName }) };
-const options = { shards: 3, seed: 5, hooks, settings: { session_ownership: true } };
+const options = {
+  shards: 3,
+  seed: 5,
+  hooks,
+  settings: { session_ownership: true, temporary_refusals: "reason_code" } as const,
+};
 const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
 const will = { topic: "status", payload: Buffer.from("offline"), qos: 0, retain: true, properties: {} } as const;
 const refused = ["refused 135"];

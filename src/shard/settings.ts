@@ -76,6 +76,7 @@ export function settingsOf(
       retainedBatch: config.retained_replay_batch,
       refusedPublishV3: config.denied_publish_v3,
       checksRewrittenTopics: config.acl.check_rewritten_topics,
+      reportsTemporaryRefusals: config.temporary_refusals === "reason_code",
       rateExceededCloses: config.rate_exceeded === "disconnect",
       sessionsMax: config.max_sessions,
       subscriptionBytesMax:

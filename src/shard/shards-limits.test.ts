@@ -10,7 +10,11 @@ import { MemoryCluster } from "./fuzz/memory-cluster.ts";
 const seed = 20_261_123;
 
 function clusterOf(settings: ConfigSettings, shards = 3): MemoryCluster {
-  return new MemoryCluster({ shards, seed, settings: { durability: "memory", ...settings } });
+  return new MemoryCluster({
+    shards,
+    seed,
+    settings: { durability: "memory", temporary_refusals: "reason_code", ...settings },
+  });
 }
 
 async function connected(cluster: MemoryCluster, shard: number, clientId: string): Promise<MemoryClient> {

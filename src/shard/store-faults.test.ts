@@ -85,7 +85,7 @@ class FaultyBroker implements AsyncDisposable {
 }
 
 describe("while the store cannot be written", () => {
-  it("a 5.0 publisher gets 0x97, an older one waits, and the message is not delivered", async () => {
+  it("a 5.0 publisher gets 0x97, an older one is disconnected, and the message is not delivered", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const live = await faulty.client("live");
@@ -99,7 +99,8 @@ describe("while the store cannot be written", () => {
     }
     await faulty.broker.settled();
     assert.deepEqual(v5.words(), ["puback #2 0x97", "pubrec #2 0x97"]);
-    assert.deepEqual(v4.words(), []);
+    await faulty.broker.advance(1);
+    assert.deepEqual([v4.words(), v4.closed, v5.closed], [[], true, false]);
     assert.deepEqual(live.words(), []);
   });
 
@@ -179,7 +180,8 @@ describe("while the store cannot be written", () => {
     const late = faulty.broker.stream();
     late.connect("late", persistent);
     await faulty.broker.settled();
-    assert.deepEqual(late.words(), ["refused 136"]);
+    for (let second = 0; second < 3; second++) await faulty.broker.advance(1);
+    assert.deepEqual([late.words(), late.closed], [[], true]);
     assert.equal(faulty.broker.shard.retained.count, 0);
     await faulty.until(() => {
       faulty.store.broken = null;

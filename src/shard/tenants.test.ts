@@ -111,7 +111,12 @@ test("the quotas of connections and sessions apply across shards, with defaults 
     tenant_defaults: { max_connections: 1, max_sessions: 2 },
     tenants: { big: { max_connections: 0 } },
   };
-  await using cluster = new MemoryCluster({ shards: 2, seed: 1, hooks: tenantLogin, settings });
+  await using cluster = new MemoryCluster({
+    shards: 2,
+    seed: 1,
+    hooks: tenantLogin,
+    settings: { ...settings, temporary_refusals: "reason_code" },
+  });
   const outcome = async (tenant: string, id: string, shard: number): Promise<string | undefined> =>
     (await connect(cluster, tenant, id, { ...kept, shard })).words()[0];
   assert.equal(await outcome("acme", "a", 0), "connack");

@@ -100,7 +100,8 @@ for (const shards of [1, 2]) {
       await site.cluster.advance(0.2);
       await site.publish("t");
       assert.deepEqual(site.publisher.words(), ["puback #1 0x97", "puback #2 0x97"]);
-      assert.deepEqual(old.words(), []);
+      await site.cluster.advance(1);
+      assert.deepEqual([old.words(), old.closed], [[], true]);
     });
 
     it("is refused while a subscriber hangs, which delays no other publisher", async () => {

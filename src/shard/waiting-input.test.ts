@@ -94,7 +94,11 @@ for (const shards of [1, 3]) {
   for (const cause of ["a rate limit", "a hook"]) {
     test(`a client that exits behind ${cause} frees its tenant's connection (${shards} shards)`, async () => {
       const { hooks, release } = slowHooks();
-      const settings = { ...(cause === "a hook" ? {} : limited), tenant_defaults: { max_connections: 2 } };
+      const settings = {
+        ...(cause === "a hook" ? {} : limited),
+        tenant_defaults: { max_connections: 2 },
+        temporary_refusals: "reason_code",
+      } as const;
       await using broker = new MemoryCluster({ shards, seed: 3, settings, hooks });
       if (cause !== "a hook") release();
       const received = await watch(broker);

@@ -75,6 +75,7 @@ export class ReferenceBroker {
     if (message.refusedAt < Infinity) return { from, to, accepted: mayBeSent ? "maybe" : "no" };
     if (message.acknowledgedAt < Infinity) return { from, to, accepted: "yes" };
     const isRead = connection.leftAt > to || connection.end === "disconnect" || connection.end === "close";
+    if (trace.mayBePaused(connection, from)) return { from, to, accepted: "maybe" };
     const mayBeRefused =
       qos > 0 &&
       (mayBeSent ||

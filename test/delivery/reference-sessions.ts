@@ -53,7 +53,8 @@ export function* checkSessions(trace: Trace): Generator<Violation> {
     const { options, openedAt, leftAt, end: cause } = connection;
     const detail = `${options.client}, connected at ${Math.floor(openedAt)}`;
     const mayRefuse = !isAccepted(connection) && trace.had(storeFaults, openedAt, leftAt);
-    if (cause === "closed by broker" && !mayRefuse) yield { rule: "closed", detail };
+    if (cause === "closed by broker" && !mayRefuse && !trace.mayBePaused(connection, leftAt))
+      yield { rule: "closed", detail };
     if (connection.sessionPresent && options.cleanStart === true) yield { rule: "session-kept", detail };
     const next = laterConnections(trace, connection).find(isAccepted);
     if (!isAccepted(connection) || next === undefined) continue;

@@ -1,6 +1,13 @@
 // Everything that clients and the `dropped` hook observed in one history. Times are simulated milliseconds, and no two
 // events have the same time. The time of an event that never happened is `Infinity`.
-import type { ConnectStep, Content, Setup, StoreState, SubscribeStep } from "./history.ts";
+import {
+  type ConnectStep,
+  type Content,
+  legacyClient,
+  type Setup,
+  type StoreState,
+  type SubscribeStep,
+} from "./history.ts";
 
 export interface Period {
   readonly from: number;
@@ -125,6 +132,28 @@ export class Trace {
         earlier.sentAt < from &&
         Math.min(earlier.acknowledgedAt, earlier.refusedAt) > to &&
         this.had(storeFaults, earlier.sentAt, from),
+    );
+  }
+
+  /** Returns true if the broker may have refused a message that a 3.1.1 client sent before `time` on this connection. */
+  mayBePaused(connection: Connection, time: number): boolean {
+    if (connection.options.client !== legacyClient) return false;
+    const { openedAt, leftAt } = connection;
+    const refusals = this.drops.filter(
+      ({ client, reason, at }) =>
+        client === null &&
+        ["store_refused", "queue_full"].includes(reason) &&
+        at > openedAt &&
+        at < this.settledAfter(leftAt),
+    );
+    return this.messages.some(
+      (message) =>
+        message.connection.options.client === legacyClient &&
+        (message.connection === connection || (message.resentAt ?? 0) > openedAt) &&
+        message.qos > 0 &&
+        message.sentAt < time &&
+        message.acknowledgedAt > leftAt &&
+        refusals.some((drop) => (drop.message ?? message) === message && drop.at > message.sentAt),
     );
   }
 

@@ -27,6 +27,7 @@ scenario(
     await using running = await startRunningBroker({
       listeners,
       durability: "quorum",
+      temporary_refusals: "reason_code",
       data_dir: join(folder, "data"),
       cluster,
     });

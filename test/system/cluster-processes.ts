@@ -174,7 +174,7 @@ export class TestCluster implements AsyncDisposable {
 
   /**
    * Connects a client to a node, with a persistent session. While that of a dead node is being taken over, or its own
-   * node joins the others, it is told to come again, and does.
+   * node joins the others, its connection is closed, and it tries again.
    */
   async client(index: number, options: IClientOptions = {}): Promise<MqttJs> {
     const { host, port } = this.node(index);
@@ -183,7 +183,7 @@ export class TestCluster implements AsyncDisposable {
       try {
         return await MqttJs.connected({ host, port }, 5, { ...persistent, ...options });
       } catch (error) {
-        assert.match(String(error), /Server unavailable|ECONNREFUSED|ECONNRESET|closed/);
+        assert.match(String(error), /ECONNREFUSED|ECONNRESET|closed/);
         if (this.#isOver) throw error;
       }
       await new Promise((resolve) => void setTimeout(resolve, againMilliseconds));
@@ -251,7 +251,7 @@ export class TestCluster implements AsyncDisposable {
 }
 
 /**
- * A client's program, started again where it is told that the server is unavailable, as while sessions change nodes, or
+ * A client's program, started again if the node closes its connection, as while sessions change nodes, or
  * finds nobody: a node that was held up for too long lets go of its port until it has joined the others again.
  */
 export async function letIn(connect: () => RealClient): Promise<RealClient> {
@@ -259,7 +259,7 @@ export async function letIn(connect: () => RealClient): Promise<RealClient> {
     const client = connect();
     const said = await client.line(/received CONNACK/).catch((error: unknown) => String(error));
     if (said.includes("(0)")) return client;
-    if (!said.includes("received CONNACK (")) assert.match(said, /Connection refused/);
+    assert.match(said, /Connection refused|connection was lost|Connection reset/);
     await client.stop("SIGKILL");
   }
 }

@@ -55,13 +55,13 @@ class Machines {
     return this.#run([process.execPath, akasaMain, ...words]);
   }
 
-  /** Connects a client. While the sessions of another machine are taken over it is told to come again, and does. */
+  /** Connects a client. Tries again while the sessions of another machine are being taken over. */
   async client(machine: number, options: IClientOptions = {}): Promise<MqttJs> {
     for (;;) {
       try {
         return await MqttJs.connected({ host: "127.0.0.1", port: this.mqtt[machine] ?? 0 }, 5, options);
       } catch (error) {
-        assert.match(String(error), /Server unavailable/);
+        assert.match(String(error), /closed before a CONNACK/);
       }
     }
   }

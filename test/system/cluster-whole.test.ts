@@ -26,7 +26,8 @@ describe("three nodes as a whole", () => {
     if (node === null) return argv;
     const settings = [`DATA_DIR=${join(folder, `data-${node}`)}`, `BANS_FILE=${join(folder, `bans-${node}`)}`];
     settings.push("SYS_INTERVAL_SECONDS=1", `MAX_CONNECTS_PER_CLIENT=${connectsMax}`);
-    settings.push(`FLOWS_DIR=${join(folder, "flows")}`);
+    // A longer ban is refused with a CONNACK.
+    settings.push(`FLOWS_DIR=${join(folder, "flows")}`, "BAN_SECONDS=600");
     if (node === 2) settings.push(`LISTENERS_HTTP_KEYS_FILE=${join(folder, "keys")}`);
     return ["env", ...settings.map((setting) => `AKASA_${setting}`), ...argv];
   };

@@ -128,7 +128,7 @@ for (const shards of [1, 2]) {
     for (let times = 0; times < 8; times++) {
       await (await RawClient.connected(running, 5, persistent(5, "idle"))).disconnect();
     }
-    assert.equal((await (await RawClient.open(running, 5)).connect(persistent(5, "new"))).reasonCode, 0x88);
+    await assert.rejects((await RawClient.open(running, 5)).connect(persistent(5, "new")), /ended the connection/);
     const large = await RawClient.connected(running, 5, persistent(5, "large"));
     assert.deepEqual((await large.subscribe("large", { qos: 1 })).reasonCodes, [1]);
     for (let number = 0; number < count; number++) await large.receive();

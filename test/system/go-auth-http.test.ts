@@ -93,7 +93,7 @@ scenario("an outage of the service refuses requests, and delays QoS 1 deliveries
   await ann.subscribe("#", { qos: 1 });
   isDown = true;
   const late = await RawClient.open(broker, 5);
-  assert.equal((await late.connect({ userName: "cy", password: "p&ä" })).reasonCode, 0x88);
+  await assert.rejects(late.connect({ userName: "cy", password: "p&ä" }), /ended the connection/);
   bob.publish("open/bob", "x", { qos: 1 });
   await bob.expectDisconnect(0x89);
   await root.publishAcked("open/late", "x", { qos: 1 });

@@ -74,7 +74,15 @@ class Site implements Target, AsyncDisposable {
   static async start(settings: ConfigOverrides, count: number): Promise<Site> {
     const folder = dataFolderFor({ durability: "memory", ...settings });
     const configWith = (changed: ConfigOverrides): Config =>
-      createConfig({ ...listener({}), sys_interval_seconds: 0, auth, ...folder.settings, ...settings, ...changed });
+      createConfig({
+        ...listener({}),
+        sys_interval_seconds: 0,
+        temporary_refusals: "reason_code",
+        auth,
+        ...folder.settings,
+        ...settings,
+        ...changed,
+      });
     const config = configWith({});
     const broker =
       count === 1 ? await startBroker(config) : await startThreadsOnOwnPorts(config, { count, manualClock: false });

@@ -179,7 +179,11 @@ scenario("a JWKS server that is down at start causes 0x88 and a health warning, 
   let status = 503;
   await using server = await startHttpServer(() => ({ status, body }));
   const settings = { auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] };
-  await using admin = await startTestAdmin({ ...settings, max_failed_logins_per_address: 2 });
+  await using admin = await startTestAdmin({
+    ...settings,
+    max_failed_logins_per_address: 2,
+    temporary_refusals: "reason_code",
+  });
   const warnings = async (): Promise<unknown> =>
     ((await (await fetch(`${admin.url}/health`)).json()) as { readonly warnings?: unknown }).warnings;
   const password = await new SignJWT({ sub: "ann" })
@@ -301,7 +305,10 @@ scenario("tokens of a key that the issuer has just added are not failed logins",
   const keys = [{ ...(await exportJWK(old.publicKey)), kid: "old" }];
   await using server = await startHttpServer(() => ({ body: JSON.stringify({ keys }) }));
   const settings = { auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] };
-  await using admin = await startTestAdmin({ ...settings, max_failed_logins_per_address: 2 }, { manualClock: true });
+  await using admin = await startTestAdmin(
+    { ...settings, max_failed_logins_per_address: 2, temporary_refusals: "reason_code" },
+    { manualClock: true },
+  );
   keys.push({ ...(await exportJWK(added.publicKey)), kid: "added" });
   const token = new SignJWT({ sub: "ann" }).setProtectedHeader({ alg: "ES256", kid: "added" });
   const password = await token.setExpirationTime("100y").sign(added.privateKey);

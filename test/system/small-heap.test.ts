@@ -26,7 +26,10 @@ scenario(
   "a flood of clients that abandon their sessions is refused before a process with little memory runs out",
   async () => {
     const little = ["env", "NODE_OPTIONS=--max-old-space-size=96 --max-semi-space-size=1"];
-    await using akasa = await startAkasaProcess("durability: memory\nshards: 1\n", little);
+    await using akasa = await startAkasaProcess(
+      "durability: memory\nshards: 1\ntemporary_refusals: reason_code\n",
+      little,
+    );
     const broker = { host: akasa.host, port: akasa.port, adopt: () => {} };
     let reasonCode = 0;
     let sessions = 0;

@@ -136,7 +136,7 @@ for (const shards of [1, 2]) {
   describe(`with ${shards} shard${shards === 1 ? "" : "s"}`, () => {
     let site: TenantSite;
     before(async () => {
-      site = await tenantSite(flows, ["fast"], { shards, tenants })();
+      site = await tenantSite(flows, ["fast"], { shards, tenants, temporary_refusals: "reason_code" })();
     });
     after(() => site[Symbol.asyncDispose]());
 

@@ -213,6 +213,7 @@ scenario("while the HTTP server hangs others are served, and its clients are ref
         { jwt: { secret_file: secret.path } },
         { http: { url: server.url, timeout_milliseconds: 2000 } },
       ],
+      temporary_refusals: "reason_code",
     },
     { manualClock: true },
   );

@@ -105,7 +105,12 @@ async function checkIdentity(site: Site, password_query: string, spellings: read
 async function checkHang(site: Site): Promise<void> {
   const authenticators = [site.authenticator({ timeout_milliseconds: 300 }), { name: "open", anyone: {} }];
   const listeners = { mqtt: { addr: "127.0.0.1:0", authenticators: [...Object.keys(site.authenticator()), "open"] } };
-  await using broker = await startRunningBroker({ auth: { enable: true }, authenticators, listeners });
+  await using broker = await startRunningBroker({
+    auth: { enable: true },
+    authenticators,
+    listeners,
+    temporary_refusals: "reason_code",
+  });
   await site.hang(true);
   try {
     const codes = await Promise.all(Array.from({ length: 12 }, () => codeFor(broker, "ann")));
@@ -135,7 +140,11 @@ async function checkSite(site: Site): Promise<void> {
 
 async function checkRestart(site: Site, server: Postgresql | Mariadb): Promise<void> {
   const authenticators = [site.authenticator({ cache_seconds: 0 })];
-  await using broker = await startRunningBroker({ auth: { enable: true }, authenticators });
+  await using broker = await startRunningBroker({
+    auth: { enable: true },
+    authenticators,
+    temporary_refusals: "reason_code",
+  });
   assert.equal(await codeFor(broker, "ann"), 0);
   await server.kill();
   assert.equal(await codeFor(broker, "ann"), 0x88);

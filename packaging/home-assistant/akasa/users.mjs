@@ -33,5 +33,6 @@ async function check(username, password, logger) {
     problem = error.message;
   }
   logger.warn("cannot check a login with Home Assistant", { problem });
-  return refuse(ReasonCode.serverUnavailable);
+  // Unlike a refusal, an error closes the connection, after which clients try again.
+  throw new Error("Home Assistant is unavailable");
 }

@@ -60,6 +60,7 @@ describe("/api/v1/explain", () => {
     await using api = await startTestApi({
       auth: { enable: true, password_file },
       max_failed_logins_per_address: 1,
+      temporary_refusals: "reason_code",
       max_topic_levels: 2,
     });
     const publish = { action: "publish", clientId: "c", topic: "a/b/c" };
