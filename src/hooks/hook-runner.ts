@@ -377,7 +377,7 @@ export class HookRunner {
     return null;
   }
 
-  /** Waits for a rule in another thread, then continues the chain. A timeout would turn backpressure into loss. */
+  /** Waits for a rule's module, then continues the chain. A timeout would turn backpressure into loss. */
   async #awaitRule<Name extends DecidingPoint>(
     point: HookPoint<Name>,
     event: EventOf<Name>,

@@ -1,6 +1,6 @@
 // The circuit breaker of a rule's WebAssembly module. A failure is expensive, so failures must be limited. But they
 // usually depend on the message, so the breaker excludes as few messages as it can: first one client's messages, and
-// only then one size class.
+// only then one size class. A rule that would lose the excluded messages of a size class paces them instead.
 
 import { qualified } from "../../protocol/mod.ts";
 
@@ -16,6 +16,9 @@ const failureMillisecondsMin = 10;
 /** Fewer clients than this cannot disable a size class. Their own limit bounds their cost. */
 const classClientsMin = 3;
 
+/** While a size class is disabled, each failure pauses the paced messages for this multiple of its duration. */
+const pauseFactor = 4;
+
 const minute = 60_000;
 
 /** The properties of a message that the breaker distinguishes. */
@@ -30,6 +33,8 @@ interface Failures {
   count: number;
   milliseconds: number;
   readonly clients: Set<string>;
+  /** The clients that a disabled size class does not apply to, because their latest message has not failed. */
+  readonly exempt: Set<string>;
   /** When the record is discarded: a minute after its first failure, or after it disabled the module. */
   endsAt: number;
   isDisabled: boolean;
@@ -40,6 +45,7 @@ export class FailureBreaker {
   readonly #clients = new Map<string, Failures>();
   readonly #classes = new Map<string, Failures>();
   #disabledUntil = 0;
+  #pausedUntil = 0;
 
   /** False if the module is enabled for all messages. Does not need the time, so that most messages skip the clock. */
   get mayBeDisabled(): boolean {
@@ -49,8 +55,21 @@ export class FailureBreaker {
   /** Returns why the module is disabled for this message, or null if it may run. */
   disabledFor({ publisherId, tenant, payloadBytes }: BreakerMessage, now: number): "client" | "size" | null {
     if (now >= this.#disabledUntil) this.#disabledUntil = 0;
-    if (isDisabled(this.#clients.get(qualified(tenant, publisherId)), now)) return "client";
-    return isDisabled(this.#classes.get(classKeyOf(tenant, payloadBytes)), now) ? "size" : null;
+    const client = qualified(tenant, publisherId);
+    if (isDisabled(this.#clients.get(client), now)) return "client";
+    const sizeClass = this.#classes.get(classKeyOf(tenant, payloadBytes));
+    return isDisabled(sizeClass, now) && sizeClass?.exempt.has(client) === false ? "size" : null;
+  }
+
+  /** When the next paced message may run. */
+  get pausedUntil(): number {
+    return this.#pausedUntil;
+  }
+
+  /** Notes a call that has not failed, so that the client's next messages are not paced. */
+  countSuccess({ publisherId, tenant, payloadBytes }: BreakerMessage): void {
+    const sizeClass = this.#classes.get(classKeyOf(tenant, payloadBytes));
+    if (sizeClass?.isDisabled === true) sizeClass.exempt.add(qualified(tenant, publisherId));
   }
 
   /** Counts a failed call that took `milliseconds`. */
@@ -58,9 +77,13 @@ export class FailureBreaker {
     const client = currentOf(this.#clients, qualified(tenant, publisherId), now);
     if (++client.count >= clientFailuresMax) this.#disable(client, now);
     const sizeClass = currentOf(this.#classes, classKeyOf(tenant, payloadBytes), now);
-    sizeClass.milliseconds += Math.max(failureMillisecondsMin, milliseconds);
+    const cost = Math.max(failureMillisecondsMin, milliseconds);
+    sizeClass.milliseconds += cost;
     sizeClass.clients.add(qualified(tenant, publisherId));
-    if (sizeClass.milliseconds >= classMillisecondsMax && sizeClass.clients.size >= classClientsMin) {
+    sizeClass.exempt.delete(qualified(tenant, publisherId));
+    if (sizeClass.isDisabled) {
+      this.#pausedUntil = Math.max(this.#pausedUntil, now) + pauseFactor * cost;
+    } else if (sizeClass.milliseconds >= classMillisecondsMax && sizeClass.clients.size >= classClientsMin) {
       this.#disable(sizeClass, now);
     }
   }
@@ -79,8 +102,14 @@ function isDisabled(failures: Failures | undefined, now: number): boolean {
 /** Returns the key's record, and discards all expired records. */
 function currentOf<Key>(records: Map<Key, Failures>, key: Key, now: number): Failures {
   for (const [other, { endsAt }] of records) if (now >= endsAt) records.delete(other);
-  const fresh = { count: 0, milliseconds: 0, clients: new Set<string>(), endsAt: now + minute, isDisabled: false };
-  const failures = records.get(key) ?? fresh;
+  const failures = records.get(key) ?? {
+    count: 0,
+    milliseconds: 0,
+    clients: new Set(),
+    exempt: new Set(),
+    endsAt: now + minute,
+    isDisabled: false,
+  };
   records.set(key, failures);
   return failures;
 }

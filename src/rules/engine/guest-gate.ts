@@ -1,11 +1,13 @@
-import { errorDetail, errorSummary } from "../../base/mod.ts";
+import { assert, type Clock, errorDetail, errorSummary, pause } from "../../base/mod.ts";
 import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
+import type { GuestMessage } from "../wasm/guest-message.ts";
 import { LiveGuest } from "../wasm/live-guest.ts";
 import { ruleFuelDefault, ruleTimeDefault, type TimeLimits } from "../wasm/module-limits.ts";
 import { ThreadGuest } from "../wasm/thread-guest.ts";
 import type { HookBroker, Message } from "../../hooks/mod.ts";
 import { FailureBreaker } from "./failure-breaker.ts";
 import { type GuestVerdict, inputOf, verdictOf } from "./guest-verdict.ts";
+import { WaitingLine } from "./waiting-line.ts";
 
 /** A rule's WebAssembly module and its resource limits. */
 export interface GuestGateOptions {
@@ -41,15 +43,27 @@ const pageFuel = 25_000;
 /** A rule returns at most one message. `bytes` covers its topic, payload and properties. */
 const output = { messages: 1, bytes: 16 * 1024 * 1024, inPlace: true };
 
-const uncountedTraps: ReadonlySet<TrapReason> = new Set(["room", "starting", "busy"]);
+/** Each connection has at most one waiting message. This limit also bounds the messages of closed connections. */
+const waitingBytesMax = 256 * 1024 * 1024;
+const bytesPerMessage = 1024;
 
-/** Runs a WebAssembly module on one message at a time, with a circuit breaker for repeated failures. */
+const uncountedTraps: ReadonlySet<TrapReason> = new Set(["room", "busy"]);
+
+/**
+ * Runs a WebAssembly module on one message at a time, with a circuit breaker for repeated failures. After a failure,
+ * other messages wait for the next instance, and so pause their publishers.
+ */
 export class GuestGate {
   readonly options: GuestGateOptions;
   readonly #guest: LiveGuest | ThreadGuest;
   #breaker = new FailureBreaker();
   /** The version that the breaker has counted. A new version is used immediately. */
   #breakerDigest = "";
+  /** The messages that wait for the next instance. */
+  readonly #line = new WaitingLine();
+  /** The messages of a disabled size class, which first wait for the breaker's pause. */
+  readonly #pacedLine = new WaitingLine();
+  #waitingBytes = 0;
 
   private constructor(options: GuestGateOptions, guest: LiveGuest | ThreadGuest) {
     this.options = options;
@@ -118,6 +132,45 @@ export class GuestGate {
     return this.#breaker.disabledFor(message, clock.now());
   }
 
+  /** True if running the module on this message now would block clients. A module in a thread never does. */
+  mustWait(message: Message, broker: HookBroker): boolean {
+    const guest = this.#guest;
+    if (guest instanceof ThreadGuest) return false;
+    return !this.#line.isEmpty || guest.nextInstance !== null || this.disabledFor(message, broker) === "size";
+  }
+
+  /**
+   * Calls `task` when the message need not wait any longer, and after the messages that have waited for the same
+   * reason. Rejects with a GuestTrap if too many bytes are waiting.
+   */
+  async wait<Result>(message: Message, broker: HookBroker, task: () => Result | Promise<Result>): Promise<Result> {
+    const guest = this.#guest;
+    assert(guest instanceof LiveGuest, "a module in a thread has its own queue");
+    const whenReady = (): Promise<Result> => this.#line.enter(() => guest.nextInstance, task);
+    const isPaced = this.disabledFor(message, broker) === "size";
+    try {
+      using _ = this.#countWaiting(inputOf(message, broker));
+      return await (isPaced ? this.#pacedLine.enter(() => this.#pause(broker.clock), whenReady) : whenReady());
+    } catch (error) {
+      throw error instanceof GuestTrap ? this.#failure(error, message, broker.clock.now(), broker) : error;
+    }
+  }
+
+  #pause(clock: Clock): Promise<void> | null {
+    const milliseconds = this.#breaker.pausedUntil - clock.now();
+    return milliseconds > 0 ? pause(clock, milliseconds) : null;
+  }
+
+  /** Counts a message as waiting until the result is disposed. @throws GuestTrap if too many bytes are waiting */
+  #countWaiting({ payloadStart, payloadEnd, properties, topic }: GuestMessage): Disposable {
+    if (this.#waitingBytes > waitingBytesMax) {
+      throw new GuestTrap("busy", "more than 256 MiB of messages are waiting for the module");
+    }
+    const bytes = payloadEnd - payloadStart + properties.length + topic.length + bytesPerMessage;
+    this.#waitingBytes += bytes;
+    return { [Symbol.dispose]: () => void (this.#waitingBytes -= bytes) };
+  }
+
   /** Runs the module on a message. Returns a promise if the module has a thread. @throws Error if the module fails */
   run(message: Message, broker: HookBroker): GuestVerdict | Promise<GuestVerdict> {
     const guest = this.#guest;
@@ -125,7 +178,9 @@ export class GuestGate {
     const begin = broker.clock.now();
     try {
       const results = guest.run([inputOf(message, broker)], broker);
-      return results === null ? null : verdictOf(results[0], message);
+      const verdict = results === null ? null : verdictOf(results[0], message);
+      if (this.#breaker.mayBeDisabled) this.#breaker.countSuccess(message);
+      return verdict;
     } catch (error) {
       guest.discard();
       throw this.#failure(error, message, begin, broker);
@@ -134,7 +189,9 @@ export class GuestGate {
 
   async #runInThread(guest: ThreadGuest, message: Message, broker: HookBroker): Promise<GuestVerdict> {
     try {
-      const results = await guest.run(inputOf(message, broker));
+      const input = inputOf(message, broker);
+      using _ = this.#countWaiting(input);
+      const results = await guest.run(input);
       return results === null ? null : verdictOf(results[0], message);
     } catch (error) {
       // The time in the queue is not the cost of this failure.

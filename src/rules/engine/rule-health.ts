@@ -13,7 +13,6 @@ const trapCauses: Readonly<Record<TrapReason, string>> = {
   room: "a message exceeds its module's memory",
   trap: "its module traps",
   output: "its module returns invalid output",
-  starting: "its module is restarting",
   busy: "its module's queue is full",
 };
 
@@ -28,8 +27,8 @@ export class RuleHealth {
   #failing: { readonly logger: Logger; readonly timer: Timer } | null = null;
 
   fail(rule: string, error: unknown, { clock, logger }: HookBroker): void {
-    // A dry run has no health. A restart only follows another failure, whose cause is more useful.
-    if (!(logger instanceof FaultLogger) || (error instanceof GuestTrap && error.reason === "starting")) return;
+    // A dry run has no health.
+    if (!(logger instanceof FaultLogger)) return;
     this.#failing?.timer.cancel();
     this.#failing = { logger, timer: clock.after(quietMilliseconds, () => this.clear()) };
     FaultLogger.report(logger, this, [{ kind: "ruleFailing", subject: `${rule}: ${causeOf(error)}` }]);

@@ -359,8 +359,27 @@ export class RuleHooks implements CountingHooks {
   }
 
   #runModule(gate: GuestGate, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const mustWait = gate.mustWait(message, broker) && this.#skippedFor(gate, message, broker) === null;
+    return mustWait ? this.#callModuleLater(gate, message, broker) : this.#callModule(gate, message, broker);
+  }
+
+  /** Other clients' failures must not cost a message, so only `on_error: pass` skips a whole size class. */
+  #skippedFor(gate: GuestGate, message: Message, broker: HookBroker): "client" | "size" | null {
+    const scope = gate.disabledFor(message, broker);
+    return scope === "size" && this.#rule.onError !== "pass" ? null : scope;
+  }
+
+  async #callModuleLater(gate: GuestGate, message: Message, broker: HookBroker): Promise<Verdict> {
+    try {
+      return await gate.wait(message, broker, () => this.#callModule(gate, message, broker));
+    } catch (error) {
+      return this.#moduleFailed(error, gate, message, broker);
+    }
+  }
+
+  #callModule(gate: GuestGate, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
     const counts = this.#counts;
-    if (gate.disabledFor(message, broker) !== null) {
+    if (this.#skippedFor(gate, message, broker) !== null) {
       counts.skipped++;
       return this.#afterFailure("the rule's module is disabled after repeated failures");
     }
@@ -409,7 +428,7 @@ export class RuleHooks implements CountingHooks {
   #moduleFailed(error: unknown, gate: GuestGate, message: Message, broker: HookBroker): Verdict {
     this.#health.fail(this.#name, error, broker);
     const failed = this.#failed(error, broker);
-    const scope = gate.disabledFor(message, broker);
+    const scope = this.#skippedFor(gate, message, broker);
     if (scope !== null) {
       broker.logger.error("rule module failed repeatedly; disabled for 60 s", {
         rule: this.ruleName,

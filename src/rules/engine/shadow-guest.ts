@@ -48,7 +48,8 @@ export class ShadowGuest {
     const { broker, counts } = dependencies;
     const comparison = this.#comparison;
     comparison.begin(this.gate.digest);
-    if (this.gate.disabledFor(message, broker) !== null) {
+    // No message waits for a shadow module.
+    if (this.gate.disabledFor(message, broker) !== null || this.gate.mustWait(message, broker)) {
       counts.shadowFailed++;
       comparison.count("skipped");
       return;

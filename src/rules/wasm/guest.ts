@@ -25,10 +25,10 @@ import { WebAssembly } from "./web-assembly.ts";
 
 /**
  * Why a call failed. `fuel`: out of fuel. `memory`: out of memory. `trap`: any other trap. `output`: invalid output.
- * `room`: no memory for an input of this size. `starting`: no instance is ready yet. `busy`: the queue is full.
+ * `room`: no memory for an input of this size. `busy`: the queue is full.
  * `time`: over the time limit.
  */
-export type TrapReason = "fuel" | "time" | "memory" | "trap" | "output" | "room" | "starting" | "busy";
+export type TrapReason = "fuel" | "time" | "memory" | "trap" | "output" | "room" | "busy";
 
 /** A call into a module failed. The instance must be discarded, because its state may be inconsistent. */
 export class GuestTrap extends Error {

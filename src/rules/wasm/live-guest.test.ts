@@ -200,7 +200,7 @@ describe("a guest in a file", () => {
     assert.equal(guest.run([message], { clock: new ManualClock(), logger: silentLogger }), null);
   });
 
-  it("lets messages do without it for a moment, if it fails again and takes long to copy", async () => {
+  it("asks messages to wait for its next instance, if it has failed and takes long to copy", async () => {
     const fill = `(func $begin (memory.fill (i32.const 0) (i32.const 1) (i32.const 8000000))) (start $begin)`;
     const file = join(temporaryFolder("guest"), "rule.wasm");
     writeFileSync(file, textModule({ memory: "128", more: fill, run: "unreachable" }));
@@ -209,10 +209,10 @@ describe("a guest in a file", () => {
     const services = { clock: new ManualClock(), logger: silentLogger };
     await guest.watch(services);
     assert.throws(() => guest.run([message], services), { reason: "trap" });
-    assert.throws(() => guest.run([message], services), { reason: "starting" });
     // Not until a thread has started it anew: there is an image to go on from.
     for (let count = 0; count < 3; count++) {
-      await guest.ready();
+      await (guest.nextInstance ?? assert.fail("no instance is being prepared"));
+      assert.equal(guest.nextInstance, null);
       assert.throws(() => guest.run([message], services), { reason: "trap" });
     }
     guest.close();

@@ -125,9 +125,21 @@ export class LiveGuest {
   }
 
   /**
-   * Runs the module on a batch of messages.
+   * Null if {@link run} would not block clients. Otherwise the next instance of a large module is being prepared, and
+   * messages should wait for this promise.
+   */
+  get nextInstance(): Promise<void> | null {
+    const newest = this.#newest;
+    const isCurrent = newest === this.#version;
+    if ((isCurrent && this.#guest !== null) || this.#spare?.version === newest) return null;
+    const image = isCurrent ? this.#image : newest.image;
+    return (image?.blocks.length ?? 0) > syncRestoreBytesMax ? this.#preparing : null;
+  }
+
+  /**
+   * Runs the module on a batch of messages. If no instance is ready, it creates one synchronously.
    * @returns null if all messages pass unchanged
-   * @throws GuestTrap if the module fails, which loses its state, or if its next instance is not ready yet
+   * @throws GuestTrap if the module fails, which loses its state
    */
   run(messages: readonly GuestMessage[], services: WatchedFileDependencies): readonly GuestResult[] | null {
     const newest = this.#newest;
@@ -214,7 +226,7 @@ export class LiveGuest {
     const version = this.#version;
     const now = services.clock.now();
     const { isOnClientPath = false, output } = this.#options;
-    // Create a standby from the existing image first, because messages may fail until there is an instance.
+    // Create a standby from the existing image first, because messages wait until there is an instance.
     if (isOnClientPath) await this.#prepareSpare(services);
     if (this.#isRenewing) return;
     this.#isRenewing = true;
@@ -286,10 +298,6 @@ export class LiveGuest {
     // Always clear the standby: an outdated one would waste memory and block its replacement.
     this.#spare = null;
     if (spare?.version === version) return spare.guest;
-    const isOnClientPath = this.#options.isOnClientPath === true;
-    if (isOnClientPath && this.#preparing !== null && (image?.blocks.length ?? 0) > syncRestoreBytesMax) {
-      throw new GuestTrap("starting", "the module has failed, and its next instance is not ready yet");
-    }
     const dependencies = this.#dependencies(services);
     const { output } = this.#options;
     const guest =

@@ -50,10 +50,6 @@ export type GuestEvent =
       readonly faults: readonly Fault[];
     };
 
-/** Each connection has at most one waiting message. This limit also bounds the messages of closed connections. */
-const queuedBytesMax = 256 * 1024 * 1024;
-const bytesPerMessage = 1024;
-
 const program = new URL(`./guest-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 
 /** A `LiveGuest` in a worker thread. The thread starts with the first request, and again after it has crashed. */
@@ -68,7 +64,6 @@ export class ThreadGuest {
   /** Requests wait for this promise, so that the previous version's state arrives before any message. */
   #stateArrival: Promise<unknown> = Promise.resolve();
   #pendingCount = 0;
-  #queuedBytes = 0;
   #isClosed = false;
 
   private constructor(options: LiveGuestOptions, version: ModuleVersion) {
@@ -116,11 +111,6 @@ export class ThreadGuest {
 
   /** Copies the message before it returns. Resolves with null if the message passes. Rejects with a GuestTrap. */
   async run(given: GuestMessage): Promise<readonly GuestResult[] | null> {
-    const bytes =
-      given.payloadEnd - given.payloadStart + given.properties.length + given.topic.length + bytesPerMessage;
-    if (this.#queuedBytes > queuedBytesMax) {
-      throw new GuestTrap("busy", "more than 256 MiB of messages are waiting for the module");
-    }
     // A view would send its whole buffer to the thread.
     const copyOf = (view: Buffer): Buffer => Buffer.from(new Uint8Array(view).buffer);
     const payload = copyOf(given.payload.subarray(given.payloadStart, given.payloadEnd));
@@ -131,9 +121,7 @@ export class ThreadGuest {
       payloadEnd: payload.length,
       properties: copyOf(given.properties),
     };
-    this.#queuedBytes += bytes;
     const response = await this.#call({ kind: "run", message });
-    this.#queuedBytes -= bytes;
     if (response.kind === "trap") throw new GuestTrap(response.reason, response.message, response.summary);
     assert(response.kind === "results", "a message has results or a trap");
     return (
