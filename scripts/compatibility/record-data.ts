@@ -2,13 +2,12 @@
 // node scripts/compatibility/record-data.ts COMMIT
 // Existing recordings are kept. Delete a file to record it again.
 import { execFileSync } from "node:child_process";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { temporaryFolder } from "../../test/kit/mod.ts";
 import { featuresOf } from "../../test/system/released-data/features.ts";
 import { archiveOf, isRelease, type Recording, recordings } from "../../test/system/released-data/recordings.ts";
-import { Site } from "../../test/system/released-data/site.ts";
+import { recordSite } from "../../test/system/released-data/record-site.ts";
 import { checkOut } from "./check-out.ts";
 
 const [release = ""] = process.argv.slice(2);
@@ -17,24 +16,10 @@ if (!isRelease(release)) throw new Error("usage: record-data.ts COMMIT; first ad
 using source = checkOut(release);
 const main = join(source.path, "src/cli/main.ts");
 const features = featuresOf(release);
-const environment = [
-  `NODE_OPTIONS=--import=${pathToFileURL(join(import.meta.dirname, "past-clock.ts")).href}`,
-  `CLOCK_OFFSET_MILLISECONDS=${Date.UTC(2024, 0, 1) - Date.now()}`,
-];
 
 async function record(recording: Recording): Promise<void> {
   const folder = temporaryFolder("recording");
-  if (features.some(({ needsApi }) => needsApi)) {
-    const words = [main, "api-key", "create", "test", "--role", "admin", "--path", "api-keys"];
-    writeFileSync(join(folder, "api-key"), execFileSync(process.execPath, words, { cwd: folder }));
-  }
-  await using site = await Site.open(folder, { features, shards: recording.shards, isRecording: true });
-  await site.start(main, environment);
-  for (const feature of features) await feature.firstRun?.(site);
-  await site.stop("SIGTERM");
-  await site.start(main, environment);
-  for (const feature of features) await feature.lastRun?.(site);
-  await site.stop(recording.signal);
+  await recordSite(folder, main, { ...recording, features });
   const archive = archiveOf(recording);
   const anonymous = ["--owner=0", "--group=0", "--numeric-owner", "--sort=name"];
   // RESERVE only takes up space, control.key has a local path, and the site writes its configuration again.

@@ -14,8 +14,8 @@ import {
 import type { MessageLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
 
-/** Version of the export format. */
-export const archiveVersion = 1;
+/** Version of the export format. Like the storage format, it rises whenever exported data gains a meaning. */
+export const archiveVersion = 2;
 
 /** A session. Its subscriptions, will and messages have their own lines. */
 export interface SessionLine {
@@ -325,7 +325,8 @@ const missingMessages = Type.Union([
   ),
 ]);
 
-const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.Object> } = {
+/** The schema of each kind of line. */
+export const lineSchemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.Object> } = {
   "akasa-export": Type.Object({ kind: Type.String(), version: count }, exact),
   session: Type.Object(
     {
@@ -488,8 +489,8 @@ export class LineParser {
       throw badLine(number, error);
     }
     const kind = typeof value === "object" && value !== null && "kind" in value ? String(value.kind) : "";
-    if (!Object.hasOwn(schemas, kind)) {
-      throw badLine(number, `expected an object whose "kind" is one of ${Object.keys(schemas).join(", ")}`);
+    if (!Object.hasOwn(lineSchemas, kind)) {
+      throw badLine(number, `expected an object whose "kind" is one of ${Object.keys(lineSchemas).join(", ")}`);
     }
     const check = this.#checkOf(kind as ArchiveLine["kind"]);
     if (!check.Check(value)) {
@@ -502,7 +503,7 @@ export class LineParser {
   #checkOf(kind: ArchiveLine["kind"]): ReturnType<typeof Compile> {
     const known = this.#checks.get(kind);
     if (known !== undefined) return known;
-    const check = Compile(schemas[kind]);
+    const check = Compile(lineSchemas[kind]);
     this.#checks.set(kind, check);
     return check;
   }

@@ -225,7 +225,7 @@ describe("export and import", () => {
   const wrong: readonly (readonly [what: string, lines: readonly (ArchiveLine | string)[], text: RegExp])[] = [
     ["no head but an end", [], /^line 1: .*header line/],
     ["no head", [session("a")], /^line 1: .*header line/],
-    ["a head of a later version", [{ kind: "akasa-export", version: 2 }], /^line 1: .*version 2/],
+    ["a head of a later version", [{ kind: "akasa-export", version: 99 }], /^line 1: .*version 99/],
     ["no JSON", [head, "{"], /^line 2: /],
     ["an unknown kind", [head, `{"kind":"x"}`], /^line 2: .*"kind" is one of/],
     ["a field too many", [head, JSON.stringify({ ...session("a"), more: 1 })], /^line 2: invalid session line/],

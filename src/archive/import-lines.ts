@@ -145,8 +145,10 @@ class LineImporter {
         if (line.missing !== undefined) this.counts.missing = line.missing;
         return;
       case "akasa-export":
-        if (line.version !== archiveVersion) {
-          throw new Error(`unsupported export version ${line.version}; this Akasa reads version ${archiveVersion}`);
+        if (line.version < 1 || line.version > archiveVersion) {
+          throw new Error(
+            `unsupported export version ${line.version}; this Akasa reads versions 1 to ${archiveVersion}`,
+          );
         }
         return;
       case "session": {

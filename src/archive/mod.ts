@@ -1,6 +1,6 @@
 /** Inspects, exports and imports the data directory of a stopped broker. */
 export { isDataFolder, prepareDataFolder } from "../store/mod.ts";
-export type { ArchiveLine } from "./archive-line.ts";
+export { type ArchiveLine, archiveVersion, lineSchemas } from "./archive-line.ts";
 export { emptyIfUnused } from "./empty-if-unused.ts";
 export { type ExportReports, exportLines, headLine } from "./export-lines.ts";
 export { exportText } from "./export-text.ts";

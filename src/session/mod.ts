@@ -15,7 +15,7 @@ export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 export { admitted } from "./hooked-delivery.ts";
 export { LocalClient, type LocalClientDependencies, type LocalClientOptions } from "./local-client.ts";
 export type { BacklogPeers, BacklogStatus } from "./groups/backlog-exchange.ts";
-export { isBacklogId } from "./groups/backlog-queue.ts";
+export { isBacklogId, queueKinds } from "./groups/backlog-queue.ts";
 export type { Backlogs } from "./groups/backlogs.ts";
 export { isReservedClientId, LocalSession, placementsClientId } from "./local-session.ts";
 export { LocalSubscriber, type LocalSubscriberDependencies } from "./local-subscriber.ts";

@@ -26,7 +26,7 @@ export { freeBytes } from "./engine/folder-disk.ts";
 export { MessageSlab } from "./message-slab.ts";
 export type { RepairResult } from "./folder/repair-store.ts";
 export type { StoreLoss } from "./engine/salvage.ts";
-export { spaceName } from "./events/store-keys.ts";
+export { KeySpace, spaceName } from "./events/store-keys.ts";
 export { StoreView } from "./folder/store-view.ts";
 export type { ViewReader, ViewVisitor } from "./folder/view-reader.ts";
 export { openSqlite } from "./engine/sqlite.ts";
@@ -85,7 +85,7 @@ export {
   type RetainedRefusal,
   type RetainedStore,
 } from "./retained.ts";
-export { formatVersion, ForwardedContentKind, messageLayout } from "./events/event-type.ts";
+export { EventType, formatVersion, ForwardedContentKind, messageLayout } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
 export { packValues } from "./packed-values.ts";
 export { decodeAuthor, decodeSender, encodeAuthor, encodeSender } from "./message-author.ts";

@@ -7,7 +7,7 @@ import { it } from "node:test";
 import { promisify } from "node:util";
 
 import { textModule } from "../../src/rules/fuzz/text-module.ts";
-import { type ConnectOptions, RawClient, temporaryFolder } from "../kit/mod.ts";
+import { type ConnectOptions, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
@@ -69,7 +69,7 @@ async function checkBystanders(broker: RunningBroker, disturb: () => Promise<unk
   });
   const checks = (await Promise.all(devices)).map(async ({ device, reader, index }) => {
     const expected: string[] = [];
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       isLast = isOver;
       await device.publishAcked(`in/${index}`, String(expected.length));
       expected.push(`${prefix}${expected.length}`);
@@ -82,7 +82,7 @@ async function checkBystanders(broker: RunningBroker, disturb: () => Promise<unk
   await Promise.all([disturb().finally(() => (isOver = true)), ...checks]);
 }
 
-const hasGo = /go1\.(?:2[4-9]|[3-9]\d)/.test(String(spawnSync("go", ["version"], { encoding: "utf8" }).stdout));
+const hasGo = /go1\.(?:2[4-9]|[3-9]\d)/.test(spawnSync("go", ["version"], { encoding: "utf8" }).stdout);
 
 it(
   "panics of a Go rule cost other devices no message",
@@ -111,7 +111,7 @@ for (const thread of [false, true]) {
   scenario(`bad messages of many clients cost other devices no message (thread: ${thread})`, async () => {
     await using broker = await start({ wasm: moduleFile(), thread });
     // The hundredth failure in a shard exhausts the budget of the size class.
-    const bad = await connectAll(broker, 15 * broker.config.shards);
+    const bad = await connectAll(broker, 15 * shardsUnderTest());
     await checkBystanders(broker, () => publishBad(bad, "t", 8));
     await checkBystanders(broker, () => Promise.resolve());
   });

@@ -36,7 +36,10 @@ it("each failure in a disabled size class pauses it, except for the clients whos
   for (let count = 0; count < 100; count++) breaker.count({ ...small, publisherId: `c${count}` }, 0, 0);
   assert.equal(breaker.pausedUntil, 0);
   breaker.countSuccess(small);
-  assert.deepEqual([breaker.disabledFor(small, 1), breaker.disabledFor({ ...small, publisherId: "new" }, 1)], [null, "size"]);
+  assert.deepEqual(
+    [breaker.disabledFor(small, 1), breaker.disabledFor({ ...small, publisherId: "new" }, 1)],
+    [null, "size"],
+  );
   breaker.count(small, 100, 50);
   breaker.count(small, 150, 50);
   assert.deepEqual([breaker.disabledFor(small, 150), breaker.pausedUntil], ["size", 500]);

@@ -19,7 +19,11 @@ export class WaitingLine {
     return result;
   }
 
-  async #runAfter<Result>(previous: Promise<unknown>, obstacle: Obstacle, task: () => Result | Promise<Result>): Promise<Result> {
+  async #runAfter<Result>(
+    previous: Promise<unknown>,
+    obstacle: Obstacle,
+    task: () => Result | Promise<Result>,
+  ): Promise<Result> {
     try {
       await previous;
       for (let wait = obstacle(); wait !== null; wait = obstacle()) await wait;

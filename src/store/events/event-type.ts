@@ -98,8 +98,11 @@ export const EventType = {
 /** One of {@link EventType}'s values. */
 export type EventType = (typeof EventType)[keyof typeof EventType];
 
-/** Version of the layout of events and of the data folder. */
-export const formatVersion = 4;
+/**
+ * Version of the events and of the data folder. It rises whenever stored data gains a meaning, even in an unchanged
+ * layout, because only this number keeps an older release from misreading the data.
+ */
+export const formatVersion = 5;
 
 /** Size of an event's header: type and length. */
 export const eventHead = 5;

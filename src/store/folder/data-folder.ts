@@ -19,6 +19,11 @@ export const storeFolder = "store";
 /** The subdirectory that contains the LevelDB database of formats 1 to 3. */
 export const levelFolder = "db";
 
+/** Returns true for a format that needs a migration. Later formats only add to format 4, so they are read in place. */
+export function isLevelFormat(version: number): boolean {
+  return version < 4;
+}
+
 /** The managed files, the key for local commands and automatic certificates, which need no store beside them. */
 export const entriesWithoutStore: readonly string[] = ["managed", "control.key", "acme"];
 
@@ -69,6 +74,12 @@ export async function prepareDataFolder(path: string): Promise<number | null> {
   }
   // Older versions also opened a database that had no FORMAT file.
   return existsSync(join(path, levelFolder, "CURRENT")) ? 1 : null;
+}
+
+/** Like {@link prepareDataFolder}, but returns whether the directory has a store that is read without a migration. */
+export async function isReadableInPlace(path: string): Promise<boolean> {
+  const version = await prepareDataFolder(path);
+  return version !== null && !isLevelFormat(version);
 }
 
 /** Returns true if a store's directory has any file that creating a store does not leave. */

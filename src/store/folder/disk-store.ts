@@ -22,7 +22,14 @@ import { openValue, sealValue } from "../events/value-checksum.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
 import { type LogPosition, positionOf } from "../writer/restore.ts";
 import { createStore } from "./create-store.ts";
-import { migrationMarker, prepareDataFolder, storeFolder, writeFormat } from "./data-folder.ts";
+import {
+  isLevelFormat,
+  isReadableInPlace,
+  migrationMarker,
+  prepareDataFolder,
+  storeFolder,
+  writeFormat,
+} from "./data-folder.ts";
 import { lockFile, lockStore, type StoreLock } from "./store-lock.ts";
 
 /** Options of {@link DiskStore.open}. */
@@ -67,7 +74,7 @@ export class DiskStore implements JournalDatabase {
     const folder = join(path, storeFolder);
     using cleanup = new DisposableStack();
     try {
-      if ((await prepareDataFolder(path)) !== formatVersion) await mkdir(folder, { recursive: true, mode: 0o700 });
+      if (!(await isReadableInPlace(path))) await mkdir(folder, { recursive: true, mode: 0o700 });
       if (!existsSync(folder)) throw damagedStore(folder, "it is missing");
       const lock = cleanup.use(await lockStore(folder, "exclusive"));
       // Another process may have created or migrated the store before the lock was free.
@@ -171,18 +178,18 @@ export function openingError(path: string, error: unknown): AkasaError {
   return new AkasaError("file_unwritable", `${path}: ${problem}`, { cause: error });
 }
 
-/** Creates or migrates the store unless it has the current format. @param version null for a new directory */
+/** Creates or migrates the store unless it can be read in place. @param version null for a new directory */
 async function makeCurrent(path: string, version: number | null, options: DiskStoreOptions): Promise<void> {
   const { logger = silentLogger, onInterrupted = () => {} } = options;
   const folder = join(path, storeFolder);
   if (version === null) {
     await createStore(folder);
     await writeFormat(path);
-  } else if (version < formatVersion || existsSync(join(folder, migrationMarker))) {
+  } else if (isLevelFormat(version) || existsSync(join(folder, migrationMarker))) {
     const { migrate } = await import("../leveldb/migrate.ts");
     await migrate(path, version, { logger, onInterrupted }).catch(async (error: unknown) => {
       // Leave the directory as the previous version knows it.
-      if (version < formatVersion) await removeIfOnlyLock(folder);
+      if (isLevelFormat(version)) await removeIfOnlyLock(folder);
       throw error;
     });
   }
@@ -204,6 +211,8 @@ async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptio
   await volume.prepare();
   const space = new DiskSpace(volume);
   const open = async (): Promise<Engine> => {
+    // Before the first write, so that an older release never opens newer data. On a full disk, this needs the reserve.
+    if ((await prepareDataFolder(path)) !== formatVersion) await writeFormat(path);
     const checkpoint = new CheckpointHost(folder, onDamage ? { onDamage } : corruptionReporter(path, options));
     const parts = {
       files: new FolderLogFiles(folder),

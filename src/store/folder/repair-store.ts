@@ -7,12 +7,19 @@ import { EntryList } from "../engine/entries.ts";
 import { isJobSpace } from "../engine/runs.ts";
 import { salvage, type StoreLoss } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
-import { formatVersion } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
 import { countLostJobs, repairCatalog, repairCursors } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
-import { corruptFolder, formatFile, levelFolder, prepareDataFolder, storeFolder, writeFormat } from "./data-folder.ts";
+import {
+  corruptFolder,
+  formatFile,
+  isLevelFormat,
+  levelFolder,
+  prepareDataFolder,
+  storeFolder,
+  writeFormat,
+} from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
 import { lockStore } from "./store-lock.ts";
 
@@ -75,7 +82,7 @@ async function isOldFormat(path: string): Promise<boolean> {
     if (!isDamage(error)) throw error;
     return null;
   });
-  return version === null ? existsSync(join(path, levelFolder, "CURRENT")) : version < formatVersion;
+  return version === null ? existsSync(join(path, levelFolder, "CURRENT")) : isLevelFormat(version);
 }
 
 /** Yields the readable entries of a data directory as batches, oldest first. */

@@ -6,13 +6,12 @@ import { allKeys, type DatabaseReader, entriesOf, getValue, pagesOf } from "../e
 import { groupOf, isSalvageable } from "../engine/runs.ts";
 import { salvage } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
-import { formatVersion } from "../events/event-type.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import { hasValidChecksum } from "../events/value-checksum.ts";
 import { type LogPosition, positionOf } from "../writer/restore.ts";
 import { CorruptSnapshot, verifiedEntries } from "../writer/snapshot-entries.ts";
 import type { StoreEntries } from "../writer/store-writer.ts";
-import { prepareDataFolder, storeFolder } from "./data-folder.ts";
+import { isReadableInPlace, storeFolder } from "./data-folder.ts";
 import type { DiskStore } from "./disk-store.ts";
 import { StoreView } from "./store-view.ts";
 
@@ -55,7 +54,7 @@ async function readOrNull<Result>(
 ): Promise<Result | null> {
   try {
     // A view of an older format would repeat the migration that has failed.
-    if ((await prepareDataFolder(path)) !== formatVersion) return null;
+    if (!(await isReadableInPlace(path))) return null;
     await using view = await StoreView.ofStopped(path);
     return await read(view.borrow().database);
   } catch (error) {
@@ -66,7 +65,7 @@ async function readOrNull<Result>(
 
 /** Yields the intact messages. Unless the store {@link canSalvage}, they include deleted messages. */
 export async function* intactMessages(path: string): AsyncGenerator<StoreEntries> {
-  if ((await prepareDataFolder(path).catch(() => null)) !== formatVersion) return;
+  if (!(await isReadableInPlace(path).catch(() => false))) return;
   try {
     await using view = await StoreView.ofStopped(path);
     for await (const page of pagesOf(view.borrow().database, allKeys)) yield entriesOf(page).filter(isIntactMessage);

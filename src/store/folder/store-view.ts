@@ -15,9 +15,8 @@ import { RecentChanges } from "../engine/recent-changes.ts";
 import { isJobSpace, type OnCorrupt } from "../engine/runs.ts";
 import { translated } from "../engine/sqlite.ts";
 import { damaged } from "../events/damaged.ts";
-import { formatVersion } from "../events/event-type.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
-import { codeOf, levelFolder, prepareDataFolder, storeFolder } from "./data-folder.ts";
+import { codeOf, isReadableInPlace, levelFolder, storeFolder } from "./data-folder.ts";
 import { corruptionReporter, DiskStore, type DiskStoreOptions, openingError } from "./disk-store.ts";
 import { KeptSegments } from "./kept-segments.ts";
 import { lockStore } from "./store-lock.ts";
@@ -52,7 +51,7 @@ export class StoreView implements AsyncDisposable {
   }
 
   /**
-   * Opens the data directory of a stopped broker. An older storage format is migrated in a temporary copy.
+   * Opens the data directory of a stopped broker. A storage format before 4 is migrated in a temporary copy.
    * @param temporaryFolder where that copy is made
    * @throws AkasaError like {@link DiskStore.open}
    */
@@ -63,7 +62,7 @@ export class StoreView implements AsyncDisposable {
   ): Promise<StoreView> {
     await using resources = new AsyncDisposableStack();
     try {
-      if ((await prepareDataFolder(path)) !== formatVersion) {
+      if (!(await isReadableInPlace(path))) {
         const parent = await mkdtemp(join(temporaryFolder, "akasa-upgrade-"));
         resources.defer(() => rm(parent, { recursive: true, force: true }));
         const copy = join(parent, "data");

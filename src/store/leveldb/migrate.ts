@@ -16,7 +16,14 @@ import { formatVersion } from "../events/event-type.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import { hasChecksum, isCorrupt, openIfIntact, sealValue } from "../events/value-checksum.ts";
 import { clearStore, createStore, firstLogFile } from "../folder/create-store.ts";
-import { corruptionMarker, levelFolder, migrationMarker, storeFolder, writeFormat } from "../folder/data-folder.ts";
+import {
+  corruptionMarker,
+  isLevelFormat,
+  levelFolder,
+  migrationMarker,
+  storeFolder,
+  writeFormat,
+} from "../folder/data-folder.ts";
 import { checkDatabase } from "./check-database.ts";
 import { type LevelDatabase, openDatabase } from "./open-database.ts";
 import { repairTables } from "./repair-tables.ts";
@@ -47,13 +54,13 @@ interface Digest {
 }
 
 /**
- * Migrates a data directory, or only removes the old files if its format is already current. The caller holds the lock
+ * Migrates a data directory, or only removes the old files if it is already migrated. The caller holds the lock
  * of the new store.
  * @throws AkasaError `store_locked`, `store_damaged`, `file_unwritable`
  */
 export async function migrate(path: string, version: number, options: MigrationReports): Promise<void> {
   const { logger } = options;
-  if (version < formatVersion) {
+  if (isLevelFormat(version)) {
     const { database, hasLosses } = await openOld(path, options);
     try {
       const { isReplica, hasCorruptValues } = await copyToNewStore(path, database, logger);

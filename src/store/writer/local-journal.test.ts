@@ -254,7 +254,7 @@ describe("the journal of the level local", () => {
     using folder = testFolder();
     await (await openLocal(folder.path)).close();
     writeFileSync(join(folder.path, "FORMAT"), "akasa data folder, format 99\n");
-    await assert.rejects(openLocal(folder.path), failsWith("store_too_new", /format 99, this version reads up to 4/));
+    await assert.rejects(openLocal(folder.path), failsWith("store_too_new", /format 99, this version reads up to 5/));
     writeFileSync(join(folder.path, "FORMAT"), "something\n");
     await assert.rejects(openLocal(folder.path), failsWith("store_damaged", /FORMAT: invalid content/));
     using other = testFolder();
