@@ -5,6 +5,7 @@ import { it } from "node:test";
 import mqtt from "mqtt";
 
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
+import { silentLogger } from "../base/mod.ts";
 import { accept, type Broker, createBroker, createConfig, type Hooks, loadConfig, startBroker } from "../mod.ts";
 
 const settings = {
@@ -29,6 +30,24 @@ it("an authenticate hook alone satisfies auth.enable, and a client without a ver
   await using broker = createBroker(settings, { hooks });
   await broker.start();
   assert.deepEqual(await codesOf(broker), [0, 0x86, 0x86]);
+});
+
+it("a password file without auth.enable refuses the clients that the hook does not accept", async () => {
+  const password_file = join(temporaryFolder("users"), "passwords");
+  writeFileSync(password_file, "");
+  await using broker = createBroker({ ...settings, auth: { password_file } }, { hooks });
+  await broker.start();
+  assert.deepEqual(await codesOf(broker), [0, 0x86, 0x86]);
+});
+
+it("an embedded broker logs the security settings that have no effect", async () => {
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+  const auth = { enable: false, password_file: "passwords", allow_anonymous: false };
+  await using broker = createBroker({ ...settings, auth }, { logger });
+  await broker.start();
+  const keys = warnings.flatMap((message) => /^configuration: (\S+): no effect/.exec(message)?.[1] ?? []);
+  assert.deepEqual(keys, ["auth.allow_anonymous", "auth.password_file"]);
 });
 
 it("auth.enable without an authenticator or an authenticate hook is rejected", async () => {

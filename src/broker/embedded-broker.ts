@@ -2,7 +2,7 @@ import {
   type Config,
   type ChangedConfig,
   type ConfigSettings,
-  createConfig,
+  createConfig, settingsWarnings,
   type HookReference,
 } from "../config/mod.ts";
 import type {
@@ -54,6 +54,9 @@ export interface EmbeddedBroker extends Omit<Broker, "state"> {
  */
 export function createBroker(config: ConfigSettings = {}, services: BrokerServices = {}): EmbeddedBroker {
   const complete = createConfig({ durability: "memory", ...config });
+  for (const { key, message } of settingsWarnings(complete, config)) {
+    services.logger?.warn(`configuration: ${key}: ${message}`);
+  }
   checkOwnHooks(complete, services);
   return new StartedOnce(complete, services);
 }

@@ -1,5 +1,5 @@
 import { FaultLogger, type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
-import { type ChangedConfig, type Config, memoryWarning, completeConfig, createManagedFiles } from "../config/mod.ts";
+import { type ChangedConfig, type Config, memoryWarning, completeConfig, createManagedFiles, securityWarnings } from "../config/mod.ts";
 import {
   type Broker,
   type BrokerServices,
@@ -23,6 +23,7 @@ import type { LoadedPlugin } from "../plugins/mod.ts";
  */
 export async function startBroker(input: ChangedConfig, services: BrokerServices = {}): Promise<Broker> {
   const config = completeConfig(input);
+  for (const { key, message } of securityWarnings(config)) services.logger?.warn(`configuration: ${key}: ${message}`);
   checkOwnHooks(config, services);
   await checkRuntime(config);
   const plugins = await openPlugins(config.plugins, services.plugins);

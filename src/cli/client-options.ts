@@ -180,8 +180,13 @@ function usesTls({ url, cafile, tlsUseOsCerts, cert }: ClientOptions): boolean {
 }
 
 function tlsSettings(options: ClientOptions): IClientOptions {
-  if (!usesTls(options)) return {};
-  const { cafile, cert, key, insecure, tlsVersion, tlsAlpn } = options;
+  const { cafile, cert, key, insecure, tlsVersion, tlsAlpn, tlsUseOsCerts } = options;
+  if (!usesTls(options) || options.unix !== undefined) {
+    if ((cafile ?? cert ?? key ?? tlsVersion ?? tlsAlpn ?? tlsUseOsCerts) !== undefined) {
+      process.stderr.write("akasa: warning: the TLS options have no effect; this connection is not encrypted\n");
+    }
+    return {};
+  }
   const version = tlsVersion === undefined ? undefined : tlsVersion === "tlsv1.3" ? "TLSv1.3" : "TLSv1.2";
   return {
     ...(cafile === undefined ? {} : { ca: readPemFile(cafile) }),

@@ -48,7 +48,8 @@ function sectionLines(keys: KeySchemas, values: Readonly<Record<string, unknown>
       return ["", ...head, `${indent}${name}:`, ...inner];
     }
     // Commented out on purpose: the operator must set it explicitly for a non-loopback listener.
-    const open = name === "enable" ? "# " : "";
+    // `allow_anonymous: false` would suggest a protection that only `enable` gives.
+    const open = name === "enable" || (name === "allow_anonymous" && value === false) ? "# " : "";
     return ["", ...head, `${indent}${open}${name}: ${scalar(value)}`];
   });
 }

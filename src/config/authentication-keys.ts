@@ -5,8 +5,8 @@ export const passwordKeys = {
     default: false,
     description: [
       "true: clients have to authenticate, with password_file, scram_users or one of authenticators. false:",
-      "everyone may connect. Required if an MQTT listener can be reached from other machines; otherwise it defaults",
-      "to false.",
+      "everyone may connect. Required with authenticators, and if an MQTT listener can be reached from other",
+      "machines. If it is not set, password_file or scram_users turns it on.",
     ],
   },
   allow_anonymous: {

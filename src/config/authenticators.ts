@@ -3,6 +3,7 @@
 import type { AuthenticatorConfig, Config } from "./config.ts";
 import { clientListeners } from "./listeners.ts";
 import type { Problem } from "./problem.ts";
+import { valueAt } from "./validate.ts";
 
 /** Kinds of entries of `authenticators`. */
 export const authenticatorKinds = [
@@ -43,6 +44,19 @@ export function namedAuthenticators(config: Config): NamedAuthenticator[] {
     found.push({ name, path: ["authenticators", String(index)], from: entry });
   }
   return found;
+}
+
+/**
+ * Turns authentication on if there is a source of users, unless `auth.enable` is set. Validation comes first, so a
+ * public listener and `authenticators` still need that key.
+ * @param given the configuration without defaults
+ */
+export function withImpliedAuthentication(config: Config, given: unknown): Config {
+  const { auth, authenticators, sasl_mechanisms, scram_users } = config;
+  const hasScramUsers = sasl_mechanisms.length > 0 && Object.keys(scram_users).length > 0;
+  const hasUsers = auth.password_file !== null || hasScramUsers || authenticators.length > 0;
+  if (!hasUsers || typeof valueAt(given, ["auth", "enable"]) === "boolean") return config;
+  return { ...config, auth: { ...auth, enable: true } };
 }
 
 /** Validates the authenticators and the listeners' references to them. */

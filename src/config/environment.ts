@@ -15,6 +15,9 @@ const prefix = "AKASA_";
 /** Variables of the CLI, which may also be set in a broker's environment. */
 const commandVariables: ReadonlySet<string> = new Set(["AKASA_API_URL", "AKASA_API_KEY", "AKASA_API_CAFILE"]);
 
+/** The keys whose value null removes a check. */
+const protectingKey = /(?:^|\.)(?:acl\.(?:file|default)|(?:password|crl|revoked|bans)_file|allowed_origins|tls)$/;
+
 /** The environment variable that sets a key: `listeners.mqtt.addr` is `AKASA_LISTENERS_MQTT_ADDR`. */
 export function variableOf(path: readonly string[]): string {
   return prefix + path.join("_").toUpperCase();
@@ -37,7 +40,7 @@ export interface EnvironmentResult {
   readonly problems: readonly Problem[];
   /** By dotted path. */
   readonly origins: ReadonlyMap<string, string>;
-  /** Unknown variables that are probably not meant for Akasa. */
+  /** Unknown variables that are probably not meant for Akasa, and empty variables that remove a check. */
   readonly warnings: readonly ConfigWarning[];
 }
 
@@ -69,6 +72,11 @@ export function withEnvironment(
     }
     if (text.trim() === "" && tenantSourceKeys.has(path.at(-1))) {
       problems.push({ path: [], message: `environment ${name}: ${emptyTenantSource}` });
+    }
+    // A shell or Compose file expands a variable that is not defined to empty text.
+    if (text.trim() === "" && protectingKey.test(dotted(path))) {
+      const message = `is empty, which turns ${dotted(path)} off; write null if that is intended`;
+      warnings.push({ key: `environment ${name}`, line: undefined, message });
     }
     const value = environmentValue(keyAt(schema, path) as KeySchema, text);
     if (!setAt(schema, values, path, value)) {

@@ -5,16 +5,18 @@ import { dirname, resolve } from "node:path";
 
 import { readTextFile, AkasaError } from "../base/mod.ts";
 import { aliasProblems, withAliases } from "./aliases.ts";
+import { withImpliedAuthentication } from "./authenticators.ts";
 import { clientWarnings, withImpliedKeys } from "./client-compatibility.ts";
 import type { ChangedConfig, Config, ConfigSettings } from "./config.ts";
 import { isMapping, withDefaults } from "./defaults.ts";
 import type { KeySchema } from "./key-schema.ts";
 import { type EnvironmentResult, variableOf, withEnvironment } from "./environment.ts";
+import { cancelledSettings, incompleteSettings } from "./ineffective-settings.ts";
 import { withAnonymousFile, withManagedFiles } from "./managed-files.ts";
 import { withBufferDefaults, withMemoryDefaults } from "./memory-defaults.ts";
 import { dotted, type Problem } from "./problem.ts";
 import { withPathsFrom } from "./relative-paths.ts";
-import { type ConfigUse, ruleProblems } from "./rules.ts";
+import { type ConfigUse, ruleProblems, securityProblems } from "./rules.ts";
 import { configSchema } from "./schema.ts";
 import { schemaProblems, valueAt } from "./validate.ts";
 import { type ConfigWarning, warningsAbout } from "./warnings.ts";
@@ -69,15 +71,15 @@ export function loadConfig(source: ConfigSource): LoadedConfig {
       return variable === undefined ? located(problem, yaml) : `environment ${variable}: ${described(problem)}`;
     });
   }
-  const warnings = warningsIn(yaml, merged);
   const directory = source.file === undefined ? process.cwd() : dirname(resolve(source.file));
   const places = (path: readonly string[]): string | undefined => {
     const line = yaml.lineOf(path);
     return line === undefined ? undefined : `${source.file}: line ${line}`;
   };
+  const config = completed(merged.values, directory, places);
   return {
-    config: completed(merged.values, directory, places),
-    warnings,
+    config,
+    warnings: warningsIn(config, yaml, merged),
     lineOf: (path) => (valueAt(yaml.values, path) === undefined ? undefined : yaml.lineOf(path)),
   };
 }
@@ -98,7 +100,7 @@ export function inspectConfig(source: ConfigSource): {
       message: problem.message,
       ...placeOf(problem),
     })),
-    warnings: problems.length > 0 ? [] : warningsIn(yaml, merged),
+    warnings: problems.length > 0 ? [] : warningsIn(completed(merged.values, ".", nowhere), yaml, merged),
   };
 }
 
@@ -140,9 +142,36 @@ function withStartDefaults(values: Readonly<Record<string, unknown>>): Readonly<
   return { managed_files, listeners, ...values };
 }
 
-function warningsIn(yaml: YamlSource, { values, warnings }: EnvironmentResult): ConfigWarning[] {
+function warningsIn(config: Config, yaml: YamlSource, { values, warnings }: EnvironmentResult): ConfigWarning[] {
   const lineOf = (path: readonly string[]): number | undefined => yaml.lineOf(path);
-  return [...warnings, ...warningsAbout(configSchema, values, lineOf), ...clientWarnings(values, lineOf)];
+  return [...warnings, ...settingsWarnings(config, values, lineOf), ...asWarnings(cancelledSettings(config), lineOf)];
+}
+
+/**
+ * Returns the warnings that depend on which keys were set.
+ * @param given the configuration without defaults
+ */
+export function settingsWarnings(config: Config, given: unknown, lineOf: LineOf = nowhere): ConfigWarning[] {
+  return [
+    ...warningsAbout(configSchema, given, lineOf),
+    ...clientWarnings(given, lineOf),
+    ...asWarnings(incompleteSettings(config, given), lineOf),
+  ];
+}
+
+/** Returns the security settings of a complete configuration that have no effect. It may be an unvalidated copy. */
+export function securityWarnings(config: Config): ConfigWarning[] {
+  return asWarnings([...securityProblems(config), ...cancelledSettings(config)], nowhere);
+}
+
+type LineOf = (path: readonly string[]) => number | undefined;
+
+function nowhere(): undefined {
+  return undefined;
+}
+
+function asWarnings(problems: readonly Problem[], lineOf: LineOf): ConfigWarning[] {
+  return problems.map(({ path, message }) => ({ key: dotted(path), line: lineOf(path), message }));
 }
 
 /**
@@ -153,7 +182,7 @@ function warningsIn(yaml: YamlSource, { values, warnings }: EnvironmentResult): 
 export function createConfig(settings: ConfigSettings = {}): Config {
   const problems = problemsOf(withoutPlaces(settings), "embedded");
   if (problems.length > 0) throw invalid("configuration", problems, described);
-  return completed(settings, process.cwd(), () => undefined);
+  return completed(settings, process.cwd(), nowhere);
 }
 
 /**
@@ -164,9 +193,9 @@ export function createConfig(settings: ConfigSettings = {}): Config {
 export function completeConfig(config: ChangedConfig): Config {
   const problems = aliasProblems(config);
   if (problems.length > 0) throw invalid("configuration", problems, described);
-  const plugins = referencesOf(config, "plugins", process.cwd(), () => undefined);
+  const plugins = referencesOf(config, "plugins", process.cwd(), nowhere);
   const complete = withImpliedKeys(withDefaults(configSchema, { ...config, plugins }) as Config, config);
-  return withMemoryDefaults(withAliases(withManagedFiles(complete), config));
+  return withMemoryDefaults(withAliases(withManagedFiles(withImpliedAuthentication(complete, config)), config));
 }
 
 /** The default configuration: MQTT on 127.0.0.1:1883 without authentication. */
@@ -285,7 +314,8 @@ function completed(given: unknown, directory: string, placeOf: PlaceOf): Config 
   const plugins = referencesOf(config, "plugins", directory, placeOf);
   const flows_dir = config.flows_dir === null ? null : resolve(directory, config.flows_dir);
   const rules_dir = config.rules_dir === null ? null : resolve(directory, config.rules_dir);
-  const withFiles = withManagedFiles(withAnonymousFile({ ...config, hooks, plugins, flows_dir, rules_dir }, given));
+  const secured = withImpliedAuthentication({ ...config, hooks, plugins, flows_dir, rules_dir }, given);
+  const withFiles = withManagedFiles(withAnonymousFile(secured, given));
   const sized = withBufferDefaults(withFiles, isMapping(given) ? given : {});
   return deepFreeze(withAliases(withImpliedKeys(withMemoryDefaults(sized), given), given)) as Config;
 }

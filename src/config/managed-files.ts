@@ -63,7 +63,7 @@ export function withManagedFiles(config: Config): Config {
  */
 export function withAnonymousFile(config: Config, given: unknown): Config {
   const { auth } = config;
-  const isDecided = valueAt(given, ["auth", "enable"]) !== undefined || auth.password_file !== null;
+  const isDecided = valueAt(given, ["auth", "enable"]) !== undefined || auth.enable;
   if (!config.managed_files || isDecided) return config;
   return { ...config, auth: { ...auth, enable: true }, anonymous_file: pathOf(config, "anonymous") };
 }

@@ -74,6 +74,8 @@ export {
   type ConfigProblem,
   type ConfigSource,
   completeConfig,
+  securityWarnings,
+  settingsWarnings,
   configValuesOf,
   createConfig,
   defaultConfig,

@@ -36,6 +36,22 @@ export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Pr
   ];
 }
 
+/** The part of {@link ruleProblems} that is about authentication, TLS and proxies. */
+export function securityProblems(config: Config): Problem[] {
+  const { http } = config.listeners;
+  return [
+    ...authenticatorProblems(config),
+    ...clientListeners(config.listeners).flatMap(singleProblems),
+    ...httpProblems(http),
+  ];
+}
+
+function httpProblems(http: Config["listeners"]["http"]): Problem[] {
+  if (http === null) return [];
+  const ofTls = http.tls === null ? [] : certificateProblems(http.tls, ["listeners", "http", "tls"]);
+  return [...httpProxyProblems(http), ...ofTls];
+}
+
 function tenantProblems({ tenants }: Config): Problem[] {
   const invalid = Object.keys(tenants).filter((name) => !isTenantName(name));
   return invalid.map((name) => ({ path: ["tenants", name], message: `expected a name of ${tenantNameRule}` }));
@@ -57,10 +73,7 @@ function listenerProblems({ listeners }: Config, use: ConfigUse): Problem[] {
     const message = "all MQTT listeners are off; expected at least one of mqtt, mqtts, ws, wss";
     return [{ path: ["listeners"], message }];
   }
-  const problems = all.flatMap(singleProblems);
-  if (listeners.http !== null) problems.push(...httpProxyProblems(listeners.http));
-  const tls = listeners.http?.tls ?? null;
-  if (tls !== null) problems.push(...certificateProblems(tls, ["listeners", "http", "tls"]));
+  const problems = [...all.flatMap(singleProblems), ...httpProblems(listeners.http)];
   for (const [index, { settings, path }] of all.entries()) {
     const { addr } = settings;
     // Port 0 picks a free port, so it cannot conflict.

@@ -6,9 +6,8 @@ import { type ConfigAnswer, readConfigOf } from "./read-config.ts";
 
 function tryRead(file: string | null): ConfigAnswer {
   try {
-    return {
-      read: readConfigOf(loadConfig({ file: file ?? undefined, env: process.env, hasStartDefaults: true }).config),
-    };
+    const { config, warnings } = loadConfig({ file: file ?? undefined, env: process.env, hasStartDefaults: true });
+    return { read: readConfigOf(config, warnings) };
   } catch (error) {
     return { problem: error instanceof Error ? error.message : String(error) };
   }

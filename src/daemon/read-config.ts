@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import { AkasaError } from "../base/mod.ts";
 import { runInWorker } from "../runtime/mod.ts";
-import { changedKeys, type Config } from "../config/mod.ts";
+import { changedKeys, type Config, type ConfigWarning } from "../config/mod.ts";
 
 /** A configuration for comparison during a reload. SCRAM users are reduced to a digest. */
 export interface ReadConfig {
@@ -10,6 +10,7 @@ export interface ReadConfig {
   readonly config: Config;
   /** Digest of `scram_users`. */
   readonly usersDigest: string;
+  readonly warnings: readonly ConfigWarning[];
 }
 
 /** The thread's result. */
@@ -17,9 +18,9 @@ export type ConfigAnswer = { readonly read: ReadConfig } | { readonly problem: s
 
 const program = new URL(`./read-config-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 
-export function readConfigOf(config: Config): ReadConfig {
+export function readConfigOf(config: Config, warnings: readonly ConfigWarning[] = []): ReadConfig {
   const usersDigest = createHash("sha256").update(JSON.stringify(config.scram_users)).digest("base64");
-  return { config: { ...config, scram_users: {} }, usersDigest };
+  return { config: { ...config, scram_users: {} }, usersDigest, warnings };
 }
 
 /** The keys in which two configurations differ. */

@@ -50,7 +50,7 @@ export function setupAdvice(source: Source, feature: SetupFeature): string {
 /** True if the steps switch authentication on. */
 export function endsAnonymousAccess(source: Source, feature: SetupFeature): boolean {
   const { auth } = source.current;
-  return feature === "users" && !auth.enable && (isSet(source, ["auth", "enable"]) || auth.password_file !== null);
+  return feature === "users" && !auth.enable && isSet(source, ["auth", "enable"]);
 }
 
 function settingsFor(source: Source, feature: SetupFeature): Setting[] {

@@ -9,12 +9,12 @@ import type { Broker, BrokerServices, ClusterStatus } from "../../broker/mod.ts"
 import {
   acmeFilesOf,
   clientListeners,
-  type Config,
+  type Config, type ConfigWarning,
   inWorkingDirectory,
   isLocal,
   type LoadedConfig,
   parseListenerAddress,
-} from "../../config/mod.ts";
+ securityWarnings } from "../../config/mod.ts";
 import { BrokerSignals } from "../broker-signals.ts";
 import { asConfigError } from "../config-error.ts";
 import {
@@ -66,10 +66,18 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const { config, warnings } = loaded;
   const log = await openLog(config);
   const logger = new LogFeed(log.logger);
-  for (const warning of warnings) logger.warn(`configuration: ${warningLine(warning)}`);
+  const loggedByBroker = securityWarnings(config);
+  for (const warning of warnings) {
+    if (!isAmong(loggedByBroker, warning)) logger.warn(`configuration: ${warningLine(warning)}`);
+  }
   const reloadOf = (broker: Broker, onReload: () => Promise<void>): ConfigReload => {
     const source = { file: options.config, env: process.env, hasStartDefaults: true };
-    const load = (): Promise<ReadConfig> => readConfigInThread(options.config);
+    const load = async (): Promise<ReadConfig> => {
+      const read = await readConfigInThread(options.config);
+      const added = read.warnings.filter((warning) => !isAmong(warnings, warning));
+      for (const warning of added) logger.warn(`configuration: ${warningLine(warning)}`);
+      return read;
+    };
     const setLevel = (wanted: Config["log_level"]): void => log.logger.setLevel(wanted);
     const reloadRest = async (): Promise<void> => {
       log.reopen();
@@ -276,6 +284,10 @@ async function startTelemetry(
       traces?.stop();
     },
   };
+}
+
+function isAmong(warnings: readonly ConfigWarning[], { key, message }: ConfigWarning): boolean {
+  return warnings.some((other) => other.key === key && other.message === message);
 }
 
 async function logAuthenticationStatus({ config }: LoadedConfig, options: StartOptions, logger: Logger): Promise<void> {

@@ -71,6 +71,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
           {
             addr: "[::]:8883",
             ca_file: "/c/ca.pem",
+            verify_peer: false,
             cert_file: "/c/cert.pem",
             key_file: "/c/key.pem",
             authenticators: ["users"],

@@ -118,8 +118,8 @@ function chainKeys(listener: Listener, certificate: string, files: GeneratedFile
   const [folder, file] = [options.value("capath"), options.value("cafile")];
   const inFolder = folder === undefined ? null : joinAuthorities(folder, []);
   if (inFolder?.ok === true && isIssuedByOneOf(certificate, inFolder.pem))
-    return { ca_file: caFileOf(listener, files, findings) };
-  return file === undefined ? {} : { ca_file: file };
+    return { ca_file: caFileOf(listener, files, findings), verify_peer: false };
+  return file === undefined ? {} : { ca_file: file, verify_peer: false };
 }
 
 /** Akasa has one list for all TLS versions. */
