@@ -9,6 +9,7 @@ export { csvLine } from "./csv-line.ts";
 export { type Clock, type MachineUptime, ManualClock, pause, systemClock, type Timer } from "./clock.ts";
 export { ExactNumber, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";
 export { importPlugin, importUncached } from "./import-uncached.ts";
+export type { ImportedCode } from "./module-graph.ts";
 export { HashedNumbers } from "./hashed-numbers.ts";
 export { Lease } from "./lease.ts";
 export { LineTable } from "./line-table.ts";

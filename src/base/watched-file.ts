@@ -73,6 +73,11 @@ export class WatchedFile<Content> {
     return this.#content;
   }
 
+  /** Makes the next reload read the file even if it has not changed. */
+  invalidate(): void {
+    this.#signature = "";
+  }
+
   async #reload(): Promise<void> {
     const { path, name, fields, stays } = this.#options;
     const signature = await signatureOf(this.#options);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -21,7 +21,10 @@ async function payloadBy(from: string, module: string, options?: Record<string, 
 }
 
 function folderWith(files: Readonly<Record<string, string>>): string {
-  const folder = temporaryFolder("hooks");
+  return write(temporaryFolder("hooks"), files);
+}
+
+function write(folder: string, files: Readonly<Record<string, string>>): string {
   for (const [name, text] of Object.entries(files)) {
     mkdirSync(join(folder, name, ".."), { recursive: true });
     writeFileSync(join(folder, name), text);
@@ -121,6 +124,128 @@ describe("a module of hooks", () => {
       await assert.rejects(payloadBy(".", `akasa:${name}`, options), { code: "hook_invalid", message: told });
     });
   }
+});
+
+describe("a reload", () => {
+  const esm = (specifier: string): string => `import text from "${specifier}"; export default ${sets("text")};`;
+  const cjs = (specifier: string): string => `const text = require("${specifier}"); module.exports = ${sets("text")};`;
+  const late = (text: string): string => `{ async beforePublish(message) { message.payload = ${text}; } }`;
+  const link = (folder: string, name: string, target: string): void => {
+    rmSync(join(folder, name), { force: true });
+    symlinkSync(target, join(folder, name));
+  };
+  /** In each layout, the first file is the module, and VERSION reaches its hook. */
+  const layouts: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+    "an ECMAScript module": { "main.mjs": `export default ${sets('"VERSION"')};` },
+    "a CommonJS .js file": { "main.js": `module.exports = ${sets('"VERSION"')};` },
+    "a chain of required files": {
+      "main.cjs": cjs("./lib"),
+      "lib/index.js": 'require("../main.cjs"); module.exports = require("../data");',
+      "data.json": '"VERSION"',
+    },
+    "CommonJS below an ECMAScript module": {
+      "main.mjs": esm("./a.js"),
+      "a.js": 'module.exports = require("./b.js");',
+      "b.js": 'module.exports = "VERSION";',
+    },
+    "a re-exported CommonJS file": {
+      "main.js": 'module.exports = require("./a.js");',
+      "a.js": `module.exports = ${sets('"VERSION"')};`,
+    },
+    "a CommonJS file in TypeScript": { "main.cts": cjs("./a.cts"), "a.cts": 'module.exports = "VERSION" as string;' },
+    "imported JSON": { "main.mjs": `import text from "./a.json" with { type: "json" }; export default ${sets("text")};`, "a.json": '"VERSION"' },
+    "a file of createRequire": {
+      "main.mjs": `import { createRequire } from "node:module";
+        const text = createRequire(import.meta.url)("./a.json"); export default ${sets("text")};`,
+      "a.json": '"VERSION"',
+    },
+    "a file that a hook imports when it runs": {
+      "main.mjs": `export default ${late('(await import("./a.mjs")).default')};`,
+      "a.mjs": 'export default "VERSION";',
+    },
+    "a file that a hook requires when it runs": {
+      "main.js": `module.exports = ${late('require("./a.js")')};`,
+      "a.js": 'module.exports = "VERSION";',
+    },
+    "an alias of package.json": {
+      "main.mjs": esm("#a"),
+      "package.json": '{ "imports": { "#a": "./a.mjs" } }',
+      "a.mjs": 'export default "VERSION";',
+    },
+  };
+  const loadedOnce: typeof layouts = {
+    "an imported package": {
+      "main.mjs": esm("outer"),
+      "node_modules/outer/index.js": 'module.exports = require("inner");',
+      "node_modules/inner/index.js": 'module.exports = "VERSION";',
+    },
+    "a required package": { "main.js": cjs("lib"), "node_modules/lib/index.js": 'module.exports = "VERSION";' },
+    "the entry point of a package": {
+      "main.mjs": esm("lib"),
+      "node_modules/lib/package.json": '{ "main": "VERSION.js" }',
+      "node_modules/lib/one.js": 'module.exports = "one";',
+      "node_modules/lib/two.js": 'module.exports = "two";',
+    },
+    "a required ECMAScript module": {
+      "main.js": `const { text } = require("./a.mjs"); module.exports = ${sets("text")};`,
+      "a.mjs": 'export const text = "VERSION";',
+    },
+  };
+  const release = (folder: string, files: Readonly<Record<string, string>>, version: string): string =>
+    write(folder, Object.fromEntries(Object.entries(files).map(([name, text]) => [name, text.replace("VERSION", version)])));
+
+  for (const [what, files] of Object.entries(layouts)) {
+    it(`loads the new version of ${what}`, async () => {
+      const folder = temporaryFolder("hooks");
+      for (const version of ["one", "two", "three"]) {
+        assert.equal(await payloadBy(release(folder, files, version), `./${Object.keys(files)[0]}`), version);
+      }
+    });
+  }
+
+  for (const [what, files] of Object.entries({ ...layouts, ...loadedOnce })) {
+    it(`follows a moved link to ${what}`, async () => {
+      const folder = temporaryFolder("hooks");
+      for (const version of ["one", "two"]) {
+        link(folder, "current", release(join(folder, version), files, version));
+        assert.equal(await payloadBy(folder, `./current/${Object.keys(files)[0]}`), version);
+      }
+    });
+  }
+
+  for (const [what, files] of Object.entries(loadedOnce)) {
+    it(`asks for a restart after a change of ${what}, but not after its reinstallation`, async () => {
+      const [folder, module] = [temporaryFolder("hooks"), `./${Object.keys(files)[0]}`];
+      assert.equal(await payloadBy(release(folder, files, "one"), module), "one");
+      assert.equal(await payloadBy(release(folder, files, "one"), module), "one");
+      await assert.rejects(payloadBy(release(folder, files, "two"), module), /needs a restart/);
+      write(folder, { "bystander.mjs": `export default ${sets('"fine"')};` });
+      assert.equal(await payloadBy(folder, "./bystander.mjs"), "fine");
+    });
+  }
+
+  it("follows a moved link in an import, and in the directory of the configuration", async () => {
+    const folder = folderWith({ "main.mjs": esm("./current/a.js"), "main.cjs": cjs("./current/a") });
+    const files = {
+      "a.js": 'module.exports = "VERSION";',
+      "node_modules/my-hooks/index.js": cjs("../../a.js"),
+    };
+    for (const version of ["one", "two"]) {
+      link(folder, "current", release(join(folder, version), files, version));
+      assert.equal(await payloadBy(folder, "./main.mjs"), version);
+      assert.equal(await payloadBy(folder, "./main.cjs"), version);
+      assert.equal(await payloadBy(join(folder, "current"), "my-hooks"), version);
+    }
+  });
+
+  it("asks for a restart if the link to a package has moved", async () => {
+    const folder = folderWith({ "main.mjs": esm("lib"), "node_modules/.keep": "" });
+    const files = { "package.json": "{}", "index.js": 'module.exports = "VERSION";' };
+    link(folder, "node_modules/lib", release(join(folder, "one"), files, "one"));
+    assert.equal(await payloadBy(folder, "./main.mjs"), "one");
+    link(folder, "node_modules/lib", release(join(folder, "two"), files, "two"));
+    await assert.rejects(payloadBy(folder, "./main.mjs"), /needs a restart/);
+  });
 });
 
 it("clients are served while three hundred rules are loaded", async () => {

@@ -15,10 +15,10 @@ export interface HookReference {
 }
 
 /**
- * Loads or reloads hook modules. Files that a module imports by a relative path are reloaded too; packages are not.
+ * Loads or reloads hook modules. Files that a module imports by a path are reloaded too.
  *
  * @param generation identifies this load within the process
- * @throws AkasaError `hook_invalid` if a module is not found, throws, or exports no hooks
+ * @throws AkasaError `hook_invalid` if a module is not found, throws, exports no hooks, or uses a changed package
  */
 export async function loadHookModules(
   references: readonly HookReference[],
@@ -61,7 +61,7 @@ async function loadOne({ module, options, from }: HookReference, generation: str
       throw new Error(`unknown built-in hook; available: ${[...builtInHooks.keys()].join(", ")}`);
     return moduleOf(module, await builtIn(options ?? {}, from));
   }
-  const exported = exportOf(await importUncached(module, from, generation));
+  const exported = exportOf((await importUncached(module, from, generation)).exports);
   if (typeof exported !== "function") {
     if (options !== undefined && Object.keys(options).length > 0) {
       throw new TypeError("has options, but does not export a function that accepts them");

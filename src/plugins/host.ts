@@ -55,7 +55,7 @@ export class PluginHost {
       const own = this.#plugins.filter(({ reference }) => reference === null);
       const next = await loadPlugins(references ?? this.#plugins.flatMap(({ reference }) => reference ?? []), own);
       const configured = next.filter(({ reference }) => reference !== null);
-      for (const { plugin } of configured) this.#checkReloadable(plugin);
+      for (const loaded of configured) this.#checkReloadable(loaded);
       const undo: (() => Promise<unknown>)[] = [];
       try {
         await this.#replace(configured, undo);
@@ -123,10 +123,14 @@ export class PluginHost {
     return { metrics: [...metrics.values()], faults: problems.map((subject) => ({ kind: "pluginProblem", subject })) };
   }
 
-  /** The HTTP server cannot change its routes, and a new handler must not run under the old role or schema. */
-  #checkReloadable(plugin: Plugin): void {
-    const initial = this.#initial.find((other) => other.plugin.name === plugin.name)?.plugin;
-    if (declarationsOf(initial ?? {}) === declarationsOf(plugin)) return;
+  /**
+   * The HTTP server cannot change its routes, and a new handler must not run under the old role or schema. The flow
+   * thread imports a sink once.
+   */
+  #checkReloadable({ plugin, digest }: LoadedPlugin): void {
+    const initial = this.#initial.find((other) => other.plugin.name === plugin.name);
+    const hasOldSinks = Object.keys(plugin.sinks ?? {}).length > 0 && digest !== initial?.digest;
+    if (!hasOldSinks && declarationsOf(initial?.plugin ?? {}) === declarationsOf(plugin)) return;
     throw new AkasaError("config_invalid", `plugin ${plugin.name}: new or changed routes and sinks need a restart`);
   }
 
@@ -187,9 +191,9 @@ function declarationsOf({ routes = [], sinks = {} }: Partial<Plugin>): string {
   return JSON.stringify([routes, sinks]);
 }
 
-/** Running code gets only options that fit its own schemas. */
+/** Changed code replaces a service. Running code gets only options that fit its own schemas. */
 function keepsRunning(before: LoadedPlugin, next: LoadedPlugin): boolean {
-  const identityOf = ({ plugin, reference }: LoadedPlugin): string =>
-    JSON.stringify([reference?.module, plugin.options]);
+  const identityOf = ({ plugin, reference, digest }: LoadedPlugin): string =>
+    JSON.stringify([reference?.module, plugin.options, digest]);
   return before.plugin.reload !== undefined && identityOf(before) === identityOf(next);
 }

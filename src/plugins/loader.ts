@@ -13,6 +13,8 @@ export interface LoadedPlugin {
   readonly options: PluginContext["options"];
   /** Null for a plugin object of the embedding application. */
   readonly reference: HookReference | null;
+  /** Identifies the content of the plugin's files; absent without a reference. */
+  readonly digest?: string;
 }
 
 /** @throws AkasaError `config_invalid`, which names the plugin */
@@ -21,7 +23,8 @@ export async function loadPlugins(
   own: readonly PluginUse[] = [],
 ): Promise<LoadedPlugin[]> {
   const loaded: LoadedPlugin[] = [];
-  const add = async (exported: unknown, given: object, reference: HookReference | null): Promise<void> => {
+  const add = async (exported: unknown, given: object, origin: Pick<LoadedPlugin, "reference" | "digest">): Promise<void> => {
+    const { reference } = origin;
     const plugin = checkPlugin(exported);
     await checkRouteSchemas(plugin);
     if (plugin.name === "requests" || loaded.some((other) => other.plugin.name === plugin.name)) {
@@ -30,19 +33,20 @@ export async function loadPlugins(
     if (reference === null && plugin.sinks !== undefined) {
       throw new TypeError("sinks run in another thread; list the plugin's module under `plugins` in the configuration");
     }
-    loaded.push({ plugin, options: optionsOf(plugin, given, reference?.from ?? process.cwd()), reference });
+    loaded.push({ plugin, options: optionsOf(plugin, given, reference?.from ?? process.cwd()), ...origin });
   };
   let label = "";
   try {
     for (const reference of references) {
       const { module, from, options, places } = reference;
       label = `${places?.[""] === undefined ? "" : `${places[""]}: `}plugins: ${module}`;
-      await add(await importPlugin(module, from, randomToken()), options, reference);
+      const { plugin, code } = await importPlugin(module, from, randomToken());
+      await add(plugin, options, { reference, digest: code.digest });
     }
     for (const use of own) {
       const { plugin, options } = "plugin" in use ? use : { plugin: use, options: {} };
       label = `plugin ${plugin.name}`;
-      await add(plugin, options, null);
+      await add(plugin, options, { reference: null });
     }
   } catch (error) {
     throw new AkasaError("config_invalid", `${label}: ${loadErrorText(error)}`, { cause: error });

@@ -9,7 +9,7 @@ type Exported = { readonly sinks?: Readonly<Record<string, object>> } | undefine
 export async function importSinks(origins: ReadonlyMap<string, SinkOrigin>): Promise<void> {
   for (const [type, origin] of origins) {
     try {
-      const plugin = await importPlugin(origin.module, origin.from, randomToken());
+      const { plugin } = await importPlugin(origin.module, origin.from, randomToken());
       const sink = (plugin as Exported)?.sinks?.[type];
       registerSink(type, checkedSink(sink ?? unavailable(origin, `no sink ${type}`)), origin);
     } catch (error) {

@@ -4,6 +4,7 @@ import {
   AkasaError,
   errorDetail,
   errorSummaryWithStack,
+  type ImportedCode,
   importUncached,
   isTenantName,
   randomToken,
@@ -25,21 +26,26 @@ export interface ModuleStepDefinition {
   readonly options: Readonly<Record<string, unknown>> | undefined;
 }
 
+interface OpenedModule {
+  readonly module: FlowModule;
+  readonly code: ImportedCode;
+}
+
 /** A flow step that runs a TypeScript or JavaScript module. Like hooks, the module is trusted and not sandboxed. */
 export class ModuleStep implements StepModule {
   readonly together: StepModule["together"] = { messages: Infinity, bytes: Infinity, triesEach: false };
   readonly #dependencies: ModuleDependencies;
   /** Wraps every call into the module, so that its unhandled errors are attributed to this flow. */
   readonly #run: ModuleRunner;
-  readonly #watched: WatchedFile<FlowModule>;
+  readonly #watched: WatchedFile<OpenedModule>;
   #module: FlowModule;
   #changes = 0;
 
-  private constructor(dependencies: ModuleDependencies, watched: WatchedFile<FlowModule>) {
+  private constructor(dependencies: ModuleDependencies, watched: WatchedFile<OpenedModule>) {
     this.#dependencies = dependencies;
     this.#run = runnerOf(dependencies);
     this.#watched = watched;
-    this.#module = watched.content;
+    this.#module = watched.content.module;
   }
 
   /**
@@ -56,7 +62,7 @@ export class ModuleStep implements StepModule {
       path: resolve(dependencies.directory, definition.module),
       otherPaths: modelPathsOf(definition, dependencies),
       name: "flow module",
-      read: async (): Promise<FlowModule> => {
+      read: async (): Promise<OpenedModule> => {
         const opened = await openModule(definition, dependencies);
         if (step !== null) step.#closeUnused();
         return opened;
@@ -77,7 +83,7 @@ export class ModuleStep implements StepModule {
   }
 
   run(messages: readonly StepMessage[]): readonly ModuleResult[] | Promise<readonly ModuleResult[]> {
-    if (this.#watched.content !== this.#module) this.#change();
+    if (this.#watched.content.module !== this.#module) this.#change();
     const given = messages.map(messageFor);
     // Pass copies, so that the module may mutate its inputs.
     const copies = given.map((message, index) =>
@@ -90,6 +96,8 @@ export class ModuleStep implements StepModule {
   }
 
   reload(): Promise<void> {
+    // Imported files are not polled, because the module may write them.
+    if (this.#watched.content.code.hasChanged()) this.#watched.invalidate();
     return this.#watched.reload();
   }
 
@@ -113,14 +121,14 @@ export class ModuleStep implements StepModule {
   #change(): void {
     const state = this.handOver();
     this.#end(this.#module);
-    this.#module = this.#watched.content;
+    this.#module = this.#watched.content.module;
     if (state !== undefined && state !== null) this.#takeOver(state);
   }
 
   /** Closes a version that was replaced before it received a message. */
   #closeUnused(): void {
-    const { content } = this.#watched;
-    if (content !== this.#module) this.#end(content);
+    const { module } = this.#watched.content;
+    if (module !== this.#module) this.#end(module);
   }
 
   #end(module: FlowModule): void {
@@ -163,7 +171,7 @@ function runnerOf({ runner = (work) => work() }: ModuleDependencies): ModuleRunn
 }
 
 /** @throws AkasaError for any error in the module, including asynchronous errors while it opens */
-async function openModule(definition: ModuleStepDefinition, dependencies: ModuleDependencies): Promise<FlowModule> {
+async function openModule(definition: ModuleStepDefinition, dependencies: ModuleDependencies): Promise<OpenedModule> {
   try {
     return await runToCompletion(runnerOf(dependencies), () => moduleFrom(definition, dependencies));
   } catch (error) {
@@ -175,8 +183,8 @@ async function openModule(definition: ModuleStepDefinition, dependencies: Module
 async function moduleFrom(
   { module, options }: ModuleStepDefinition,
   { directory }: ModuleDependencies,
-): Promise<FlowModule> {
-  const exported = await importUncached(module, directory, randomToken(), (specifier, from) => {
+): Promise<OpenedModule> {
+  const { exports: exported, code } = await importUncached(module, directory, randomToken(), (specifier, from) => {
     const name = missingPackage(specifier, from);
     if (name !== null) throw new Error(missingPackageText(name));
   });
@@ -184,7 +192,7 @@ async function moduleFrom(
   if (typeof open !== "function" && options !== undefined) throw new TypeError("has options, but exports no open()");
   const opened = typeof open === "function" ? await (open as (given: unknown) => unknown)(options ?? {}) : exported;
   if (typeof opened === "object" && opened !== null && "run" in opened && typeof opened.run === "function") {
-    return opened as FlowModule;
+    return { module: opened as FlowModule, code };
   }
   throw new TypeError("expected an exported function run(messages), or open(options) that returns an object with run");
 }

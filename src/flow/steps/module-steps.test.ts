@@ -193,6 +193,29 @@ it("a module stays active if its next version throws an uncaught exception while
   step.close();
 });
 
+it("a reload loads a changed import of a module, and reports a changed package", async () => {
+  const steps = new Steps();
+  const problems: unknown[] = [];
+  const error: Logger["error"] = (_, fields = {}) => void problems.push(fields["problem"]);
+  const { directory, clock } = steps;
+  mkdirSync(join(directory, "node_modules/lib"), { recursive: true });
+  steps.write("node_modules/lib/package.json", "{}");
+  steps.write("node_modules/lib/index.js", "exports.version = 1;");
+  steps.write("run.mjs", "export const run = (messages) => messages;");
+  steps.write("step.mjs", 'import "lib"; export { run } from "./run.mjs";');
+  const dependencies = { directory, clock, logger: { ...silentLogger, error } };
+  const step = await ModuleStep.open({ module: "./step.mjs", options: undefined }, dependencies, null);
+  await step.reload();
+  assert.equal(step.version, "0");
+  steps.write("run.mjs", 'export const run = () => { throw new Error("new code"); };');
+  await step.reload();
+  await assert.rejects(async () => step.run([]), /new code/);
+  steps.write("node_modules/lib/index.js", "exports.version = 22;");
+  await step.reload();
+  assert.match(problems.join(), /index\.js has changed .* needs a restart/);
+  step.close();
+});
+
 describe("a module in WebAssembly as a step of a flow", () => {
   it("gets messages in batches, and only the one with which it fails is given up", async () => {
     const steps = new Steps();

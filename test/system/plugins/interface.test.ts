@@ -79,6 +79,13 @@ for (const shards of [1, 2]) {
       assert.equal((await api.request("/reload", { method: "POST" })).status, 200);
       await assertVersion(3);
     });
+    await t.test("replaces a service with a reload function if its code has changed", async () => {
+      for (const version of [4, 5]) {
+        writePlugin(version, "reload() {}", module);
+        await broker.reloadHooks();
+        await assertVersion(version);
+      }
+    });
     await t.test("leaves nothing behind when it is removed", async () => {
       await broker.reloadHooks([], []);
       assert.equal((await api.request("/plugins/demo/version")).status, 404);
