@@ -31,6 +31,7 @@ export {
   type ReceiveGate,
 } from "./authorizer.ts";
 export { Credential, type Recheck } from "./credential.ts";
+export { importedHash } from "./imported-hash.ts";
 export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export {

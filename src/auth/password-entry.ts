@@ -29,7 +29,12 @@ export interface PasswordEntry {
   readonly hash: Buffer;
   /** The user's tenant, written as ` tenant=NAME` after the hash. */
   readonly tenant?: string;
+  /** The hash as another program wrote it, if Akasa's format cannot express it. */
+  readonly imported?: string;
 }
+
+/** Precedes {@link PasswordEntry.imported} in a password file. */
+export const importedPrefix = "imported,";
 
 /** Minimum salt size, which is the size that the Rust original writes. */
 export const saltBytesMin = 12;
@@ -92,10 +97,13 @@ export function isWeakHash(hashing: StoredHashing): boolean {
 
 /** Formats the part of a line after the colon: comma-separated fields, with bytes in unpadded base64. */
 export function formatEntry(entry: PasswordEntry): string {
-  assert(entry.hashing.kind !== "bcrypt", "only new entries are formatted, and they never use bcrypt");
-  const salt = unpadded(entry.salt);
-  const fields = [...hashingFields(entry.hashing), salt, unpadded(entry.hash)].join(",");
-  return entry.tenant === undefined ? fields : `${fields} tenant=${entry.tenant}`;
+  return entry.tenant === undefined ? formatHash(entry) : `${formatHash(entry)} tenant=${entry.tenant}`;
+}
+
+function formatHash({ hashing, salt, hash, imported }: PasswordEntry): string {
+  if (imported !== undefined) return importedPrefix + imported;
+  assert(hashing.kind !== "bcrypt", "only new entries are formatted, and they use bcrypt only if they are imported");
+  return [...hashingFields(hashing), unpadded(salt), unpadded(hash)].join(",");
 }
 
 function hashingFields(hashing: PasswordHashing): (string | number)[] {
@@ -117,8 +125,11 @@ function hashingFields(hashing: PasswordHashing): (string | number)[] {
 /** An entry, or an error message that does not quote the input. */
 export type ParsedEntry = { readonly entry: PasswordEntry } | { readonly wrong: string };
 
-/** Parses an entry written by {@link formatEntry} or by the Rust original. */
-export function parseEntry(text: string): ParsedEntry {
+/**
+ * Parses an entry written by {@link formatEntry} or by the Rust original.
+ * @param parseHash parses the part before the tenant
+ */
+export function parseEntry(text: string, parseHash: (text: string) => ParsedEntry = parseOwnHash): ParsedEntry {
   const attribute = /\stenant\s*=/.exec(text);
   if (attribute === null) return parseHash(text);
   const tenant = text.slice(attribute.index + attribute[0].length).trim();
@@ -127,7 +138,7 @@ export function parseEntry(text: string): ParsedEntry {
   return "wrong" in parsed ? parsed : { entry: { ...parsed.entry, tenant } };
 }
 
-function parseHash(text: string): ParsedEntry {
+function parseOwnHash(text: string): ParsedEntry {
   const parts = text.split(",");
   const name = parts[0] ?? "";
   const numbers = parts.slice(1, -2);

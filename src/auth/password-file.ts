@@ -6,9 +6,9 @@ import {
   type TextFileOptions,
   AkasaError,
 } from "../base/mod.ts";
-import { parseEntry, type PasswordEntry } from "./password-entry.ts";
+import type { PasswordEntry } from "./password-entry.ts";
 import { generateSecret } from "./password-hash.ts";
-import { userNameProblem } from "./password-line.ts";
+import { parseFileEntry, userNameProblem } from "./password-line.ts";
 import { parsePasswords, type PasswordFormat, withoutUser, withUsers, type WrittenUser } from "./password-text.ts";
 import { type PasswordUser, type PasswordUsers, splitUserKey, userKey } from "./password-users.ts";
 import { changeUserFile, type FileMode, userFileOptions } from "./user-file.ts";
@@ -221,7 +221,7 @@ export function generateUsers(path: string, addition: UserAddition): GenerationR
  */
 export function importUsers(path: string, addition: UserAddition<HashedUser>): AdditionResult {
   return addUsers(path, addition, ({ userName, passwordHash }) => {
-    const parsed = /\s/.test(passwordHash) ? { wrong: "a hash has no spaces" } : parseEntry(passwordHash);
+    const parsed = /\s/.test(passwordHash) ? { wrong: "a hash has no spaces" } : parseFileEntry(passwordHash);
     if ("wrong" in parsed) throw new AkasaError("usage", `user ${JSON.stringify(userName)}: ${parsed.wrong}`);
     return [parsed.entry, {}];
   });

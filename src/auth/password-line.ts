@@ -1,6 +1,6 @@
 import { undecodable } from "../base/mod.ts";
-import { isMosquittoLine } from "./mosquitto-line.ts";
-import { formatEntry, parseEntry, type PasswordEntry } from "./password-entry.ts";
+import { isMosquittoLine, parseGoAuthHash, parseMosquittoHash } from "./mosquitto-line.ts";
+import { formatEntry, importedPrefix, type ParsedEntry, parseEntry, type PasswordEntry } from "./password-entry.ts";
 
 /** A line of a password file. */
 export type PasswordLine =
@@ -15,9 +15,19 @@ export function parseLine(line: string): PasswordLine {
   // Split at the last colon: a user name may contain colons, but base64 and algorithm names cannot.
   const colon = text.lastIndexOf(":");
   if (colon < 1) return { kind: "malformed", wrong: "expected USER:ALGORITHM,...,SALT,HASH" };
-  const parsed = parseEntry(text.slice(colon + 1));
+  const parsed = parseFileEntry(text.slice(colon + 1));
   if ("wrong" in parsed) return { kind: "malformed", wrong: parsed.wrong };
   return { kind: "user", userName: text.slice(0, colon), entry: parsed.entry };
+}
+
+/** Parses the part of a line after the colon, which may be an imported hash. */
+export function parseFileEntry(text: string): ParsedEntry {
+  return text.startsWith(importedPrefix) ? parseEntry(text.slice(importedPrefix.length), parseImported) : parseEntry(text);
+}
+
+function parseImported(imported: string): ParsedEntry {
+  const entry = parseGoAuthHash(imported, "base64") ?? parseMosquittoHash(imported);
+  return typeof entry === "string" ? { wrong: entry } : { entry: { ...entry, imported } };
 }
 
 /** Formats the line for a user. */

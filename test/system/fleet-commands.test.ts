@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
+import { createHash, pbkdf2Sync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { hashSync } from "bcryptjs";
+import { formatEntry, hashPassword } from "../../src/auth/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
 import { UserFolder } from "./user-folder.ts";
@@ -30,6 +33,31 @@ scenario(
     for (const [username = "", password = ""] of [...first, ...more, ["old", ' P@$$;"ü']]) {
       await using _device = await MqttJs.connected(broker, 4, { username, password: password.slice(0, 30) });
       await assert.rejects(MqttJs.connected(broker, 4, { username, password: "other" }));
+    }
+  },
+  within,
+);
+
+scenario(
+  "an imported hash accepts its password, and is not a password itself",
+  async () => {
+    using folder = new UserFolder();
+    await using broker = await folder.start();
+    const salt = Buffer.from("twelve bytes");
+    const derived = (bytes: number): string => pbkdf2Sync("secret", salt, 101, bytes, "sha512").toString("base64");
+    const hashes = Object.entries({
+      bcrypt: hashSync("secret", 4),
+      mosquitto1: `$6$${salt.toString("base64")}$${createHash("sha512").update("secret").update(salt).digest("base64")}`,
+      mosquitto2: `$7$101$${salt.toString("base64")}$${derived(64)}`,
+      goAuth: `PBKDF2$sha512$101$${salt.toString("base64")}$${derived(20)}`,
+      akasa: formatEntry(hashPassword(Buffer.from("secret"), { kind: "digest", digest: "sha256" })),
+    });
+    const rows = hashes.map(([name, hash]) => `${name},"${hash}",acme\n`);
+    writeFileSync(join(folder.path, "old.csv"), `user_name,password,tenant\n${rows.join("")}plain,secret,(none)\n`);
+    assert.equal(await folder.akasa("users", "import", "old.csv"), "imported 6 users");
+    for (const [username, hash] of [...hashes, ["plain", "other"] as const]) {
+      await assert.rejects(MqttJs.connected(broker, 4, { username, password: hash }));
+      await using _device = await MqttJs.connected(broker, 4, { username, password: "secret" });
     }
   },
   within,

@@ -77,6 +77,9 @@ const countMax = 1_000_000;
 /** The limit of the API. It is checked first, because hashing takes long. */
 const importedMax = 100_000;
 
+/** MD5, SHA-1, SHA-256 or SHA-512 without a marker, which cannot be told from a random token. */
+const hexDigest = /^(?:[\da-f]{32}|[\da-f]{40}|[\da-f]{64}|[\da-f]{128})$/i;
+
 /** Enough to keep Node's thread pool busy. */
 const hashesPerBatch = 32;
 
@@ -102,7 +105,7 @@ export function addUsers(program: Command): void {
   );
   const imported = users
     .command("import")
-    .description("Add users with their existing passwords from a CSV file.")
+    .description("Add users with their existing passwords or hashes from a CSV file.")
     .argument("<file>", "CSV with the header user_name,password and optionally tenant; - is standard input");
   addAdditionOptions(addHashOptions(imported)).action(importPasswords);
   const remove = users
@@ -303,12 +306,17 @@ async function importPasswords(file: string, options: AddOptions & HashOptions):
   const { parsePasswordList } = await import("../../http/mod.ts");
   const users = checked(await readList(file, options, parsePasswordList), options);
   if (users.length > importedMax) throw usage(`one import takes at most ${importedMax} users; split the file`);
+  if (users.every((user) => "password" in user && hexDigest.test(user.password))) {
+    process.stderr.write("akasa: warning: all passwords look like hexadecimal hashes, but are taken as passwords\n");
+  }
   const wanted = await withoutExisting(users, options);
   const hashed: HashedUser[] = [];
   {
     using progress = new Progress(`of ${wanted.length.toLocaleString("en")} passwords hashed`);
     for (let start = 0; start < wanted.length; start += hashesPerBatch) {
-      const batch = wanted.slice(start, start + hashesPerBatch).map(async ({ password, ...user }) => {
+      const batch = wanted.slice(start, start + hashesPerBatch).map(async (given) => {
+        if ("passwordHash" in given) return given;
+        const { password, ...user } = given;
         return { ...user, passwordHash: formatEntry(await hashPasswordInPool(Buffer.from(password), hashing)) };
       });
       hashed.push(...(await Promise.all(batch)));

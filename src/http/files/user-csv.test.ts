@@ -64,3 +64,32 @@ it("a password that could be misread is an error that names its line and does no
 it("a space after every separator is not part of an imported password", () => {
   assert.deepEqual(parsePasswordList("user_name, password\na, b c", "x"), [{ userName: "a", password: "b c" }]);
 });
+
+it("a hash that cannot be verified is refused without being quoted", () => {
+  const tail = "hunter2hunter2hunter2abc";
+  for (const hash of [
+    `$1$salt$${tail}`,
+    `$6$saltsalt$${"hunter2./".repeat(9)}12345`,
+    `$y$j9T$salt$${tail}`,
+    `$apr1$salt$${tail}`,
+    `$2b$10$${tail}`,
+    `$2b$31$${tail}${tail}12345`,
+    `$argon2i$v=19$m=16,t=2,p=1$${tail}$${tail}`,
+    `pbkdf2_sha256$600000$salt$${tail}`,
+    `scrypt:32768:8:1$salt$${tail}`,
+    `SCRAM-SHA-256$4096:salt$${tail}:${tail}`,
+    `{SSHA}${tail}`,
+    `sha256,${tail},${tail}`,
+    `*${"A1".repeat(20)}`,
+  ]) {
+    const text = `user_name,password\na,fine\nb,"${hash}"`;
+    assert.throws(() => parsePasswordList(text, "x"), /line 3: the password is a hash (?!.*hunter)/, hash);
+  }
+  assert.throws(() => parsePasswordList("user_id,password,salt\na,5e88,e378", "x"), /separate salt/);
+});
+
+it("a password that only resembles a hash stays a password", () => {
+  for (const password of ["$5$bills", "$2much$money$for$one$single$device", "{braces}and a long tail after them"]) {
+    assert.deepEqual(parsePasswordList(`user_name,password\na,${password}`, "x"), [{ userName: "a", password }]);
+  }
+});

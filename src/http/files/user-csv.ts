@@ -1,6 +1,6 @@
 // The CSV formats for creating many users: the names or passwords that go in, and the secrets that come out.
 
-import type { GeneratedUser, WantedUser } from "../../auth/mod.ts";
+import { type GeneratedUser, importedHash, type WantedUser } from "../../auth/mod.ts";
 import { csvLine, AkasaError, undecodable } from "../../base/mod.ts";
 
 const nameColumn = /^(?:user[ _-]?name|user|name)$/;
@@ -67,14 +67,12 @@ export function parseUserList(text: string, source: string, options: UserListOpt
   });
 }
 
-/** A user with a password that a device already has. */
-export interface UserWithPassword extends WantedUser {
-  readonly password: string;
-}
+/** A user with a password that a device already has, or with its hash as a password file stores it. */
+export type UserWithPassword = WantedUser & ({ readonly password: string } | { readonly passwordHash: string });
 
 /**
- * Parses a table with the columns `user_name`, `password` or `secret`, and optionally `tenant`. Errors never quote a
- * password.
+ * Parses a table with the columns `user_name`, `password` or `secret`, and optionally `tenant`. A password cell may hold
+ * a hash. Errors never quote a password.
  *
  * @throws AkasaError `file_malformed`
  */
@@ -93,6 +91,9 @@ export function parsePasswordList(text: string, source: string, options: UserLis
   const passwordAt = columnOf(/^(?:password|secret)$/);
   const problem = headerProblem(header.with(passwordAt, ""), nameAt, options);
   if (problem !== null) throw malformed(first?.number ?? 1, problem);
+  if (header.includes("salt")) {
+    throw malformed(first?.number ?? 1, "hashes with a separate salt cannot be imported; a list of passwords has no column salt");
+  }
   const columns = { nameAt, tenantAt: header.indexOf("tenant") };
   // Spaces around the header's cell show that the file pads its cells.
   const isPadded = first?.written[passwordAt]?.text !== first?.cells[passwordAt];
@@ -101,7 +102,13 @@ export function parsePasswordList(text: string, source: string, options: UserLis
     const isHeader = [nameAt, passwordAt].every((at) => row.cells[at]?.toLowerCase() === header[at]);
     const wrong = isHeader ? "only the first row can be a header" : passwordProblem(row, header, passwordAt);
     if (wrong !== null) throw malformed(row.number, wrong);
-    return { ...userIn(row, columns, options, malformed), password: row.written[passwordAt]?.text ?? "" };
+    const password = row.written[passwordAt]?.text ?? "";
+    const hash = importedHash(password);
+    if (hash !== null && "wrong" in hash) {
+      const advice = "if it is a password, use akasa users add";
+      throw malformed(row.number, `the password is a hash that cannot be imported (${hash.wrong}); ${advice}`);
+    }
+    return { ...userIn(row, columns, options, malformed), ...(hash ?? { password }) };
   });
 }
 
