@@ -1,7 +1,7 @@
 // Recognizes the hashes among imported passwords. A hash that was hashed again would lock its user out, and would
 // itself work as the password.
 
-import { parseStoredHash } from "./database/stored-hash.ts";
+import { parseStoredHash } from "./stored-hash.ts";
 import { formatEntry, importedPrefix, parseEntry } from "./password-entry.ts";
 import { parseFileEntry } from "./password-line.ts";
 

@@ -22,7 +22,9 @@ export function parseLine(line: string): PasswordLine {
 
 /** Parses the part of a line after the colon, which may be an imported hash. */
 export function parseFileEntry(text: string): ParsedEntry {
-  return text.startsWith(importedPrefix) ? parseEntry(text.slice(importedPrefix.length), parseImported) : parseEntry(text);
+  return text.startsWith(importedPrefix)
+    ? parseEntry(text.slice(importedPrefix.length), parseImported)
+    : parseEntry(text);
 }
 
 function parseImported(imported: string): ParsedEntry {

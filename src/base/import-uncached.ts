@@ -75,7 +75,11 @@ let packageHook: nodeModule.ModuleHooks | null = null;
  * Imports a plugin's module, and returns the plugin. From then on, "akasa" resolves to the running package on this
  * thread: also in `require`, in a later `import()` and in dependencies. Most installations have no local copy.
  */
-export async function importPlugin(module: string, from: string, generation: string): Promise<{ readonly plugin: unknown; readonly code: ImportedCode }> {
+export async function importPlugin(
+  module: string,
+  from: string,
+  generation: string,
+): Promise<{ readonly plugin: unknown; readonly code: ImportedCode }> {
   packageHook ??= registerIfSupported({
     resolve: (wanted, context, next) =>
       wanted === "akasa" ? { url: akasa, shortCircuit: true } : next(wanted, context),

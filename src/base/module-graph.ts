@@ -51,7 +51,8 @@ export class ModuleGraph {
     const importer = url === null ? "" : fileURLToPath(url);
     const parent = this.#sources.get(importer);
     const generation = url?.searchParams.get(generationKey) ?? parent?.generation ?? null;
-    if (url === null || (generation === null && parent === undefined) || isBuiltin(wanted)) return next(wanted, context);
+    if (url === null || (generation === null && parent === undefined) || isBuiltin(wanted))
+      return next(wanted, context);
 
     const isRequire = !new Set(context.conditions).has("import");
     const alias = pathOf(wanted, url, { isRequire });
@@ -93,7 +94,9 @@ export class ModuleGraph {
   /** Describes the load of `entry` that has just ended. */
   codeOf(entry: string): ImportedCode {
     const sources = [...this.#reachedFrom(entry)];
-    const digests = sources.flatMap(([, { generation, loaded }]) => (generation === null ? [] : (loaded?.digest ?? [])));
+    const digests = sources.flatMap(([, { generation, loaded }]) =>
+      generation === null ? [] : (loaded?.digest ?? []),
+    );
     const paths = sources.flatMap(([path, { generation, aliases }]) => (generation === null ? [] : [path, ...aliases]));
     const stamps = paths.map(stampOf).join();
     return {
@@ -105,7 +108,14 @@ export class ModuleGraph {
   #sourceOf(path: string): Source {
     let source = this.#sources.get(path);
     if (source === undefined) {
-      source = { generation: null, loaded: null, imports: new Set(), aliases: new Set(), requests: new Map(), manifests: new Map() };
+      source = {
+        generation: null,
+        loaded: null,
+        imports: new Set(),
+        aliases: new Set(),
+        requests: new Map(),
+        manifests: new Map(),
+      };
       this.#sources.set(path, source);
     }
     return source;

@@ -2,7 +2,8 @@ import {
   type Config,
   type ChangedConfig,
   type ConfigSettings,
-  createConfig, settingsWarnings,
+  createConfig,
+  settingsWarnings,
   type HookReference,
 } from "../config/mod.ts";
 import type {

@@ -1,5 +1,12 @@
 import { FaultLogger, type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
-import { type ChangedConfig, type Config, memoryWarning, completeConfig, createManagedFiles, securityWarnings } from "../config/mod.ts";
+import {
+  type ChangedConfig,
+  type Config,
+  memoryWarning,
+  completeConfig,
+  createManagedFiles,
+  securityWarnings,
+} from "../config/mod.ts";
 import {
   type Broker,
   type BrokerServices,

@@ -153,7 +153,10 @@ describe("a reload", () => {
       "a.js": `module.exports = ${sets('"VERSION"')};`,
     },
     "a CommonJS file in TypeScript": { "main.cts": cjs("./a.cts"), "a.cts": 'module.exports = "VERSION" as string;' },
-    "imported JSON": { "main.mjs": `import text from "./a.json" with { type: "json" }; export default ${sets("text")};`, "a.json": '"VERSION"' },
+    "imported JSON": {
+      "main.mjs": `import text from "./a.json" with { type: "json" }; export default ${sets("text")};`,
+      "a.json": '"VERSION"',
+    },
     "a file of createRequire": {
       "main.mjs": `import { createRequire } from "node:module";
         const text = createRequire(import.meta.url)("./a.json"); export default ${sets("text")};`,
@@ -192,7 +195,10 @@ describe("a reload", () => {
     },
   };
   const release = (folder: string, files: Readonly<Record<string, string>>, version: string): string =>
-    write(folder, Object.fromEntries(Object.entries(files).map(([name, text]) => [name, text.replace("VERSION", version)])));
+    write(
+      folder,
+      Object.fromEntries(Object.entries(files).map(([name, text]) => [name, text.replace("VERSION", version)])),
+    );
 
   for (const [what, files] of Object.entries(layouts)) {
     it(`loads the new version of ${what}`, async () => {

@@ -23,7 +23,11 @@ export async function loadPlugins(
   own: readonly PluginUse[] = [],
 ): Promise<LoadedPlugin[]> {
   const loaded: LoadedPlugin[] = [];
-  const add = async (exported: unknown, given: object, origin: Pick<LoadedPlugin, "reference" | "digest">): Promise<void> => {
+  const add = async (
+    exported: unknown,
+    given: object,
+    origin: Pick<LoadedPlugin, "reference" | "digest">,
+  ): Promise<void> => {
     const { reference } = origin;
     const plugin = checkPlugin(exported);
     await checkRouteSchemas(plugin);

@@ -10,7 +10,7 @@ import type { SqlConnection, SqlResult, SqlValue } from "./connection-pool.ts";
 import type { UserDatabase } from "./drivers.ts";
 import { prepareStatement, type Statement } from "./statement.ts";
 import type { SaltEncoding } from "../mosquitto-line.ts";
-import { parseStoredHash } from "./stored-hash.ts";
+import { parseStoredHash } from "../stored-hash.ts";
 import { plainSpelling, storedNameColumn, withStoredNames } from "./stored-name.ts";
 
 /** A valid row of the password query. */

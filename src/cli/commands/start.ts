@@ -9,12 +9,14 @@ import type { Broker, BrokerServices, ClusterStatus } from "../../broker/mod.ts"
 import {
   acmeFilesOf,
   clientListeners,
-  type Config, type ConfigWarning,
+  type Config,
+  type ConfigWarning,
   inWorkingDirectory,
   isLocal,
   type LoadedConfig,
   parseListenerAddress,
- securityWarnings } from "../../config/mod.ts";
+  securityWarnings,
+} from "../../config/mod.ts";
 import { BrokerSignals } from "../broker-signals.ts";
 import { asConfigError } from "../config-error.ts";
 import {

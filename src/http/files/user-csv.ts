@@ -92,7 +92,10 @@ export function parsePasswordList(text: string, source: string, options: UserLis
   const problem = headerProblem(header.with(passwordAt, ""), nameAt, options);
   if (problem !== null) throw malformed(first?.number ?? 1, problem);
   if (header.includes("salt")) {
-    throw malformed(first?.number ?? 1, "hashes with a separate salt cannot be imported; a list of passwords has no column salt");
+    throw malformed(
+      first?.number ?? 1,
+      "hashes with a separate salt cannot be imported; a list of passwords has no column salt",
+    );
   }
   const columns = { nameAt, tenantAt: header.indexOf("tenant") };
   // Spaces around the header's cell show that the file pads its cells.

@@ -1,8 +1,8 @@
-// Parses the password hashes in a database: the formats of mosquitto-go-auth, of mosquitto and of Akasa.
+// Parses the password hashes in a database or an import: the formats of mosquitto-go-auth, of mosquitto and of Akasa.
 
-import { nominalMilliseconds, type StoredHash } from "../checks/hash-cost.ts";
-import { parseGoAuthHash, parseMosquittoHash, type SaltEncoding } from "../mosquitto-line.ts";
-import { parseEntry } from "../password-entry.ts";
+import { nominalMilliseconds, type StoredHash } from "./checks/hash-cost.ts";
+import { parseGoAuthHash, parseMosquittoHash, type SaltEncoding } from "./mosquitto-line.ts";
+import { parseEntry } from "./password-entry.ts";
 
 /** Limits the time that one row can take from other logins. Allows bcrypt up to cost 15. */
 const millisecondsMax = 5000;

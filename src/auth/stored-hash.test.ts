@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { pbkdf2Sync } from "node:crypto";
 import { it } from "node:test";
-import { ManualClock } from "../../base/mod.ts";
-import { HashThreads } from "../checks/hash-threads.ts";
+import { ManualClock } from "../base/mod.ts";
+import { HashThreads } from "./checks/hash-threads.ts";
 import { parseStoredHash } from "./stored-hash.ts";
 
 const password = Buffer.from("pä");
