@@ -43,6 +43,7 @@ export class WatchedFile<Content> {
   readonly reload: () => Promise<void> = coalesced(() => this.#reload());
   readonly #timer: Timer;
   #closed = false;
+  #problem: string | null = null;
 
   private constructor(
     options: WatchedFileOptions<Content>,
@@ -73,6 +74,11 @@ export class WatchedFile<Content> {
     return this.#content;
   }
 
+  /** Why the last reload failed; null if it succeeded. */
+  get problem(): string | null {
+    return this.#problem;
+  }
+
   /** Makes the next reload read the file even if it has not changed. */
   invalidate(): void {
     this.#signature = "";
@@ -90,11 +96,13 @@ export class WatchedFile<Content> {
       const loaded = await load(this.#options);
       this.#content = loaded.content;
       this.#signature = loaded.signature;
+      this.#problem = null;
       this.#report([]);
       this.#options.onChange?.();
       this.#services.logger.info(`${name} reloaded`, { file: path, ...fields(loaded.content) });
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
+      this.#problem = error.message;
       this.#report([{ kind: "reloadFailed", subject: name }]);
       this.#needsRetry = error.code === "file_unreadable";
       if (!isChanged && this.#needsRetry) return;

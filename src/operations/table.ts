@@ -320,6 +320,8 @@ export interface Operations extends TenantOperations {
   readonly assignFlows: Single<FlowAssignment, SlotReport | null>;
   /** Waits until no flow is moving between nodes, for at most four seconds. Returns false outside a cluster. */
   readonly awaitFlows: Single<null, boolean>;
+  /** Internal: reloads the modules of flows, and returns the errors of those that keep their previous version. */
+  readonly reloadFlowModules: Operation<null, readonly string[], readonly string[]>;
   /** Lists the connections that flows can use. */
   readonly connections: Operation<null, readonly ConnectionStatus[], readonly ConnectionStatus[]>;
   /**
@@ -548,6 +550,12 @@ const operations: Operations = {
     spread: async (shards) => (await shards.at(0, null)) ?? false,
     answerMilliseconds: 5000,
   },
+  reloadFlowModules: onAllShards<null, readonly string[], readonly string[]>(
+    [],
+    ({ flows }) => flows?.reloadModules() ?? [],
+    (parts) => parts.flat(),
+    7000,
+  ),
   connections: onAllShards([], readConnections, (parts) => parts.flat()),
   // Longer than the test's own timeout.
   testConnection: onFlowsShard(testConnection, 7000),

@@ -110,8 +110,8 @@ export type QueueChange =
 /** How long a request waits for its move to complete. */
 const moveWaitMilliseconds = 3000;
 
-/** How long a start or reload waits for flows to find their positions in streams. */
-const streamsWaitMilliseconds = 5000;
+/** How long a start or reload waits for flows to load their modules, or to find their positions in streams. */
+const waitMilliseconds = 5000;
 
 /**
  * Runs the flows of a directory. The files are the single source of truth, and changes apply within a second. All flows
@@ -367,14 +367,26 @@ export class Flows {
     await this.streamsOpened();
   }
 
+  /** Reloads the modules that have changed, and returns the errors of those that keep their previous version. */
+  async reloadModules(): Promise<string[]> {
+    const reloads = Array.from(this.#stopping ? [] : this.#flows.all("running"), ({ number: flow }) =>
+      this.#tests.call((test) => this.#thread.post({ kind: "reload", flow, test })),
+    );
+    const outcomes = await this.#awaitBriefly(reloads);
+    return outcomes?.flatMap((each) => (each.ok ? [] : [each.error])) ?? ["a flow module is still loading"];
+  }
+
   /** Resolves when the flows have their positions in their streams, or after a timeout if the store is failing. */
   async streamsOpened(): Promise<void> {
     const opening = this.#flows.definitions.flatMap(({ name }) => this.get(name)?.streamsOpened ?? []);
-    if (opening.length === 0) return;
-    const timeout = Promise.withResolvers<void>();
-    const timer = this.#dependencies.clock.after(streamsWaitMilliseconds, timeout.resolve);
-    await Promise.race([Promise.all(opening), timeout.promise]);
-    timer.cancel();
+    if (opening.length > 0) await this.#awaitBriefly(opening);
+  }
+
+  /** Returns null after a timeout. */
+  #awaitBriefly<Result>(pending: readonly Promise<Result>[]): Promise<Result[] | null> {
+    const timeout = Promise.withResolvers<null>();
+    const timer = this.#dependencies.clock.after(waitMilliseconds, () => timeout.resolve(null));
+    return Promise.race([Promise.all(pending), timeout.promise]).finally(() => timer.cancel());
   }
 
   /** Path of a flow's file; null if there is no such flow. */

@@ -340,9 +340,10 @@ export class FlowSteps {
     return this.#modules().length === 0 ? "messages" : "never";
   }
 
-  /** Checks the module files for changes immediately. */
-  reload(): void {
-    for (const module of this.#modules()) module.reload();
+  /** Checks the module files for changes immediately. Returns the errors of the modules that failed to load. */
+  async reload(): Promise<string[]> {
+    const problems = await Promise.all(this.#modules().map((module) => module.reload()));
+    return problems.filter((problem) => problem !== null);
   }
 
   /** Returns the state for the next version of this flow. */

@@ -160,10 +160,11 @@ export class ModuleHost {
     }
   }
 
-  /** Checks the module files for changes immediately. */
-  reload(): void {
-    void this.#module?.reload();
+  /** Checks the module files for changes immediately. Returns why the module keeps its previous version, or null. */
+  async reload(): Promise<string | null> {
     this.#shadow?.reload();
+    await this.#module?.reload();
+    return this.#module?.problem ?? null;
   }
 
   handOver(): ModuleHandOver {

@@ -82,6 +82,10 @@ export class ModuleStep implements StepModule {
     return String(this.#changes);
   }
 
+  get problem(): string | null {
+    return this.#watched.problem;
+  }
+
   run(messages: readonly StepMessage[]): readonly ModuleResult[] | Promise<readonly ModuleResult[]> {
     if (this.#watched.content.module !== this.#module) this.#change();
     const given = messages.map(messageFor);
@@ -97,7 +101,7 @@ export class ModuleStep implements StepModule {
 
   reload(): Promise<void> {
     // Imported files are not polled, because the module may write them.
-    if (this.#watched.content.code.hasChanged()) this.#watched.invalidate();
+    if (this.problem !== null || this.#watched.content.code.hasChanged()) this.#watched.invalidate();
     return this.#watched.reload();
   }
 

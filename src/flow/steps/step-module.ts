@@ -32,6 +32,8 @@ export interface StepModule {
   run(messages: readonly StepMessage[]): ModuleCallResult | Promise<ModuleCallResult>;
   /** Checks the module's file for changes immediately. */
   reload(): Promise<void>;
+  /** Why the last reload failed; null if it succeeded. */
+  readonly problem?: string | null;
   /** Returns the state for the next version as plain data; null or undefined if there is none. */
   handOver(): unknown;
   close(): void;

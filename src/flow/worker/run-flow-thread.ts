@@ -85,7 +85,7 @@ export function runFlowThread(
         void thread.settleHeld(message.flow, message.request);
         return;
       case "reload":
-        thread.reload(message.flow);
+        void thread.reload(message.flow, message.test);
         return;
       case "pause":
         thread.pause(message.flow);
@@ -232,8 +232,10 @@ class FlowThread {
     else if (held !== undefined) this.#post({ kind: "held", flow, result: await held.write(numbers) });
   }
 
-  reload(flow: number): void {
-    this.#flows.get(flow)?.steps.reload();
+  async reload(flow: number, test: number | undefined): Promise<void> {
+    const [error] = (await this.#flows.get(flow)?.steps.reload()) ?? [];
+    if (test === undefined) return;
+    this.#post({ kind: "tested", test, outcome: error === undefined ? { ok: true } : { ok: false, error } });
   }
 
   /** Disconnects from the source, which redelivers unacknowledged messages later. */

@@ -38,8 +38,8 @@ export type ToFlowThread =
   | { readonly kind: "tryNow"; readonly flow: number }
   | { readonly kind: "skip"; readonly flow: number; readonly request: number }
   | { readonly kind: "held"; readonly flow: number; readonly request: HeldRequest }
-  /** A module file of the flow has changed. */
-  | { readonly kind: "reload"; readonly flow: number }
+  /** A module file of the flow has changed. With `test`, the thread responds with the outcome. */
+  | { readonly kind: "reload"; readonly flow: number; readonly test?: number }
   /** Pauses or resumes the flow's source. */
   | { readonly kind: "pause" | "resume"; readonly flow: number }
   | ConnectionTest

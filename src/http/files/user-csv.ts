@@ -71,8 +71,8 @@ export function parseUserList(text: string, source: string, options: UserListOpt
 export type UserWithPassword = WantedUser & ({ readonly password: string } | { readonly passwordHash: string });
 
 /**
- * Parses a table with the columns `user_name`, `password` or `secret`, and optionally `tenant`. A password cell may hold
- * a hash. Errors never quote a password.
+ * Parses a table with the columns `user_name`, `password` or `secret`, and optionally `tenant`. A password cell may
+ * hold a hash. Errors never quote a password.
  *
  * @throws AkasaError `file_malformed`
  */

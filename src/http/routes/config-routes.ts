@@ -44,7 +44,8 @@ const Reloaded = Type.Object(
     later: deprecatedField(keys, "requiresRestart"),
     problems: Type.Optional(
       Type.Array(Type.String(), {
-        description: "Errors in access, password, ban and key files. Their previous content stays in effect.",
+        description:
+          "Errors in access, password, ban and key files, and in flow modules. Their previous content stays in effect.",
       }),
     ),
   },
@@ -108,7 +109,8 @@ export function addConfigRoutes(
       await reloadAccounts?.();
       if (control === null) await broker.reload();
       const { applied, later } = (await control?.reload()) ?? { applied: [], later: [] };
-      const problems = new Set<string>();
+      // In a cluster, the operation would reach the other nodes too.
+      const problems = new Set(control?.current.cluster === null ? await broker.call("reloadFlowModules", null) : []);
       for (const file of control === null ? [] : polledFilesOf(control.current)) {
         const problem = await thread.call("problemInFile", file);
         if (problem !== null) problems.add(problem);

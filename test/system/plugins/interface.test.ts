@@ -35,6 +35,17 @@ function writePlugin(version: number, overrides = "", module = join(temporaryFol
   return module;
 }
 
+it("a reload asks for a restart if the code of a plugin with sinks has changed", async () => {
+  const sinks = "sinks: { demo: { connectionKeys: {}, targetKeys: {}, expressions() {}, open() {}, test() {} } }";
+  const module = writePlugin(1, sinks);
+  await using broker = createBroker({ listeners, plugins: [module] });
+  await broker.start();
+  writePlugin(1, sinks, module);
+  await broker.reloadHooks();
+  writePlugin(2, sinks, module);
+  await assert.rejects(broker.reloadHooks(), /sinks need a restart/);
+});
+
 for (const shards of [1, 2]) {
   it(`a configured plugin with shards: ${shards}`, async (t) => {
     const module = writePlugin(1);
