@@ -55,10 +55,10 @@ export const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8"
 
 const mainFile = "src/cli/main.ts";
 
-/** Akasa with one more line in its configuration, and more keys for its TLS listener. */
+/** Akasa with one more line in its configuration, and more keys for its TLS listener. Its window is mosquitto's. */
 function akasa(name: string, line = "", tlsKeys = ""): Peer {
   const config = (kind: string, more = ""): string =>
-    `listeners: { ${kind}: { addr: '127.0.0.1:{port}'${more} } }\ndata_dir: {data}\n${line}\n`;
+    `listeners: { ${kind}: { addr: '127.0.0.1:{port}'${more} } }\ndata_dir: {data}\nmax_inflight_client: 128\n${line}\n`;
   return {
     name,
     command: ["{node}", ...nodeOptions, mainFile, "start", "--config", "{config}"],

@@ -10,12 +10,13 @@ type Path = readonly string[];
 
 /** Keeps the meaning of a key in `given` that is older than the key that now refines it. */
 export function withImpliedKeys(config: Config, given: unknown): Config {
-  const implied = (key: keyof Config, value: boolean, older: keyof Config): object =>
+  const implied = (key: keyof Config, value: boolean | number, older: keyof Config): object =>
     valueAt(given, [key]) === undefined && valueAt(given, [older]) !== undefined ? { [key]: value } : {};
   return {
     ...config,
     ...implied("copy_per_subscription_id", false, "multiple_subscription_id_in_publish"),
     ...implied("send_topic_aliases", true, "topic_alias_max"),
+    ...implied("max_inflight_client_qos2", config.max_inflight_client, "max_inflight_client"),
   };
 }
 

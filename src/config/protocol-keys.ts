@@ -156,6 +156,16 @@ export const protocolKeys = {
       "3.1.1 clients never do.",
     ],
   },
+  max_inflight_client_qos2: {
+    type: "integer",
+    minimum: 1,
+    maximum: 65535,
+    default: 20,
+    description: [
+      "How many of these messages may have QoS 2 for a 3.1 or 3.1.1 client. A mosquitto bridge acknowledges and",
+      "discards what exceeds its max_inflight_messages. If only max_inflight_client is set, that value applies.",
+    ],
+  },
   max_inflight_shared: {
     type: "integer",
     minimum: 1,

@@ -27,6 +27,8 @@ export interface ClientLimits extends AnnouncedLimits {
   readonly sendQuota: number;
   /** Upper bound for the client's own Receive Maximum. */
   readonly sendQuotaMax: number;
+  /** Maximum QoS 2 messages in flight to a 3.1 or 3.1.1 client. */
+  readonly qos2Quota: number;
   readonly subscriptionsMax: number;
   readonly topicLevelsMax: number;
   /** Maximum length of a topic name or filter. */

@@ -188,6 +188,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     return this.connackWaits || this.overfull || (this.outRates !== null && this.outRates.isThrottled);
   }
 
+  get qos2Quota(): number {
+    return this.version === 5 ? 0xffff : this.limits.qos2Quota;
+  }
+
   get dropsQos0(): boolean {
     return this.outRates?.isThrottled === true || !this.context.reserve.lend(this);
   }

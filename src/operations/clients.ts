@@ -150,7 +150,7 @@ function isSlow(session: Session): boolean {
   if (connection === null) return false;
   const unsentMax = Math.min(slowAboveBytes, connection.context.settings.outputBytesMax / 2);
   if (connection.channel.waitingBytes > unsentMax) return true;
-  return session.queued > 0 && session.inflight >= connection.sendQuota;
+  return session.queued > 0 && session.sendRoom === 0;
 }
 
 /** Describes a session. */

@@ -162,7 +162,7 @@ function onlineBlocker(session: Session, qos: number, standing: ClientStatus | n
     return undelivered("slowReader", "the client is a slow consumer: messages with QoS 0 are dropped");
   }
   const full = fullQueue(session);
-  if (full !== null || writer === null || inflight < writer.sendQuota) return full;
+  if (full !== null || writer === null || session.sendRoom > 0) return full;
   const waiting = `the client has not acknowledged ${inflight} messages, which is its Receive Maximum`;
   return undelivered("receiveMaximum", `${waiting}: the message is queued`, { inflight, queued });
 }

@@ -21,6 +21,8 @@ export interface ClientWriter {
   readonly identity?: { readonly userName: string | null };
   /** Maximum number of QoS 1 and 2 messages in flight: the lower of the client's Receive Maximum and our limit. */
   readonly sendQuota: number;
+  /** Maximum number of QoS 2 messages among them. Default: no separate limit. */
+  readonly qos2Quota?: number;
   /** True while the output backlog is too large to add more. */
   readonly congested: boolean;
   /** While congested: true if {@link sendLater} would drop a message. Default: false. */

@@ -2,6 +2,7 @@ import { assert } from "../base/mod.ts";
 import { ProtocolError, type Qos, ReasonCode } from "../protocol/mod.ts";
 import type { DeliveryOptions } from "../router/mod.ts";
 import { type KeptMessage, messageMemoryBytes, type Publication } from "../store/mod.ts";
+import type { ClientWriter } from "./client-writer.ts";
 import { type StoredName, StoredSlots } from "./stored-slots.ts";
 import type { SavedMessage } from "./session-state.ts";
 
@@ -70,6 +71,7 @@ export class Outbox {
   #tail = 0;
   #nextPacketId = 1;
   #inflight = 0;
+  #inflightQos2 = 0;
   #waiting = 0;
   #shared = 0;
   #queuedBytes = 0;
@@ -91,6 +93,11 @@ export class Outbox {
   /** Number of messages sent on this connection whose exchange is not complete. */
   get inflight(): number {
     return this.#inflight;
+  }
+
+  /** Number of further messages that may be in flight. At its QoS 2 limit, mosquitto discards QoS 1 messages too. */
+  room({ sendQuota, qos2Quota = 0xffff }: ClientWriter): number {
+    return this.#inflightQos2 < qos2Quota ? sendQuota - this.#inflight : 0;
   }
 
   /** Number of messages of shared groups, sent or not. */
@@ -155,6 +162,7 @@ export class Outbox {
   rewind(): void {
     this.#waiting += this.#inflight;
     this.#inflight = 0;
+    this.#inflightQos2 = 0;
     this.#sentEnd = this.#head;
   }
 
@@ -177,7 +185,7 @@ export class Outbox {
     const position = this.#takeNext();
     const slot = position & this.#mask;
     if (this.state(position) !== OutState.queued) {
-      this.#inflight++;
+      this.#countInflight(slot, 1);
       return this.packetId(position);
     }
     this.#queuedBytes -= this.#bytesAt(slot);
@@ -351,7 +359,7 @@ export class Outbox {
     this.#sentBytes -= this.#keptBytesAt(position & this.#mask);
     this.#free(position & this.#mask);
     // After a reconnect, a client may acknowledge a message that it had received before, before it is sent again.
-    if (position < this.#sentEnd) this.#inflight--;
+    if (position < this.#sentEnd) this.#countInflight(position, -1);
     else this.#waiting--;
     this.#advance();
   }
@@ -372,7 +380,7 @@ export class Outbox {
       taken.push({ publication: message.keep(), subscription: this.subscription(position) });
       if (state === OutState.queued) this.#queuedBytes -= this.#bytesAt(position & this.#mask);
       else this.#sentBytes -= message.keptBytes;
-      if (position < this.#sentEnd) this.#inflight--;
+      if (position < this.#sentEnd) this.#countInflight(position, -1);
       else this.#waiting--;
     }
     if (taken.length > 0) this.#rebuild(kept, this.#mask + 1);
@@ -463,9 +471,14 @@ export class Outbox {
     const packetId = this.#giveId(slot, this.#sentEnd - 1);
     this.#setState(slot, qos === 1 ? OutState.awaitsPuback : OutState.awaitsPubrec);
     this.#idEnd = this.#sentEnd;
-    this.#inflight++;
+    this.#countInflight(slot, 1);
     this.#sentBytes += this.#keptBytesAt(slot);
     return packetId;
+  }
+
+  #countInflight(position: number, change: 1 | -1): void {
+    this.#inflight += change;
+    if (this.qos(position) === 2) this.#inflightQos2 += change;
   }
 
   /** Assigns a packet identifier to the message at `position`, the first that has none. */

@@ -125,7 +125,7 @@ export class SendQueue {
     if (next < 0 || outbox.state(next) !== OutState.queued) return false;
     // A policy may have replaced or removed the QoS 2 message, and the rest waits for the next pump.
     if (outbox.qos(next) !== 2 && this.#policies === null) return false;
-    if (outbox.inflight >= writer.sendQuota || this.isWindowFull()) return false;
+    if (outbox.room(writer) <= 0 || this.isWindowFull()) return false;
     return this.#session.durable?.admit("replace") === "admitted";
   }
 
@@ -148,7 +148,7 @@ export class SendQueue {
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
     if (writer === null || (durable !== null && durable.messages > 0)) return false;
     if (outbox !== null && (outbox.queued > 0 || this.isWindowFull())) return false;
-    return (outbox === null ? 0 : outbox.inflight) < writer.sendQuota && !writer.congested;
+    return (outbox === null ? writer.sendQuota : outbox.room(writer)) > 0 && !writer.congested;
   }
 
   /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
@@ -251,7 +251,7 @@ export class SendQueue {
     let packetId = 0;
     if (subscription.qos > 0) {
       const { durable } = session;
-      const outbox = (this.#outbox ??= new Outbox(durable !== null));
+      const outbox = this.openOutbox();
       if (durable !== null) {
         durable.pass(outbox);
         durable.sentTo = durable.lastSequence;
@@ -301,7 +301,7 @@ export class SendQueue {
         if (this.#session.writer !== writer) return false;
       }
       const position = outbox.next;
-      if (position < 0 || (outbox.inflight >= writer.sendQuota && outbox.qos(position) > 0) || writer.congested) break;
+      if (position < 0 || (outbox.room(writer) <= 0 && outbox.qos(position) > 0) || writer.congested) break;
       if (outbox.state(position) !== OutState.queued) {
         if (!this.#resend(writer, outbox, position)) break;
       } else if (this.#isHeld(outbox, position)) {
@@ -316,7 +316,7 @@ export class SendQueue {
     const { durable } = this.#session;
     if (durable === null || durable.messages === 0) return unfinished;
     // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
-    const isIdle = outbox.next < 0 && outbox.inflight < writer.sendQuota && !writer.congested;
+    const isIdle = outbox.next < 0 && outbox.room(writer) > 0 && !writer.congested;
     if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) this.#load(durable);
     return unfinished;
   }

@@ -154,10 +154,15 @@ export class Session implements Receiver {
     return this.queued + this.inflight;
   }
 
+  /** Number of further QoS 1 and 2 messages that may be in flight; 0 while the client is offline. */
+  get sendRoom(): number {
+    const { writer } = this;
+    return writer === null ? 0 : Math.max(0, this.outbox?.room(writer) ?? writer.sendQuota);
+  }
+
   /** True if the client is connected, and has room for another QoS 1 or 2 message. */
   get isReady(): boolean {
-    const { writer } = this;
-    return writer !== null && !writer.congested && this.load < writer.sendQuota && this.#queue?.isWindowFull() !== true;
+    return this.queued < this.sendRoom && this.writer?.congested === false && this.#queue?.isWindowFull() !== true;
   }
 
   get sharedRoom(): number {
@@ -165,7 +170,7 @@ export class Session implements Receiver {
     // Messages that are only in the store may belong to a group too.
     const held = (this.outbox?.shared ?? 0) + (this.durable?.messages ?? 0);
     const windowRoom = this.#context.settings.sharedInflightMax - held;
-    return Math.max(0, Math.min(windowRoom, (this.writer as ClientWriter).sendQuota - this.load));
+    return Math.max(0, Math.min(windowRoom, this.sendRoom - this.queued));
   }
 
   readinessFor(publication: Publication, member: Subscription): Readiness {
@@ -377,7 +382,7 @@ export class Session implements Receiver {
 
   /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now. Queued messages have priority. */
   get directRoom(): number {
-    return this.writer === null || this.queued > 0 ? 0 : Math.max(0, this.writer.sendQuota - this.inflight);
+    return this.queued > 0 ? 0 : this.sendRoom;
   }
 
   /** See {@link SendQueue.pump}. */

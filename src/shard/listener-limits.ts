@@ -24,6 +24,7 @@ export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): Clien
     sharedSubscriptionAvailable: own.shared_subscription_available ?? config.shared_subscription_available,
     topicAliasMaximum: config.topic_alias_max,
     sendQuota: Math.min(inflight ?? Infinity, config.max_inflight_client),
+    qos2Quota: config.max_inflight_client_qos2,
     sendQuotaMax: inflight ?? 0xffff,
     subscriptionsMax: own.max_subscriptions ?? config.max_subscriptions_per_session,
     topicLevelsMax: own.max_topic_levels ?? config.max_topic_levels,

@@ -40,6 +40,7 @@ const otherKeys: readonly (keyof Config)[] = [
   "max_packet_size_server",
   "max_inflight_server",
   "max_inflight_client",
+  "max_inflight_client_qos2",
   "max_subscriptions_per_session",
   "max_topic_bytes",
   "max_topic_levels",
