@@ -2,11 +2,18 @@ import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { fastify, type FastifyError, type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { type Clock, defaultValuesMax, exceedsValues, type Logger, nameOfPart } from "../base/mod.ts";
 import { deriveBodyLimits } from "./body-limit.ts";
+import { ConnectionLimit } from "./connection-limit.ts";
 import type { Health } from "./health.ts";
 import type { Metrics } from "../telemetry/mod.ts";
 import { lazyCompilers } from "./lazy-schemas.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
 import { Problem } from "./problem.ts";
+
+declare module "fastify" {
+  interface FastifyInstance {
+    readonly connectionLimit: ConnectionLimit;
+  }
+}
 
 /** Dependencies of the HTTP listener's routes. */
 export interface HttpAppDependencies {
@@ -31,8 +38,6 @@ export interface HttpAppDependencies {
 const bodyBytesMax = 1024;
 /** A URL must be able to hold any topic: 65,535 bytes, each percent-encoded as three. */
 export const headerBytesMax: number = 3 * 65_535 + 8192;
-/** Maximum connections, excluding event streams. The listener serves a few scrapers and probes, not MQTT clients. */
-const connectionsMax = 128;
 const requestMilliseconds = 10_000;
 /** Timeout for an authenticated upload that keeps making progress. */
 const uploadMilliseconds = 600_000;
@@ -72,9 +77,9 @@ export async function createHttpApp({
       connectionsCheckingInterval: 1000,
     },
   });
-  app.server.maxConnections = connectionsMax;
   deriveBodyLimits(app, bodyBytesMax);
   limitPipelines(app.server);
+  limitConnections(app, new ConnectionLimit(app.server, { clock, logger }));
   limitJson(app, valuesMax ?? defaultValuesMax);
   app.addHook("onRequest", async ({ raw }, reply) => {
     if (!isForeign(raw)) return;
@@ -130,6 +135,14 @@ function sendMalformedUrl(error: FastifyError, url: string, reply: FastifyReply)
   void reply.code(error.statusCode ?? 400);
   if (!url.startsWith("/api/")) void reply.send(error);
   else void reply.type("application/problem+json").send(new Problem("bad-request", error.message).body);
+}
+
+function limitConnections(app: FastifyInstance, limit: ConnectionLimit): void {
+  app.decorate("connectionLimit", limit);
+  app.addHook("onSend", async ({ raw }, reply) => {
+    if (limit.mustGiveWay(raw.socket)) reply.header("connection", "close");
+  });
+  app.addHook("preClose", async () => limit.close());
 }
 
 /** Gives a request ten seconds to arrive completely, unless it is an authorized upload. */

@@ -4,6 +4,9 @@ import { assert, cannotListen } from "../base/mod.ts";
 import { type HttpListenerConfig, isLocal, parseListenerAddress } from "../config/mod.ts";
 import { ipv4Wildcard, ipOf, lacksIpv6 } from "../transport/mod.ts";
 
+/** Room for a burst of connections. With the default of 511, the rest would wait a second or more for TCP to retry. */
+const backlog = 4096;
+
 /** The address that a server is bound to. */
 export interface Bound {
   /** `host:port`. If port 0 was configured, this is the port that the operating system assigned. */
@@ -22,7 +25,8 @@ export async function listen(server: Server, listener: HttpListenerConfig): Prom
   assert(address?.kind === "tcp", "a validated HTTP listener address is host:port");
   const { port } = address;
   const host = (await ipOf(address.host)) ?? address.host;
-  const open = (on: string): Promise<void> => listenAt(server, { host: on, port, reusePort: listener.reuse_port });
+  const open = (on: string): Promise<void> =>
+    listenAt(server, { host: on, port, backlog, reusePort: listener.reuse_port });
   try {
     await open(host).catch((error: NodeJS.ErrnoException) => {
       if (lacksIpv6(host, error.code)) return open(ipv4Wildcard);

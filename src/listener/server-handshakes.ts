@@ -56,8 +56,9 @@ export function addHandshakes(
     }
     // The server must see the client's address, not the proxy's.
     Object.defineProperty(socket, "remoteAddress", { value: peer.address });
-    for (const handler of handlers) Reflect.apply(handler, server, [socket]);
+    // Data flows from the next tick on, unless a handler pauses the socket again.
     socket.resume();
+    for (const handler of handlers) Reflect.apply(handler, server, [socket]);
   };
   const material = tls === null ? null : TlsMaterial.load(tls);
   const secure = tls === null || material === null ? null : new TlsStage(material, tls, passToServer, options.clock);

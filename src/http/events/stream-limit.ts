@@ -1,4 +1,4 @@
-import type { Server } from "node:net";
+import type { ConnectionLimit } from "../connection-limit.ts";
 import { Problem } from "../problem.ts";
 
 /** Maximum concurrent streams per group, so that viewers cannot lock out an administrator. */
@@ -9,10 +9,10 @@ const streamsMax = 16;
  * otherwise the viewers of a few tenants could together occupy every connection.
  */
 export class StreamLimit {
-  readonly #server: Pick<Server, "maxConnections">;
+  readonly #server: Pick<ConnectionLimit, "maxConnections">;
   readonly #counts = new Map<string, number>();
 
-  constructor(server: Pick<Server, "maxConnections">) {
+  constructor(server: Pick<ConnectionLimit, "maxConnections">) {
     this.#server = server;
   }
 

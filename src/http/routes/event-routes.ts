@@ -36,7 +36,7 @@ const eventsQuery = Type.Object(
 
 /** Registers the /events route. Returns a function that ends the streams of revoked accounts. */
 export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependencies: EventDependencies): () => void {
-  const limit = new StreamLimit(api.server);
+  const limit = new StreamLimit(api.connectionLimit);
   const streams = new EventStreams(dependencies.clock, eventSources(dependencies), ["flows"]);
   // Each tenant has its own sources and limits, so that a tenant can neither read nor displace the events of another.
   const byTenant = new Map<string | null, EventStreams>();

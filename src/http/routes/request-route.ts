@@ -1,4 +1,3 @@
-import type { Socket } from "node:net";
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
 import type { Broker } from "../../broker/mod.ts";
@@ -11,8 +10,6 @@ import { type ApiMessage, messageOf } from "./message-routes.ts";
 import { chargeTenant } from "./tenant-rate.ts";
 
 const bodyBytesMax = 1024 * 1024;
-/** Connections with device calls that do not count towards the server's connection limit. */
-const connectionsMax = 10_000;
 
 const text = (description: string): Type.TOptional<Type.TString> =>
   Type.Optional(Type.String({ minLength: 1, maxLength: 65_535, description }));
@@ -52,23 +49,12 @@ type Body = Omit<DeviceRequest, "payload" | "tenant" | "signal"> & Pick<ApiMessa
 
 /** Registers the /requests route. */
 export function addRequestRoute(api: FastifyInstance, broker: Broker): void {
-  const exempt = new Set<Socket>();
-  // Until the socket closes: after a burst of calls, the idle connections would otherwise lock out all other callers.
-  const exemptFromLimit = (socket: Socket): void => {
-    if (exempt.has(socket) || exempt.size >= connectionsMax || socket.destroyed) return;
-    exempt.add(socket);
-    api.server.maxConnections++;
-    socket.once("close", () => {
-      exempt.delete(socket);
-      api.server.maxConnections--;
-    });
-  };
   api.post<{ Body: Body }>(
     "/requests",
     {
       config: { role: "operator", tenants: "scoped" },
       bodyLimit: bodyBytesMax,
-      onRequest: async ({ raw }) => exemptFromLimit(raw.socket),
+      onRequest: async ({ raw }) => api.connectionLimit.exempt(raw.socket),
       schema: { summary: "Send a command to a device and wait for its reply", body, response: { 200: result } },
     },
     async (request, reply) => {
