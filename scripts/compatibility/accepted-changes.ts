@@ -7,6 +7,13 @@ const handshakeTimeouts = Object.fromEntries(
   ]),
 );
 
+const webSocketPaths = Object.fromEntries(
+  ["ws", "ws[]", "wss", "wss[]"].map((listener) => [
+    `config.listeners.${listener}.path: lost default "/mqtt"`,
+    "every path is accepted, including /mqtt",
+  ]),
+);
+
 /**
  * Differences from a release that are accepted, each with its reason. The keys are the lines that the check reports.
  * See docs/reference/topics/compatibility.md before you add one.
@@ -14,6 +21,7 @@ const handshakeTimeouts = Object.fromEntries(
 export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "354b24a": {
     ...handshakeTimeouts,
+    ...webSocketPaths,
     'config.authenticators[].password_file.format: lost default "akasa"': "d8ace9a0 detects the format",
     'config.acl.format: lost default "akasa"': "d8ace9a0 detects the format",
     "config.max_inflight_server: lost default 1024": "d8ace9a0 raised it",
@@ -29,6 +37,7 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
   d8ace9a0: {
     ...receiveMaximum,
     ...handshakeTimeouts,
+    ...webSocketPaths,
     'command akasa api-key --role: lost default "viewer"': "create applies the same default itself",
     "route POST /api/v1/messages body: now requires topic": "the single-message form is now documented",
     "route GET /api/v1/events 200: now requires handling type object": "the unchanged events now have a schema",
@@ -36,6 +45,7 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
   "690a1324": {
     ...receiveMaximum,
     ...handshakeTimeouts,
+    ...webSocketPaths,
     ...Object.fromEntries(
       ["tenant", "url", "key", "cafile", "json"].map((flag) => [
         `command akasa tenants --${flag}: removed`,
@@ -46,5 +56,9 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
   "4927181d": {
     ...receiveMaximum,
     ...handshakeTimeouts,
+    ...webSocketPaths,
+  },
+  cb751d19: {
+    ...webSocketPaths,
   },
 };

@@ -333,8 +333,8 @@ export const webSocketKeys = {
     type: "string",
     pattern: "^/[!-~]*$",
     expects: "a path that begins with /",
-    default: "/mqtt",
-    description: "Path of the WebSocket. `/` is accepted too; other paths return 404.",
+    default: "/*",
+    description: "Exact path of the WebSocket. `/` is accepted too; other paths return 404. `/*`: any path.",
   },
   allowed_origins: {
     type: ["array", "null"],

@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 
 /** The conditions for accepting a WebSocket upgrade. */
 export interface WebSocketRules {
-  /** The expected path. `/` is also accepted. Null: any path, because the caller has routed the request. */
+  /** The expected path. `/` is also accepted. Null: any path. */
   readonly path: string | null;
   /** Origins of web pages that may connect; null: all. */
   readonly allowedOrigins: readonly string[] | null;

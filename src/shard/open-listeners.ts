@@ -196,7 +196,8 @@ function beforeMqtt(
   const tls = client.kind === "ws" ? null : tlsOf(client.settings, ownSecret(client, ticketSecret), acme);
   const records = client.kind === "ws" ? {} : { tlsBatchBytes: client.settings.tls_batch_bytes };
   if (client.kind === "mqtts") return { tls, ...records, webSocket: null };
-  const { path, allowed_origins: allowedOrigins, trusted_proxies: proxies } = client.settings;
+  const { allowed_origins: allowedOrigins, trusted_proxies: proxies } = client.settings;
+  const path = client.settings.path === "/*" ? null : client.settings.path;
   // Trust no proxy by default: a client can forge the header through a proxy that does not overwrite it.
   const trusted = addressMatcher(proxies ?? []);
   // Clamp the value, because "no limit" would overflow in `ws` and become a smaller limit.

@@ -66,7 +66,9 @@ export function attachedListenerOf(
     throw new AkasaError("config_invalid", `name: "${name}" is the name of another listener; expected a unique name`);
   }
   const { auth, authenticators, sasl_mechanisms, scram_users } = config;
-  const ws = { ...settings, name, addr: "127.0.0.1:0" } as WebSocketListenerConfig;
+  // The other paths belong to the application.
+  const path = settings.path ?? "/mqtt";
+  const ws = { ...settings, name, path, addr: "127.0.0.1:0" } as WebSocketListenerConfig;
   const checked = createConfig({ auth, authenticators, sasl_mechanisms, scram_users, listeners: { mqtt: null, ws } });
   return clientListeners(checked.listeners)[0] as AttachedListener;
 }

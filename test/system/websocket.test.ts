@@ -71,6 +71,11 @@ for (const protocols of [["mqtt"], ["mqttv3.1"], ["chat", "mqttv3.1", "mqtt"]]) 
   });
 }
 
+scenario("a listener without a path accepts every path", async () => {
+  await using running = await start();
+  for (const path of ["/", "/mqtt", "/mqtt/", "/ws", "/a/b?c=d"]) await connect(await opened(running, { path }));
+});
+
 scenario("other paths, sub-protocols and origins are refused with a status that says why", async () => {
   await using running = await start({ addr, path: "/broker", allowed_origins: ["https://good.example"] });
   const origin = "https://evil.example";

@@ -68,9 +68,6 @@ export function listenerKeys(listener: Listener, conversion: ListenerConversion)
   const versions = [3, 4, 5].filter((one) => options.value("accept_protocol_versions")?.includes(String(one)));
   if (versions.length > 0) keys["protocol_versions"] = versions;
   if (Object.keys(limits).length > 0) keys["limits"] = limits;
-  if (kindOf(listener).startsWith("ws")) {
-    findings.note(listener.line, "WebSocket clients must use the path / or /mqtt; set path for another");
-  }
   const proxy = options.line("enable_proxy_protocol");
   if (proxy !== undefined) {
     keys["proxy_mode"] = "Normal";
