@@ -35,7 +35,7 @@ for (const [way, http, preface] of [
   ["behind a proxy", { proxy_mode: "Normal" }, "PROXY TCP4 127.0.0.2 127.0.0.1 1000 8881\r\n"],
 ] as const) {
   scenario(
-    `1,000 device calls that start at once ${way} all get their reply`,
+    `1,000 device calls that start concurrently ${way} all get their reply`,
     async () => {
       await using api = await startTestApi({ listeners: { http } });
       const device = await RawClient.connected(api.admin, 5);
@@ -63,7 +63,7 @@ for (const [way, http, preface] of [
 }
 
 scenario(
-  "1,000 publishes that start at once over HTTP all succeed",
+  "1,000 publishes that start concurrently over HTTP all succeed",
   async () => {
     await using api = await startTestApi();
     const responses = await burst(
