@@ -56,7 +56,7 @@ export class Service {
 
   /** Passes new options to the running code. */
   async reload({ options, reference }: LoadedPlugin): Promise<void> {
-    const next = { plugin: this.#loaded.plugin, options, reference };
+    const next = { ...this.#loaded, options, reference };
     await this.#run("reload", next, () => next.plugin.reload?.(this.#value, options));
     this.#loaded = next;
   }
