@@ -47,6 +47,23 @@ describe("the ban file", () => {
 });
 
 describe("a ban with an end", () => {
+  const range: OperatorBan = { kind: "address", name: "198.51.100.0/24", until: 1_010_000 };
+
+  it("applies again when a clock that was in the future is corrected", () => {
+    const clock = { now: 9_000_000 };
+    const list = new BanList(() => clock.now);
+    finishNow(list.replace([range]));
+    for (const now of [1_000_000, 9_000_000, 1_000_000]) {
+      clock.now = now;
+      assert.equal(list.has("address", "198.51.100.7"), now === 1_000_000);
+    }
+  });
+
+  it("stays in the file if another ban is added while the clock is in the future", () => {
+    const text = withBan(withBan("", range), { kind: "client", name: "c", until: null }, 9_000_000);
+    assert.deepEqual(finishNow(parseBans(text, "bans"))[0], range);
+  });
+
   it("expires automatically", () => {
     const clock = { now: 1_000_000 };
     const list = new BanList(() => clock.now);

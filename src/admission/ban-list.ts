@@ -22,6 +22,9 @@ export interface OperatorBan {
 /** Maximum size of a ban file: about 100,000 bans. */
 export const banFileBytesMax: number = 8 * 1024 * 1024;
 
+/** A shorter file keeps its expired bans, because they may only look expired to a wrong clock. */
+const unprunedLengthMax = 256 * 1024;
+
 const shape = "expected: address|client|user NAME [until 2030-01-31T12:00:00Z]";
 
 /**
@@ -43,10 +46,11 @@ export function* parseBans(text: LinedText, path: string): Steps<OperatorBan[]> 
 
 /**
  * Returns the file content with this ban appended, and any earlier ban of the same target removed.
- * @param now milliseconds since 1970; bans that have expired by then are removed
+ * @param now milliseconds since 1970; a long file loses the bans that have expired by then
  */
 export function withBan(text: string, ban: OperatorBan, now = 0): string {
   const active = otherLines(text, ban).filter((line) => {
+    if (text.length <= unprunedLengthMax) return true;
     const other = parseBan(line.trim());
     return typeof other === "string" || other.until === null || other.until > now;
   });
@@ -134,6 +138,8 @@ export class BanList {
   /** Address ranges need a matcher. Single addresses are looked up in `#ends`. */
   #ranges: readonly OperatorBan[] = [];
   #isInRange: (address: string) => boolean = () => false;
+  /** The period in which `#isInRange` is valid. The clock can leave it in both directions. */
+  #lastRangeEnd = -Infinity;
   #nextRangeEnd = Infinity;
 
   /** @param wallTime milliseconds since 1970 */
@@ -143,7 +149,7 @@ export class BanList {
 
   /** The active bans. */
   get bans(): readonly OperatorBan[] {
-    return this.#active(this.#bans);
+    return activeAt(this.#bans, this.#wallTime());
   }
 
   /** True if there are no bans, so that callers can skip {@link has}. */
@@ -165,11 +171,12 @@ export class BanList {
       if (kind === "address" && name.includes("/")) ranges.push(ban);
       else ends[kind].set(name, Math.max(until ?? Infinity, ends[kind].get(name) ?? 0));
     }
-    const active = this.#active(ranges);
-    const isInRange = yield* matchAddresses(active.map(({ name }) => name));
+    const now = this.#wallTime();
+    const isInRange = yield* matchAddresses(activeAt(ranges, now).map(({ name }) => name));
     this.#bans = bans;
     this.#ends = ends;
-    this.#setRanges(active, isInRange);
+    this.#ranges = ranges;
+    this.#setMatcher(isInRange, now);
   }
 
   /** Returns true if the target is banned. */
@@ -178,9 +185,8 @@ export class BanList {
     const now = this.#wallTime();
     if ((this.#ends[kind].get(name) ?? 0) > now) return true;
     if (kind !== "address") return false;
-    if (now >= this.#nextRangeEnd) {
-      const active = this.#active(this.#ranges);
-      this.#setRanges(active, addressMatcher(active.map((range) => range.name)));
+    if (now >= this.#nextRangeEnd || now < this.#lastRangeEnd) {
+      this.#setMatcher(addressMatcher(activeAt(this.#ranges, now).map((range) => range.name)), now);
     }
     return this.#isInRange(name);
   }
@@ -190,15 +196,15 @@ export class BanList {
     return this.has(kind, name) || this.has(kind, localName(name));
   }
 
-  #setRanges(ranges: readonly OperatorBan[], isInRange: (address: string) => boolean): void {
-    this.#ranges = ranges;
+  #setMatcher(isInRange: (address: string) => boolean, now: number): void {
     this.#isInRange = isInRange;
-    const end = ranges.reduce((first, { until }) => Math.min(first, until ?? Infinity), Infinity);
-    this.#nextRangeEnd = Math.max(end, this.#wallTime() + pruneMilliseconds);
+    const ends = this.#ranges.map(({ until }) => until ?? Infinity);
+    this.#lastRangeEnd = ends.reduce((last, end) => (end <= now ? Math.max(last, end) : last), -Infinity);
+    const next = ends.reduce((first, end) => (end > now ? Math.min(first, end) : first), Infinity);
+    this.#nextRangeEnd = Math.max(next, now + pruneMilliseconds);
   }
+}
 
-  #active(bans: readonly OperatorBan[]): readonly OperatorBan[] {
-    const now = this.#wallTime();
-    return bans.filter(({ until }) => until === null || until > now);
-  }
+function activeAt(bans: readonly OperatorBan[], now: number): readonly OperatorBan[] {
+  return bans.filter(({ until }) => until === null || until > now);
 }
