@@ -61,6 +61,8 @@ export async function checkDataFolder(path: string): Promise<void> {
 /** The caller must close the result, and then the view. @throws AkasaError `store_damaged` */
 export async function readView(view: StoreView): Promise<ViewReaders> {
   const journal = await openJournal(view.borrow(), (opened) => opened.prepareReads());
+  // Reading deletes nothing, and exported times must not move by the age of the directory.
+  journal.log.time.confirmClock();
   return {
     journal,
     reader: await view.reader((stored) => journal.monotonicOf(stored)),

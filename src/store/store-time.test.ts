@@ -67,5 +67,37 @@ describe("the time of the store", () => {
   it("stands still while the elapsed time is unknown", () => {
     assert.equal(passed(machine("a", 1000), machine("b", year2026)), 0);
     assert.equal(passed(machine("a", year2026), machine("b", year2026 - hour)), 0);
+    assert.equal(passed(machine("a", year2026), machine("b", year2026 + hour + 1000)), 0);
+    assert.equal(passed(new ManualClock(year2026), new ManualClock(year2026 + 1000 * hour)), 0);
+  });
+
+  it("keeps the wall clock times from before and after each reboot that it has not counted", () => {
+    let time = new StoreTime(machine("first", year2026));
+    const moments: [stored: number, wall: number][] = [];
+    for (const hours of [12, 1500, 13, -1500, 14]) {
+      const clock = machine(`boot ${hours}`, year2026 + hours * hour);
+      const mark = time.mark();
+      time = new StoreTime(clock);
+      time.resume(mark);
+      clock.advance(1);
+      moments.push([time.now(), clock.wallTime()]);
+      clock.advance(1000);
+    }
+    for (const [stored, wall] of moments) {
+      assert.equal(time.wallOf(time.monotonicOf(stored)), wall);
+      assert.equal(time.wallOf(time.monotonicOfWall(wall)), wall);
+    }
+  });
+
+  it("catches up with a confirmed clock, and does not overtake it if the clock was wrong before", () => {
+    for (const error of [0, -1000 * hour]) {
+      const before = machine("a", year2026);
+      const earlier = new StoreTime(before);
+      before.setWallTime(year2026 + error);
+      const time = new StoreTime(machine("b", year2026 + 12 * hour));
+      time.resume(earlier.mark());
+      time.confirmClock();
+      assert.deepEqual([time.now(), time.gaps], [year2026 + 12 * hour, []]);
+    }
   });
 });

@@ -75,6 +75,24 @@ class Site implements AsyncDisposable {
   }
 }
 
+for (const hours of [1440, -1440]) {
+  it(`a boot whose clock is off by ${hours} hours and is then corrected expires nothing, and expiry continues`, async () => {
+    await using site = new Site();
+    await site.start();
+    const first = await site.publish();
+    for (const error of [hours * hour, 0]) {
+      await site[Symbol.asyncDispose]();
+      site.clock.setWallTime(first + error);
+      await site.start();
+      site.clock.setWallTime(first);
+      assert.deepEqual(await site.timestamps("$stream/history@earliest", 1), [first]);
+    }
+    site.clock.advance(hour + 5000);
+    const second = await site.publish();
+    assert.deepEqual(await site.timestamps("$stream/history@earliest", 1), [second]);
+  });
+}
+
 for (const hours of [8, -8]) {
   it(`timestamps survive a clock step of ${hours} hours, a restart and an import, and nothing expires early`, async () => {
     await using site = new Site();

@@ -45,7 +45,8 @@ async function publishedWills(source: Source, remaining: readonly string[], hook
       auth: { enable: true },
       authenticators: [source(join(folder, "users"), users)],
     });
-    const clock = { ...systemClock, uptime: () => null, wallTime: () => systemClock.wallTime() + secondsLater * 1000 };
+    const wallTime = (): number => systemClock.wallTime() + secondsLater * 1000;
+    const clock = { ...systemClock, wallTime, uptime: () => ({ boot: "same", milliseconds: wallTime() }) };
     return startBroker(config, { clock, hooks });
   };
   {

@@ -322,6 +322,7 @@ export class Incarnation {
       return reason;
     });
     if (waits > 0) await writer?.resetTime();
+    else writer?.time.confirmClock();
   }
 
   /** Cold start: takes all slots if none has a live owner. Returns false otherwise. */

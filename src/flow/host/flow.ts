@@ -33,6 +33,7 @@ import { isOutOfRoom, PausePolicy } from "./pause-policy.ts";
 import { passFlow } from "../sinks/hops.ts";
 import { overlapOf } from "../sinks/mod.ts";
 import type { WaitingFlow } from "./deadlock.ts";
+import { withArrival } from "./with-arrival.ts";
 
 /**
  * `paused`: the flow continues when an operator resumes it, or when its configuration error is fixed. `invalid`: its
@@ -551,7 +552,7 @@ export class Flow implements WaitingFlow {
     if (treatment !== "normal" && this.#batch.messages > 0) {
       this.#ready.push({ bytes: this.#batch.take(), treatment: "normal" });
     }
-    this.#batch.add(publication, number, arrived);
+    this.#batch.add(this.#expiringByWallClock(publication, arrived), number, arrived);
     const { messages, bytes, milliseconds } = this.definition.batch;
     if (treatment !== "normal" || this.#batch.messages >= messages || this.#batch.bytes >= bytes) {
       this.#ready.push({ bytes: this.#batch.take(), treatment });
@@ -563,6 +564,14 @@ export class Flow implements WaitingFlow {
         this.#advance();
       });
     }
+  }
+
+  /** The flow thread counts expiry by the wall clock, which also shows the downtime that the store has not counted. */
+  #expiringByWallClock(publication: Publication, arrived: number): Publication {
+    if (publication.messageExpiryInterval < 0) return publication;
+    const { clock } = this.#dependencies;
+    const receivedAt = clock.now() - (clock.wallTime() - arrived);
+    return publication.receivedAt - receivedAt < 1000 ? publication : withArrival(publication, receivedAt);
   }
 
   /** Sends batches that are full or due to the flow thread, while it has capacity. */

@@ -17,10 +17,11 @@ import {
   type TopicName,
 } from "../../protocol/mod.ts";
 import { DropReason, type LocalClient } from "../../session/mod.ts";
-import { Publication, type StreamPosition } from "../../store/mod.ts";
+import type { StreamPosition } from "../../store/mod.ts";
 import type { KnownDestination, Offer, StreamMessage, StreamReader, Streams } from "../../streams/mod.ts";
 import { mayHaveCursor, streamAddressOf } from "../definition/stream-address.ts";
 import { syntheticSubscription } from "./dead-letters.ts";
+import { withArrival } from "./with-arrival.ts";
 
 /** Settings and dependencies of {@link StreamSources}. */
 export interface StreamSourcesOptions {
@@ -300,9 +301,7 @@ export class StreamSources {
       else {
         this.#hasUncommitted = true;
         // The stream's timestamp is the arrival time, corrected so that it never decreases.
-        const { time } = access.log;
-        const receivedAt = time.monotonicOf(timestamp + Math.round(time.ahead / 1000) * 1000);
-        session.deliverUnlimited(copyOf(publication, receivedAt), subscription);
+        session.deliverUnlimited(withArrival(publication, access.log.time.monotonicOfWall(timestamp)), subscription);
       }
       return "done";
     };
@@ -360,15 +359,4 @@ function inTenantOf({ destination }: KnownDestination, filter: TopicFilter): Top
 
 function narrowingOf(stream: KnownDestination, { filter }: Address): TopicFilter | null {
   return filter === null ? null : inTenantOf(stream, filter as TopicFilter);
-}
-
-/** Copies a message out of its page, which it would otherwise keep in memory until the sink has stored it. */
-function copyOf(source: Publication, receivedAt: number): Publication {
-  const { topic, payload, qos, retain, messageExpiryInterval: interval, publisherId, userName } = source;
-  // After a step of the clock, the timestamp is far from the arrival. The message must not expire earlier for that.
-  const earlierSeconds = Math.max(0, Math.round((source.receivedAt - receivedAt) / 1000));
-  const messageExpiryInterval = interval < 0 ? interval : Math.min(interval + earlierSeconds, 0xffff_ffff);
-  const properties = source.bytes.subarray(source.propertiesStart, source.propertiesEnd);
-  const head = { topic, qos, retain, messageExpiryInterval, receivedAt, publisherId, userName };
-  return new Publication({ ...head, properties, payload });
 }

@@ -7,6 +7,7 @@ export type { Entry } from "../engine/database.ts";
 export { KeySpace, queuedKey, spaceRange } from "../events/store-keys.ts";
 export { sealValue } from "../events/value-checksum.ts";
 export { offsetKey } from "../streams/stream-values.ts";
+export { readTimeMark } from "../writer/time-record.ts";
 
 /** Returns true for the batch of the time record, which is not a commit. */
 export function isTimeRecord(batch: EntryList): boolean {

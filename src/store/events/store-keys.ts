@@ -64,9 +64,11 @@ export const KeySpace = {
 export type KeySpace = (typeof KeySpace)[keyof typeof KeySpace];
 
 /** Keys of the `time` space, whose entries describe one node and differ between replicas. */
-export const TimeKey: { readonly clockSteps: Buffer; readonly origin: Buffer } = {
+export const TimeKey: Readonly<Record<"clockSteps" | "origin" | "gaps" | "bound", Buffer>> = {
   clockSteps: Buffer.of(KeySpace.time, 1),
   origin: Buffer.of(KeySpace.time, 2),
+  gaps: Buffer.of(KeySpace.time, 3),
+  bound: Buffer.of(KeySpace.time, 4),
 };
 
 /** Returns the name of a key space, for messages. */

@@ -255,6 +255,7 @@ export class SharedJournal extends EventJournal {
         return this.#takePart(message);
       case "time":
         this.log.time.ahead = message.ahead;
+        this.log.time.gaps = message.gaps ?? [];
         if (!this.#hasSteps) this.log.time.steps = initialSteps(message.ahead);
         return undefined;
       case "clockSteps":

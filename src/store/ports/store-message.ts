@@ -2,6 +2,7 @@ import type { AkasaErrorCode } from "../../base/mod.ts";
 import type { StoreState } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
+import type { TimeGap } from "../store-time.ts";
 import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, SessionMark, StoredQueue } from "../stored-message.ts";
@@ -80,8 +81,8 @@ export type FromStore =
       readonly marks: readonly SessionMark[];
       readonly forwardedMessages: ForwardedPage | null;
     }
-  /** Precedes the first part: the milliseconds by which store time is ahead of the wall clock. */
-  | { readonly kind: "time"; readonly ahead: number }
+  /** Precedes the first part: the milliseconds by which store time is ahead of the wall clock, and its gaps. */
+  | { readonly kind: "time"; readonly ahead: number; readonly gaps?: readonly TimeGap[] }
   /** Precedes the first response about streams or queues that needs this history. Older nodes never send it. */
   | { readonly kind: "clockSteps"; readonly steps: ClockSteps }
   | {

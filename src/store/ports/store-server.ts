@@ -463,7 +463,7 @@ export class StoreServer implements SharedStore {
   }
 
   #sendTime({ port }: Client): void {
-    port.send({ kind: "time", ahead: this.#writer.time.ahead });
+    port.send({ kind: "time", ahead: this.#writer.time.ahead, gaps: this.#writer.time.gaps });
   }
 
   /** @param lastForwarded the restore has included all forwarded messages up to this number; 0 for a later shard */

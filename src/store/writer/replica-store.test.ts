@@ -88,13 +88,18 @@ test("a standalone store postpones a dead letter for which the disk has no space
 });
 
 /** Opens a store on a machine whose wall clock is off by `error.milliseconds`. */
-async function openWriter(path: string, error: { readonly milliseconds: number }): Promise<StoreWriter> {
+async function openWriter(
+  path: string,
+  error: { readonly milliseconds: number },
+  directory: SessionDirectory | null = null,
+): Promise<StoreWriter> {
   const pace: Clock = {
     now: () => systemClock.now(),
     wallTime: () => systemClock.wallTime() + error.milliseconds,
     after: (milliseconds, run) => systemClock.after(milliseconds, run),
   };
   const writer = new StoreWriter(await DiskStore.open(path), { storeBytesMax: 1e9 }, { pace, logger: silentLogger });
+  writer.directory = directory;
   await writer.restore();
   return writer;
 }
@@ -108,6 +113,19 @@ test("a time base from a wrong clock is replaced once the clock is corrected", a
   await writer.resetTime();
   await writer.close();
   assert.ok(Math.abs(writer.time.ahead) < hour / 2);
+});
+
+test("a replica ignores a boot in the future, and follows the clock that its peers confirm later", async () => {
+  using folder = testFolder();
+  await (await openWriter(folder.path, { milliseconds: -12 * hour }, new SessionDirectory())).close();
+  const wrong = await openWriter(folder.path, { milliseconds: 1000 * hour }, new SessionDirectory());
+  await wrong.discardTime();
+  await wrong.close();
+  assert.ok(wrong.time.now() < systemClock.wallTime() - 11 * hour);
+  const right = await openWriter(folder.path, { milliseconds: 0 }, new SessionDirectory());
+  right.time.confirmClock();
+  await right.close();
+  assert.ok(Math.abs(right.time.ahead) < hour / 2);
 });
 
 test("a time base from a wrong clock is not resumed after a restart", async () => {

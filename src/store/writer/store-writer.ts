@@ -10,7 +10,7 @@ import { isDamage } from "../events/damaged.ts";
 import { forwardedKey, KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
-import { StoreTime, type TimeMark, timeRecordMilliseconds } from "../store-time.ts";
+import { boundMilliseconds, StoreTime, type TimeMark, timeRecordMilliseconds } from "../store-time.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import { StreamHost } from "../streams/stream-host.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
@@ -38,7 +38,7 @@ import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
 import { healthOf, logHealth, messageOf, refusesData, roundedRoom, stateOf, type StoreHealth } from "./store-health.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
-import { readTimeMark, writeTimeMark } from "./time-record.ts";
+import { putTimeBound, readTimeMark, writeTimeMark } from "./time-record.ts";
 
 /** Dependencies of a {@link StoreWriter}. */
 export interface WriterDependencies {
@@ -137,6 +137,8 @@ export class StoreWriter {
   condition: StoreCondition = healthy;
   /** The stored time record; null until it has been read or written. */
   #timeMark: TimeMark | null = null;
+  /** See `TimeMark.bound`. */
+  #timeBound = 0;
   readonly #store: JournalDatabase;
   readonly #database: Database;
   readonly #pace: Clock;
@@ -283,6 +285,8 @@ export class StoreWriter {
 
   /** Deletes the time record, because it comes from a wrong clock. Call {@link resetTime} before the first write. */
   async discardTime(): Promise<void> {
+    // The record is still that of the previous run.
+    if (this.time.isUnconfirmed) return;
     this.#timeMark = null;
     await this.#database.write(new EntryList().delete(spaceStart(KeySpace.time)), "now").catch(() => {
       // The next commit reports the full or failing disk.
@@ -291,7 +295,9 @@ export class StoreWriter {
 
   /** Starts a new time base at the wall clock. */
   async resetTime(): Promise<void> {
+    this.time.confirmClock();
     this.time.ahead = 0;
+    this.#timeMark = null;
     await this.#recordTime();
   }
 
@@ -358,6 +364,10 @@ export class StoreWriter {
     for (const { events } of segments) applyEvents(events, coalescing ?? target);
     coalescing?.finish();
     for (const { inbox } of segments) if (inbox !== undefined) this.#changeInboxes(inbox);
+    if (this.directory === null && this.#timeMark !== null && this.time.now() >= this.#timeBound) {
+      this.#timeBound = Math.ceil(this.time.now()) + boundMilliseconds;
+      putTimeBound(target.batch, this.#timeBound);
+    }
     void this.#runCommit(segments, replicaFlush ?? (segments.every(({ fsync }) => fsync === false) ? "later" : "now"));
   }
 
@@ -536,12 +546,20 @@ export class StoreWriter {
 
   /** Writes the time record, so that the next run can interpret stored timestamps even after a crash. */
   async #recordTime(): Promise<void> {
+    // Nodes compare each other's store times, so a replica must not keep a gap. Its peers will confirm its clock.
+    if (this.directory !== null && this.time.isUnconfirmed) return;
     const before = this.#timeMark;
     const mark = this.time.mark();
+    if (before !== null && this.time.hasJumpedSince(before)) {
+      const seconds = Math.round((before.stored - before.wall - this.time.ahead) / 1000);
+      this.#logger.warn("clock jump or unconfirmed downtime; it does not count towards expiry", { seconds });
+    }
     this.#timeMark = mark;
+    this.#timeBound = 0;
     await writeTimeMark(this.#database, mark).catch(() => {
       // The next commit reports the full or failing disk. An outdated mark makes the next second try again.
-      if (this.#timeMark === mark) this.#timeMark = before ?? { ...mark, stored: -Infinity };
+      const [stored, wall] = [mark.stored - timeRecordMilliseconds, mark.wall - timeRecordMilliseconds];
+      if (this.#timeMark === mark) this.#timeMark = { ...mark, stored, wall };
     });
   }
 

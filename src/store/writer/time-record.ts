@@ -1,6 +1,6 @@
 import { type ClockSteps, initialSteps } from "../clock-steps.ts";
 import { KeySpace, spaceStart, TimeKey } from "../events/store-keys.ts";
-import type { TimeMark } from "../store-time.ts";
+import type { TimeGap, TimeMark } from "../store-time.ts";
 import { idKey, jsonValue, readJson } from "../streams/stream-values.ts";
 import type { Database } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
@@ -17,7 +17,8 @@ const bootAt = 24;
  */
 export async function readTimeMark(database: Database): Promise<TimeMark | null> {
   const headKey = idKey(KeySpace.destination, 0);
-  const [record = null, history = null, head = null] = await database.getMany([key, TimeKey.clockSteps, headKey]);
+  const keys = [key, TimeKey.clockSteps, headKey, TimeKey.gaps, TimeKey.bound];
+  const [record = null, history = null, head = null, gapList = null, lastBound = null] = await database.getMany(keys);
   if (record === null) return null;
   const value = openValue(key, record);
   const boot = value.toString("utf8", bootAt);
@@ -25,11 +26,14 @@ export async function readTimeMark(database: Database): Promise<TimeMark | null>
   const [stored, wall] = [value.readDoubleBE(0), value.readDoubleBE(8)];
   const steps = history === null ? initialSteps(stored - wall) : (readJson(TimeKey.clockSteps, history) as ClockSteps);
   const { latest = 0 } = head === null ? {} : (readJson(headKey, head) as { readonly latest?: number });
-  return { stored, wall, uptime, steps, latest };
+  const gaps = gapList === null ? [] : (readJson(TimeKey.gaps, gapList) as readonly TimeGap[]);
+  const { bound = 0 } = lastBound === null ? {} : (readJson(TimeKey.bound, lastBound) as Pick<TimeMark, "bound">);
+  return { stored, wall, uptime, steps, latest, gaps, bound };
 }
 
-/** Writes the time record. Resolves after fsync. */
-export async function writeTimeMark(database: Database, { stored, wall, uptime, steps }: TimeMark): Promise<void> {
+/** Writes the time record, which replaces the bound of the commits so far. Resolves after fsync. */
+export async function writeTimeMark(database: Database, mark: TimeMark): Promise<void> {
+  const { stored, wall, uptime, steps, gaps } = mark;
   const value = Buffer.alloc(bootAt + Buffer.byteLength(uptime?.boot ?? ""));
   value.writeDoubleBE(Math.max(0, stored), 0);
   value.writeDoubleBE(Math.max(0, wall), 8);
@@ -37,5 +41,11 @@ export async function writeTimeMark(database: Database, { stored, wall, uptime, 
   value.write(uptime?.boot ?? "", bootAt);
   const batch = new EntryList().put(key, sealValue(key, value));
   batch.put(TimeKey.clockSteps, sealValue(TimeKey.clockSteps, jsonValue(steps)));
-  await database.write(batch, "now");
+  if (gaps.length > 0) batch.put(TimeKey.gaps, sealValue(TimeKey.gaps, jsonValue(gaps)));
+  await database.write(batch.delete(TimeKey.bound), "now");
+}
+
+/** Adds `TimeMark.bound` to the batch of a commit. */
+export function putTimeBound(batch: EntryList, bound: number): void {
+  batch.put(TimeKey.bound, sealValue(TimeKey.bound, jsonValue({ bound })));
 }

@@ -90,6 +90,11 @@ export class Site implements AsyncDisposable {
     }
   }
 
+  /** Resolves when the broker has logged a matching line. */
+  async logged(pattern: RegExp): Promise<void> {
+    await (this.#process ?? assert.fail("the broker has not been started")).line(pattern);
+  }
+
   /** Ends the broker while its clients are still connected. */
   async stop(signal: NodeJS.Signals): Promise<void> {
     await this.#process?.stop(signal);
