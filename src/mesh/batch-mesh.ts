@@ -32,7 +32,7 @@ import { Peers } from "./handoff/peers.ts";
 import { RouteConfirmations } from "./handoff/route-confirmations.ts";
 import { UnswitchedSources } from "./handoff/unswitched-sources.ts";
 import { WillOrder } from "./handoff/will-order.ts";
-import type { Carrier } from "./link/carrier.ts";
+import type { Carrier, ShardEnd } from "./link/carrier.ts";
 import { BackPressure } from "./link/back-pressure.ts";
 import { BatchSender } from "./link/batch-sender.ts";
 import type { Link } from "./link/link.ts";
@@ -250,7 +250,9 @@ export class BatchMesh implements Mesh {
     for (const shard of carrier.others) this.#joined(shard);
     carrier.onBatch = (from, batch) => this.#receive(from, batch);
     carrier.onJoined = (shard) => this.#joined(shard);
-    carrier.onGone = (shard) => this.#gone(shard);
+    carrier.onGone = (shard, end) => this.#gone(shard, end);
+    // A node that was evicted just before this shard started is not among the others, but may still be running.
+    if (carrier.isDistributed) this.#announcements.evicted();
   }
 
   get shard(): number {
@@ -485,7 +487,7 @@ export class BatchMesh implements Mesh {
     this.#wills.joined(shard);
   }
 
-  #gone(shard: number): void {
+  #gone(shard: number, end?: ShardEnd): void {
     this.#retained.gone(shard);
     const link = this.#links.get(shard);
     if (link !== undefined) this.#sender.close(link);
@@ -508,7 +510,7 @@ export class BatchMesh implements Mesh {
     this.#receipts.gone(shard);
     this.#unstored.gone(shard);
     this.#pacing.gone(shard);
-    if (link?.state?.isDropped ?? this.#reachability.isStalled(shard)) this.#announcements.evicted();
+    if (end === "evicted") this.#announcements.evicted();
     this.#reachability.gone(shard);
     this.#announcements.gone(shard);
     this.#backPressure.update();

@@ -2,7 +2,7 @@
 export type { MeshDependencies } from "./batch-mesh.ts";
 export { type CreateMesh, loadMesh } from "./load-mesh.ts";
 export { Calls } from "./calls.ts";
-export type { Carrier } from "./link/carrier.ts";
+export type { Carrier, ShardEnd } from "./link/carrier.ts";
 export { LinkState } from "./link/link-state.ts";
 export { LoopbackNetwork } from "./link/loopback.ts";
 export { deliverLeft, type LeftDependencies } from "./handoff/deliver-left.ts";

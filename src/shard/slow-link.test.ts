@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { delayedPublish } from "../builtins/mod.ts";
-import { LinkState } from "../mesh/mod.ts";
+import { LinkState, type ShardEnd } from "../mesh/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 
@@ -224,15 +224,50 @@ test("a node that may have been evicted acknowledges nothing until its membershi
   assert.deepEqual(site.publisher.words(), ["puback #1 0x10"]);
 });
 
-test("a persistent SUBACK waits until the confirmation of an evicted node has expired", async () => {
+/** Lets shard 1 see the end of the remote shard, whose link has worked until then. */
+function endRemote({ cluster }: Awaited<ReturnType<typeof slowLink>>, end: ShardEnd): void {
+  const carrier = cluster.network.carrier(1);
+  const { onGone } = carrier;
+  carrier.onGone = (shard) => onGone(shard, end);
+  cluster.crash(remote);
+}
+
+for (const filter of ["c", "$share/g/c"]) {
+  test(`a persistent SUBACK for ${filter} waits until the confirmation of an evicted node has expired`, async () => {
+    await using site = await slowLink();
+    const device = await site.cluster.persistent(1, "device");
+    device.take();
+    endRemote(site, "evicted");
+    device.subscribe(filter, { qos: 1 });
+    site.bystander.subscribe("b", { qos: 1 });
+    await site.elapse(10, 95);
+    assert.deepEqual([device.words(), site.bystander.take()[0]?.type], [[], "suback"]);
+    await site.elapse(1, 100);
+    assert.equal(device.take()[0]?.type, "suback");
+  });
+}
+
+test("a persistent SUBACK does not wait for a shard that has reported its end", async () => {
   await using site = await slowLink();
   const device = await site.cluster.persistent(1, "device");
   device.take();
-  site.state.drop();
-  site.cluster.crash(remote);
+  endRemote(site, "stopped");
   device.subscribe("c", { qos: 1 });
-  await site.elapse(10, 95);
+  await site.elapse(2);
+  assert.equal(device.take()[0]?.type, "suback");
+});
+
+test("a persistent SUBACK of a new shard waits for nodes that were evicted just before it started", async () => {
+  await using site = await slowLink();
+  const { network } = site.cluster;
+  const add = network.add.bind(network);
+  network.add = () => Object.assign(add(), { isDistributed: true });
+  site.cluster.crash(1);
+  const device = await site.cluster.persistent(await site.cluster.replace(), "device");
+  device.take();
+  device.subscribe("c", { qos: 1 });
+  await site.elapse(5, 100);
   assert.deepEqual(device.words(), []);
-  await site.elapse(1, 100);
+  await site.elapse(6, 100);
   assert.equal(device.take()[0]?.type, "suback");
 });

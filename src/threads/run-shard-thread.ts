@@ -37,7 +37,7 @@ export async function runShardThread(
   supervisor.on("message", (message: ToThread) => {
     if (message.kind === "uplink") carrier.uplink = message.port;
     if (message.kind === "join") carrier.join(message.shard, message.end);
-    if (message.kind === "leave") carrier.leave(message.shard);
+    if (message.kind === "leave") carrier.leave(message.shard, message.end);
     if (message.kind === "store") listener = message;
     if (message.kind === "prepare") preparing.resolve(message);
     if (message.kind === "start") starting.resolve(message.config);

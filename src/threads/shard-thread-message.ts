@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { LogFields, AkasaErrorCode } from "../base/mod.ts";
-import type { PortEnd } from "../mesh/mod.ts";
+import type { PortEnd, ShardEnd } from "../mesh/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
 import type { ObservingPoint, SubscribeOptions } from "../hooks/mod.ts";
 import type { OperationName } from "../operations/mod.ts";
@@ -59,7 +59,7 @@ export type ToThread =
   /** Provides the port for all data to other machines. */
   | { readonly kind: "uplink"; readonly port: MessagePort }
   | { readonly kind: "join"; readonly shard: number; readonly end: PortEnd }
-  | { readonly kind: "leave"; readonly shard: number }
+  | { readonly kind: "leave"; readonly shard: number; readonly end?: ShardEnd }
   /** Provides the port to the shared store. */
   | ({ readonly kind: "store" } & StoreConnection)
   /** Makes the shard restore its state. */

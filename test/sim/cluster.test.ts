@@ -37,6 +37,7 @@ test(`a paused node does not affect the clients of other nodes (seed ${seed})`, 
 for (const [fault, event] of [
   ["long-down", /copying a snapshot/],
   ["interrupted-copy", /killed during a snapshot copy/],
+  ["apart-until-eviction", /has subscribed during an eviction/],
   ["drain", /has drained \d+ clients/],
   ["mixed-versions", /raised the versions/],
   ["full-etcd", /disarmed its NOSPACE alarm/],

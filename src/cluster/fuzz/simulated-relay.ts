@@ -6,7 +6,7 @@ import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink } from "../peer/node-link.ts";
 import type { NodeRecord, SentFrames } from "../log/record-bytes.ts";
 import type { FrameCounts } from "../log/own-records.ts";
-import { type Carrier, partsOf, restoreBatch } from "../../mesh/mod.ts";
+import { type Carrier, type LinkState, partsOf, restoreBatch, type ShardEnd } from "../../mesh/mod.ts";
 import type { Members } from "./simulated-etcd.ts";
 import { Lane, type Life } from "../../base/fuzz/timeline.ts";
 
@@ -81,7 +81,7 @@ interface Channel {
   /** The other shard's node and the way to send it a bundle; null for a local shard. */
   readonly remote: {
     readonly node: number;
-    readonly progress: () => number;
+    readonly state: LinkState;
     readonly sendBundle: (bundle: Batch) => void;
   } | null;
   readonly incoming: Lane;
@@ -113,13 +113,13 @@ export class SimulatedCarrier implements Carrier {
     this.onJoined(shard);
   }
 
-  leave(shard: number): void {
+  leave(shard: number, end?: ShardEnd): void {
     const channel = this.#channels.get(shard);
     if (channel === undefined) return;
     channel.incoming.drain();
     while (channel.held !== null) this.release(shard);
     this.#channels.delete(shard);
-    this.onGone(shard);
+    this.onGone(shard, end);
   }
 
   /** Delivers a batch that has reached this shard's node. */
@@ -145,7 +145,11 @@ export class SimulatedCarrier implements Carrier {
   }
 
   progress(to: number): number {
-    return this.#channels.get(to)?.remote?.progress() ?? 0;
+    return this.stateOf(to)?.progress ?? 0;
+  }
+
+  stateOf(shard: number): LinkState | null {
+    return this.#channels.get(shard)?.remote?.state ?? null;
   }
 
   takeArrived(): void {
@@ -182,7 +186,6 @@ interface Peer {
   readonly link: NodeLink;
   readonly shards: Set<number>;
   isListed: boolean;
-  progress: number;
   isLate: boolean;
   waiting: (() => void)[];
 }
@@ -219,6 +222,11 @@ export class SimulatedRelay implements FrameCounts {
     return [...this.#peers.values()].filter(({ link }) => link.isConnected && link.heardAt > since).length;
   }
 
+  /** As in `Relay`. */
+  confirmMembership(time: number): void {
+    for (const { link } of this.#peers.values()) link.confirm(time);
+  }
+
   reaches(node: number): boolean {
     return this.#peers.get(node)?.link.isConnected === true;
   }
@@ -233,7 +241,7 @@ export class SimulatedRelay implements FrameCounts {
       if (nodes.get(node)?.run === peer.run) continue;
       this.#peers.delete(node);
       peer.link.close();
-      for (const shard of peer.shards) this.#left(peer, shard);
+      for (const shard of peer.shards) this.#left(peer, shard, "evicted");
       for (const look of peer.waiting.splice(0)) look();
     }
     for (const [node, { run }] of nodes) if (node !== this.#node && !this.#peers.has(node)) this.#meet(node, run);
@@ -285,15 +293,15 @@ export class SimulatedRelay implements FrameCounts {
 
   #meet(node: number, run: string): void {
     const onFrame = (kind: Frame, body: Buffer): void => this.#take(peer, kind, body);
-    const onProgress = (): void => void peer.progress++;
-    const link = new NodeLink({
+    const onProgress = (): void => link.state.progressed();
+    const link: NodeLink = new NodeLink({
       clock: this.#life,
       onFrame,
       onProgress,
       hasRoom: () => true,
       protocol: this.#protocol,
     });
-    const peer: Peer = { node, run, link, shards: new Set(), isListed: false, progress: 0, isLate: false, waiting: [] };
+    const peer: Peer = { node, run, link, shards: new Set(), isListed: false, isLate: false, waiting: [] };
     this.#peers.set(node, peer);
     for (const shard of this.#own.keys()) link.send(shardsFrame(Frame.joined, [shard]));
     link.send(shardsFrame(Frame.listed, []));
@@ -317,7 +325,7 @@ export class SimulatedRelay implements FrameCounts {
   #take(peer: Peer, kind: Frame, body: Buffer): void {
     if (kind === Frame.listed) peer.isListed = true;
     if (kind === Frame.joined) this.#joined(peer, body.readUInt16BE(0));
-    if (kind === Frame.left) this.#left(peer, body.readUInt16BE(0));
+    if (kind === Frame.left) this.#left(peer, body.readUInt16BE(0), "stopped");
     if (kind === Frame.batch && peer.shards.has(body.readUInt16BE(0)))
       this.#own.get(body.readUInt16BE(2))?.give(body.readUInt16BE(0), new Uint8Array(body.subarray(4)));
     if (kind === Frame.bundle && peer.shards.has(body.readUInt16BE(0))) {
@@ -338,12 +346,12 @@ export class SimulatedRelay implements FrameCounts {
 
   #endBefore(shard: number): void {
     for (const peer of this.#peers.values()) {
-      for (const earlier of peer.shards) if (succeeds(shard, earlier)) this.#left(peer, earlier);
+      for (const earlier of peer.shards) if (succeeds(shard, earlier)) this.#left(peer, earlier, "evicted");
     }
   }
 
-  #left(peer: Peer, shard: number): void {
-    if (peer.shards.delete(shard)) for (const carrier of this.#own.values()) carrier.leave(shard);
+  #left(peer: Peer, shard: number, end: ShardEnd): void {
+    if (peer.shards.delete(shard)) for (const carrier of this.#own.values()) carrier.leave(shard, end);
   }
 }
 
@@ -363,7 +371,7 @@ function open(peer: Peer, carrier: SimulatedCarrier, other: number): void {
   const send = (batch: Batch): void => link.send(shardsFrame(Frame.batch, [carrier.shard, other], batch.length), batch);
   const sendBundle = (bundle: Batch): void =>
     link.send(shardsFrame(Frame.bundle, [carrier.shard, 0], bundle.length), bundle);
-  carrier.join(other, { remote: { node, sendBundle, progress: () => peer.progress }, send });
+  carrier.join(other, { remote: { node, sendBundle, state: link.state }, send });
 }
 
 function succeeds(shard: number, earlier: number): boolean {

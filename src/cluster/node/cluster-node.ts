@@ -246,7 +246,7 @@ export class ClusterNode implements ClusterPeers {
     this.#current?.run.relay.add(shard, {
       connect: (port) => thread.worker.postMessage({ kind: "uplink", port }, [port]),
       join: (other, end) => thread.worker.postMessage({ kind: "join", shard: other, end }, [end.port]),
-      leave: (other) => thread.send({ kind: "leave", shard: other }),
+      leave: (other, end) => thread.send({ kind: "leave", shard: other, end }),
     });
   }
 

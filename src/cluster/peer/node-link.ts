@@ -230,7 +230,6 @@ export class NodeLink {
 
   close(): void {
     this.#closed = true;
-    this.state.drop();
     for (const timer of [this.#ackTimer, this.#repeatTimer, this.#checkTimer]) timer?.cancel();
     this.detach();
     this.#release(this.sent);

@@ -187,14 +187,14 @@ test("a shard has ended once another shard has taken its slot elsewhere, in eith
     port.close();
     note(`join ${shard}`);
   };
-  one.relay.add(32, { connect: () => {}, join, leave: (shard) => note(`leave ${shard}`) });
+  one.relay.add(32, { connect: () => {}, join, leave: (shard, end) => note(`${end} ${shard}`) });
   for (const other of [dead, successor]) other.relay.setPeers([peerOf(0, one.relay.port)]);
   one.relay.setPeers([peerOf(1, dead.relay.port)]);
   await one.relay.met(new Set([1]));
   successor.relay.add(33, { connect: () => {}, join: (_, { port }) => port.close(), leave: () => {} });
   one.relay.setPeers([peerOf(1, dead.relay.port), peerOf(2, successor.relay.port)]);
   await done.promise;
-  assert.deepEqual(steps, ["join 1", "join 2", "leave 1", "join 33"]);
+  assert.deepEqual(steps, ["join 1", "join 2", "evicted 1", "join 33"]);
   // It has not heard yet that it is.
   dead.relay.add(1, { connect: () => {}, join: () => {}, leave: () => {} });
   await dead.relay.askAll();

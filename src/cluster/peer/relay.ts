@@ -4,7 +4,7 @@ import { deserialize, serialize } from "node:v8";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { cannotListen, type Clock, type Logger } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
-import { newChannel, type Outgoing, type PortEnd, shardsMax } from "../../mesh/mod.ts";
+import { newChannel, type Outgoing, type PortEnd, type ShardEnd, shardsMax } from "../../mesh/mod.ts";
 import { Frame, frameHead } from "./frame.ts";
 import { receiveSnapshot, sendSnapshot } from "./snapshot-transfer.ts";
 import type { LinkStatus } from "../../shard/mod.ts";
@@ -38,7 +38,7 @@ export interface OwnShard {
   /** Provides the port on which the shard posts its {@link Outgoing} messages. Called first. */
   connect(uplink: MessagePort): void;
   join(shard: number, end: PortEnd): void;
-  leave(shard: number): void;
+  leave(shard: number, end: ShardEnd): void;
 }
 
 /** Options of a {@link Relay}. */
@@ -420,7 +420,7 @@ export class Relay implements FrameCounts {
     this.#links.delete(index);
     connected.link.close();
     connected.snapshotSocket?.destroy();
-    for (const shard of connected.shards.keys()) this.#left(connected, shard);
+    for (const shard of connected.shards.keys()) this.#left(connected, shard, "evicted");
     connected.listed.resolve();
     for (const check of connected.waiting.splice(0)) check();
   }
@@ -542,7 +542,7 @@ export class Relay implements FrameCounts {
         this.#joined(connected, body.readUInt16BE(0));
         break;
       case Frame.left:
-        this.#left(connected, body.readUInt16BE(0));
+        this.#left(connected, body.readUInt16BE(0), "stopped");
         break;
       case Frame.listed:
         connected.listed.resolve();
@@ -585,20 +585,22 @@ export class Relay implements FrameCounts {
 
   /**
    * Removes earlier shards in the same slot. The end of a shard and the start of its successor are announced by
-   * different nodes, so the announcements can arrive in either order.
+   * different nodes, so the announcements can arrive in either order. A successor can also precede the news of an
+   * eviction, whatever the state of the link to the evicted node.
    */
   #endBefore(shard: number): void {
     const { slots } = this.#options;
     for (const other of this.#links.values()) {
-      for (const earlier of other.shards.keys()) if (succeeds(shard, earlier, slots)) this.#left(other, earlier);
+      for (const earlier of other.shards.keys())
+        if (succeeds(shard, earlier, slots)) this.#left(other, earlier, "evicted");
     }
   }
 
-  #left(connected: PeerState, shard: number): void {
+  #left(connected: PeerState, shard: number, end: ShardEnd): void {
     const channels = connected.shards.get(shard);
     connected.shards.delete(shard);
     for (const [own, { port }] of channels ?? []) {
-      this.#own.get(own)?.leave(shard);
+      this.#own.get(own)?.leave(shard, end);
       port.close();
     }
   }

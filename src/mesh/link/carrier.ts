@@ -1,6 +1,9 @@
 import type { BundlePart } from "./bundle-format.ts";
 import type { LinkState } from "./link-state.ts";
 
+/** A shard is `evicted` if its node has not reported its end. Such a shard may still be running. */
+export type ShardEnd = "stopped" | "evicted";
+
 /**
  * Transports batches from one shard to the other shards, in the same process or on other machines.
  *
@@ -34,6 +37,6 @@ export interface Carrier {
   onBatch: (from: number, batch: Uint8Array<ArrayBuffer>) => void;
   /** Called when a shard has joined, before its first batch. Set by the mesh. */
   onJoined: (shard: number) => void;
-  /** Called when a shard has ended, after its last batch. Set by the mesh. */
-  onGone: (shard: number) => void;
+  /** Called when a shard has ended, after its last batch. Set by the mesh. Default: `stopped`. */
+  onGone: (shard: number, end?: ShardEnd) => void;
 }

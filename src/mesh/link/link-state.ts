@@ -1,5 +1,5 @@
 /** Indexes of a {@link LinkState}'s numbers in shared memory. */
-const Cell = { progress: 0, pendingBytes: 1, windowBytes: 2, confirmedAt: 3, dropped: 4, count: 5 } as const;
+const Cell = { progress: 0, pendingBytes: 1, windowBytes: 2, confirmedAt: 3, count: 4 } as const;
 
 /** The state of the link to another node. The main thread writes it to shared memory, and the shards read it. */
 export class LinkState {
@@ -43,14 +43,5 @@ export class LinkState {
   /** Milliseconds from the time of {@link confirm} until `now`. Correct for up to 24 days. */
   confirmationAge(now: number): number {
     return (now - Atomics.load(this.#cells, Cell.confirmedAt)) | 0;
-  }
-
-  /** True once the other node has lost its membership. Shards whose end it has not reported may still be running. */
-  get isDropped(): boolean {
-    return Atomics.load(this.#cells, Cell.dropped) === 1;
-  }
-
-  drop(): void {
-    Atomics.store(this.#cells, Cell.dropped, 1);
   }
 }

@@ -1,6 +1,6 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import type { BundlePart } from "./bundle-format.ts";
-import type { Carrier } from "./carrier.ts";
+import type { Carrier, ShardEnd } from "./carrier.ts";
 import { LinkState } from "./link-state.ts";
 
 /** One end of the channel between two shards. */
@@ -96,15 +96,15 @@ export class PortCarrier implements Carrier {
     Atomics.sub(channel.waiting, 1 - channel.side, byteLength);
   }
 
-  /** Removes the channel to a shard that has stopped or crashed. */
-  leave(shard: number): void {
+  /** Removes the channel to a shard that has stopped, crashed or been evicted. */
+  leave(shard: number, end?: ShardEnd): void {
     const channel = this.#channels.get(shard);
     if (channel === undefined) return;
     // The notification comes through another port, and may overtake the shard's last batches.
     this.#takeArrivedFrom(shard, channel);
     this.#channels.delete(shard);
     channel.port.close();
-    this.onGone(shard);
+    this.onGone(shard, end);
   }
 
   send(to: number, batch: Uint8Array<ArrayBuffer>): void {

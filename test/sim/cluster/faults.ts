@@ -1,4 +1,5 @@
 import { leaseMilliseconds } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { evictionFaults } from "./eviction-faults.ts";
 import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
 import type { SimulatedNode, Surroundings } from "./simulated-node.ts";
@@ -10,6 +11,8 @@ export interface World extends Surroundings {
 
 /** Something that goes wrong. */
 export interface Fault {
+  /** How long it lasts at least. Default: 0. */
+  readonly millisecondsMin?: number;
   /** How long it lasts at most. */
   readonly millisecondsMax: number;
   /** True if a node may die of it, or be taken for dead. */
@@ -87,6 +90,7 @@ export type FaultName =
   | "interrupted-copy"
   | keyof typeof lifecycleFaults
   | keyof typeof handoffFaults
+  | keyof typeof evictionFaults
   | "full-etcd"
   | "full-etcd-then-power";
 
@@ -169,6 +173,7 @@ export const faults: Readonly<Record<FaultName, Fault>> = {
   },
   ...lifecycleFaults,
   ...handoffFaults,
+  ...evictionFaults,
   // The log outgrows its budget, so the node has to copy a snapshot when it returns.
   "long-down": {
     millisecondsMax: 4 * leaseMilliseconds,

@@ -151,7 +151,8 @@ class History {
       await timeline.run(timeline.delay(2));
       note(`fault: ${name} at node ${node.index}`);
       const putRight = faults[name].strike(this.#world, node);
-      const end = timeline.now + timeline.random.below(faults[name].millisecondsMax);
+      const { millisecondsMin = 0, millisecondsMax } = faults[name];
+      const end = timeline.now + millisecondsMin + timeline.random.below(millisecondsMax - millisecondsMin);
       timeline.after(end - timeline.now, () => {
         note(`fault: ${name} is over`);
         putRight();

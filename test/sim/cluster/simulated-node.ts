@@ -49,6 +49,7 @@ const config = { ...createConfig({ durability: "local" }), shards: slotsMax };
 
 /** As in `ClusterNode` and `Incarnation`. */
 const [lookMilliseconds, arrivalMilliseconds, meetMilliseconds, remainingSlotsMilliseconds] = [250, 5000, 5000, 1000];
+const confirmMilliseconds = 400;
 
 /** What all nodes of a history have in common. */
 export interface Surroundings {
@@ -247,6 +248,7 @@ export class NodeRun {
     this.#lease.extend(asked + leaseMilliseconds);
     this.life.watch(this.#renew());
     this.life.watch(this.#watchLease());
+    this.#keepConfirming();
   }
 
   /** Catches up with the log; answers the places with which it begins, each with its round. */
@@ -375,6 +377,17 @@ export class NodeRun {
       const contact = { isLeaseOver: this.#lease.isOver, peers: nodeIndexes.length - 1, audible: this.#relay.audible };
       this.#lease.isTaken = watch.mayBeTaken(contact, this.life.now());
     }
+  }
+
+  /** As in `Incarnation`: lets the shards accept messages while a peer is silent. Requests overlap. */
+  #keepConfirming(): void {
+    const askedAt = this.life.now();
+    const confirm = async (): Promise<void> => {
+      const asked = await this.#client.ask(() => this.#etcd.read());
+      if (asked?.answer.nodes.get(this.#node.index)?.run === this.name) this.#relay.confirmMembership(askedAt);
+    };
+    this.life.watch(confirm());
+    this.life.after(confirmMilliseconds, () => this.#keepConfirming());
   }
 
   /** The others have taken this run for dead: the node joins them again, with what its disk has. */

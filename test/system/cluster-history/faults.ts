@@ -1,10 +1,12 @@
-import { rmSync } from "node:fs";
+import assert from "node:assert/strict";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Random } from "../../../src/base/mod.ts";
 import { type ClusterMachines, leadingMachine, type MachineProgram } from "../../kit/cluster-machines.ts";
 import type { Release } from "../../kit/next-release.ts";
 import type { ShapedLinks } from "../../kit/shaped-links.ts";
 import { fillDisk } from "../../kit/small-disk.ts";
+import { eventually } from "../cluster-processes.ts";
 import type { SplitNetwork } from "../split-network.ts";
 import { certificateFaults, type NodeCertificate } from "./certificate-faults.ts";
 import { etcdFaults } from "./etcd-faults.ts";
@@ -57,6 +59,8 @@ export interface Fault {
   readonly isSingleNode?: true;
   /** True if the machine must have an etcd member. */
   readonly needsMember?: true;
+  /** True if machine N or the next machine is evicted, so that a session has to subscribe on each. */
+  readonly evictsEither?: true;
   /** True if a large message is published during the fault. */
   readonly hasLargeMessage?: true;
   /** Default: always. */
@@ -172,6 +176,24 @@ export const faults: Readonly<Record<string, Fault>> = {
       const other = otherThan(world, machine);
       world.network?.acquaint(machine, other, false);
       return Promise.resolve(() => world.network?.acquaint(machine, other, true));
+    },
+  },
+  "apart-until-eviction": {
+    what: "machine N and the next one hear nothing of each other, until one of them is evicted",
+    needsSeparation: true,
+    evictsEither: true,
+    strike({ machines, network }, machine) {
+      const pair = [machine, (machine + 1) % machines.numbers.length] as const;
+      const evictions = (): number =>
+        pair.flatMap(
+          (each) => readFileSync(join(machines.logs, `node-${each}.log`), "utf8").match(/was evicted/g) ?? [],
+        ).length;
+      const before = evictions();
+      network?.acquaint(...pair, false);
+      return Promise.resolve(async () => {
+        await eventually(() => assert.ok(evictions() > before, "no node was evicted"));
+        network?.acquaint(...pair, true);
+      });
     },
   },
   "disk-full": {

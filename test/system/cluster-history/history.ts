@@ -110,10 +110,13 @@ export class History {
     const status = new DeviceStatus({ round, machine, machines: machines.numbers }, connect, this.#changes);
     await status.begin();
     const healthy = await this.#healthyClients(fault, machine);
-    const late = await LateSubscription.prepare(round, [(machine + 1) % machines.numbers.length, machine], connect);
+    const next = (machine + 1) % machines.numbers.length;
+    const late = await LateSubscription.prepare(`late-${round}`, [next, machine], connect);
+    const opposite = fault.evictsEither && (await LateSubscription.prepare(`back-${round}`, [machine, next], connect));
     const putRight = await fault.strike(this.#world, machine);
     this.#endPhase("strike");
     void late.run(fault.hasLargeMessage === true ? "large" : "small", this.#changes);
+    void opposite?.run("small", this.#changes);
     await healthy?.connect();
     if (fault.goesOn !== false) {
       await status.reconnect();
@@ -136,6 +139,7 @@ export class History {
     );
     await this.#settle();
     await late.check(connect, this.#changes);
+    await opposite?.check(connect, this.#changes);
     this.#endPhase("delivery");
     await this.#streams.check(this.#publishers);
     this.#endPhase("streams");

@@ -23,12 +23,7 @@ export class LateSubscription {
   }
 
   /** Connects the clients. Call before the fault. */
-  static async prepare(
-    round: number,
-    machines: readonly [number, number],
-    connect: Connect,
-  ): Promise<LateSubscription> {
-    const name = `late-${round}`;
+  static async prepare(name: string, machines: readonly [number, number], connect: Connect): Promise<LateSubscription> {
     const clean = { clientId: `${name}-publisher`, clean: true, properties: { sessionExpiryInterval: 0 } };
     const subscriber = await connect({ clientId: name, keepalive: 0 }, [machines[0]]);
     return new LateSubscription(name, subscriber, await connect({ ...clean, keepalive: 0 }, [machines[1]]));
