@@ -1,7 +1,7 @@
 // Connects a cluster node's replicated configuration to the broker, which validates and loads the files.
 import { AkasaError, type CheckedFile } from "../base/mod.ts";
 import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
-import type { Config, HookReference } from "../config/mod.ts";
+import { type Config, type HookReference, newFilesMarkerOf } from "../config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
 import type { Broker, ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
 import { ConfigurationCatalog } from "./configuration-catalog.ts";
@@ -12,6 +12,7 @@ const secretAdvice = "a cluster does not replicate secrets; put it in a connecti
 /** The broker's side of the replicated configuration. It exists before the node joins. */
 export class FileHost implements ConfigurationHost {
   readonly catalog: ConfigurationCatalog;
+  readonly newFilesMarker: string | null;
   /** True once the files are up to date for the first time. */
   hasSynchronized = false;
   /** The functions that load changed files. */
@@ -19,6 +20,7 @@ export class FileHost implements ConfigurationHost {
 
   constructor(config: Config) {
     this.catalog = new ConfigurationCatalog(config);
+    this.newFilesMarker = config.managed_files ? newFilesMarkerOf(config) : null;
   }
 
   async reload(): Promise<void> {

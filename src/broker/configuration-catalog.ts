@@ -1,6 +1,6 @@
 // Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
 import { existsSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { basename, join, resolve, sep } from "node:path";
 import { scramUserOfLine, userKeyOfLine, userOfLine } from "../auth/mod.ts";
 import { AkasaError, noUsersLine } from "../base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
@@ -11,6 +11,7 @@ import {
   deviceListsIn,
   type HookReference,
   isWebAssembly,
+  managedFolder,
   type ModuleOption,
   moduleOptions,
   modulePathOf,
@@ -44,6 +45,7 @@ const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
 const certificateLines: LineFormat = { nameOf: serialOfLine, isAdditive: false };
 
 const flowPrefix = "flows/";
+const flowModulePrefix = "flow-modules/";
 const rulePrefix = "rules-dir/";
 const modulePrefix = "rule-modules/";
 
@@ -96,6 +98,12 @@ export class ConfigurationCatalog implements DocumentCatalog {
     return flow === null ? null : flowFile(id, flow);
   }
 
+  isManaged(id: string): boolean {
+    const file = this.list().find((each) => each.id === id) ?? this.creatable(id);
+    const path = file?.path ?? (id.startsWith(flowModulePrefix) ? this.#directory : null);
+    return path !== null && resolve(path).startsWith(resolve(this.#config.data_dir, managedFolder) + sep);
+  }
+
   #connectionFile(id: string, path: string, directory: string): DocumentFile {
     const policy = { directory, offers: this.#config.api_offers };
     const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
@@ -132,7 +140,7 @@ export class ConfigurationCatalog implements DocumentCatalog {
       if (signature === this.#flows.signature) return this.#flows.files;
       const files = flowDocumentsIn(directory).map(({ kind, name, path }): DocumentFile => {
         if (kind === "flow") return flowFile(`${flowPrefix}${name}`, path);
-        if (kind === "module") return moduleFile(`flow-modules/${name}`, path);
+        if (kind === "module") return moduleFile(`${flowModulePrefix}${name}`, path);
         return this.#connectionFile(`connections/${name}`, path, directory);
       });
       this.#flows = { signature, files };

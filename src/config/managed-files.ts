@@ -21,10 +21,16 @@ const names = {
   logins: "logins",
   flows: "flows",
   rules: "rules",
+  marker: ".new",
 } as const;
 
 function pathOf({ data_dir }: Pick<Config, "data_dir">, file: keyof typeof names): string {
   return resolve(data_dir, managedFolder, names[file]);
+}
+
+/** The marker that exists from the creation of the managed files until a cluster node has compared them. */
+export function newFilesMarkerOf(config: Pick<Config, "data_dir">): string {
+  return pathOf(config, "marker");
 }
 
 /** Fills in the keys of files that are not set, if `managed_files` is true. */
@@ -88,7 +94,7 @@ export function createManagedFiles(config: Config): void {
   try {
     makeFolder(folder);
     const isNew = !hasManagedFiles(config);
-    if (isNew) create("access");
+    if (isNew) for (const file of ["marker", "access"] as const) create(file);
     const isOpen = isNew && config.anonymous_file === pathOf(config, "anonymous");
     create("anonymous", isOpen ? "allow\n" : "deny\n");
     for (const file of ["passwords", "keys", "logins"] as const) create(file);

@@ -100,7 +100,7 @@ export {
   streamDefinition,
   streamKeys,
 } from "./stream-keys.ts";
-export { createManagedFiles, hasManagedFiles, managedFolder } from "./managed-files.ts";
+export { createManagedFiles, hasManagedFiles, managedFolder, newFilesMarkerOf } from "./managed-files.ts";
 export {
   configFileReferences,
   connectionFileReferences,

@@ -43,6 +43,8 @@ export interface DocumentCatalog {
   list(): readonly DocumentFile[];
   /** The file for a document that is not in the list, but may be created. Null for all other documents. */
   creatable(id: string): DocumentFile | null;
+  /** True if the broker, not the operator, provides the document's file, which is therefore empty on a new disk. */
+  isManaged(id: string): boolean;
 }
 
 /** The latest change to one user or key. */
@@ -101,6 +103,16 @@ export interface FileReport {
   readonly problem?: string;
   /** True if the problem is that the file is read-only. */
   readonly isReadOnly?: boolean;
+}
+
+/** What a new node would report about a file after applying all versions. */
+export interface FilePreview {
+  /** The file's digest now. */
+  readonly own: string;
+  /** The file's digest with all versions applied. */
+  readonly updated: string;
+  /** True if the file is replicated line by line. */
+  readonly hasLines: boolean;
 }
 
 /** A node's reports by document ID. */

@@ -4,10 +4,10 @@ import type { FileReport, Head, NodeReport } from "./document.ts";
 const absent: FileReport = { version: 0, digest: "" };
 
 /** A node that does not configure these files accepts no API key or login, so it cannot admit a removed account. */
-const optionalDocuments: ReadonlySet<string> = new Set(["api-keys", "dashboard-users"]);
+export const optionalDocuments: ReadonlySet<string> = new Set(["api-keys", "dashboard-users"]);
 
 /** A node omits a document that it has no file for, or reports its latest version as failed without a problem. */
-function isConfigured(file: FileReport | undefined): boolean {
+export function isConfigured(file: FileReport | undefined): boolean {
   return file !== undefined && (file.failedVersion === undefined || file.problem !== undefined);
 }
 

@@ -5,6 +5,7 @@ import {
   digestOf,
   type DocumentChange,
   type DocumentFile,
+  type FilePreview,
   type FileReport,
   type Head,
   removedContent,
@@ -144,6 +145,16 @@ export class LocalDocument {
       this.#signature = signature;
       return false;
     }
+  }
+
+  /** Applies all versions to the file's content, without writing anything. @throws like {@link update} */
+  async preview(): Promise<FilePreview> {
+    const head = this.#head;
+    const before = await this.#options.disk.read(this.file);
+    const { content } = head === undefined ? noUpdate : await this.#compare(head, before, 0);
+    const own = await this.#digestOf(before);
+    const updated = content === null ? own : await this.#digestOf(content);
+    return { own, updated, hasLines: this.file.lines !== undefined };
   }
 
   /** The change that makes the document agree with the file, or null if they already agree. */

@@ -1,6 +1,7 @@
 // Connects the replicated configuration to a real node: its etcd client, its disk, and the commands on its machine.
+import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import {
   AkasaError,
   type Clock,
@@ -27,11 +28,14 @@ import {
 } from "./document.ts";
 import { localDisk, readIfPresent } from "./document-disk.ts";
 import { changesOf, differenceOf } from "./entries.ts";
+import { adviceFor } from "./lacking-file.ts";
 import { ReplicatedConfiguration } from "./replicated-configuration.ts";
 
 /** The broker's side of the replicated configuration. */
 export interface ConfigurationHost {
   readonly catalog: DocumentCatalog;
+  /** The file that marks the managed files beside it as new; null without managed files. */
+  readonly newFilesMarker: string | null;
   /** Makes the broker load the files that have changed. */
   reload(): Promise<void>;
   /** Called whenever the node has brought its files up to date before it joins. */
@@ -59,6 +63,8 @@ export class NodeConfiguration {
   /** By path. */
   readonly #inboxes = new Map<string, RequestInbox>();
   readonly #onSynchronized: () => void;
+  /** Null unless the managed files are new. A marker that disappears during a copy does not end the comparison. */
+  #marker: string | null;
   #serving: Promise<void> | null = null;
   #closed = false;
 
@@ -67,6 +73,7 @@ export class NodeConfiguration {
     const space = new EtcdSpace({ client, clock, isManaged: false });
     this.#options = options;
     this.#catalog = host.catalog;
+    this.#marker = host.newFilesMarker !== null && existsSync(host.newFilesMarker) ? host.newFilesMarker : null;
     this.#onSynchronized = () => host.onSynchronized();
     this.#replicated = new ReplicatedConfiguration({
       node,
@@ -82,6 +89,21 @@ export class NodeConfiguration {
       reload: () => host.reload(),
     });
   }
+
+  /**
+   * Returns why a node with new managed files must not join, or null. etcd has only the changes to the files, so such a
+   * node would enforce no access rules, and its first edit would replace the rules of all nodes.
+   * @throws EtcdUnavailable, EtcdError
+   */
+  readonly checkNewFiles = async (): Promise<string | null> => {
+    const marker = this.#marker;
+    if (marker === null) return null;
+    const lacking = await this.#replicated.lackingFiles();
+    if (lacking.length > 0) return adviceFor(lacking, dirname(marker));
+    await rm(marker, { force: true });
+    this.#marker = null;
+    return null;
+  };
 
   /** Brings the local files up to date, and keeps them so until {@link close}. @throws EtcdUnavailable, EtcdError */
   readonly synchronize = async (): Promise<void> => {

@@ -32,6 +32,20 @@ class Cluster {
   }
 
   async start(node: string, files: Readonly<Record<string, string>> = {}): Promise<void> {
+    const { life, configuration } = this.#create(node, files);
+    await configuration.synchronize();
+    life.watch(configuration.run());
+  }
+
+  /** The documents that a node would lack on a new disk with these files. */
+  async lacking(node: string, files: Readonly<Record<string, string>>): Promise<string[]> {
+    this.stop(node);
+    this.disks.delete(node);
+    const { configuration } = this.#create(node, files);
+    return (await configuration.lackingFiles()).map(({ id }) => id);
+  }
+
+  #create(node: string, files: Readonly<Record<string, string>>) {
     const disk = this.disks.get(node) ?? new MemoryDisk({ ...initial, ...files });
     const life = new Life(this.timeline, 0);
     const call = async (path: string, body: object): Promise<object> => {
@@ -44,8 +58,7 @@ class Cluster {
     const configuration = simulatedConfiguration({ ...parts, client: { call } });
     this.disks.set(node, disk);
     this.running.set(node, { life, configuration });
-    await configuration.synchronize();
-    life.watch(configuration.run());
+    return { life, configuration };
   }
 
   stop(node: string): void {
@@ -214,4 +227,52 @@ test("a recovered cluster still updates a node that has missed a change", async 
   await write();
   await cluster.start("c");
   assert.deepEqual([cluster.contents("users")[2], cluster.contents("access")[2]?.length], ["bob:1\n", 2 ** 21]);
+});
+
+const empty = { users: "", access: "" };
+
+for (const [kind, node] of [
+  ["a replaced", "c"],
+  ["an added", "d"],
+] as const) {
+  test(`${kind} node lacks the initial files until it has a copy, also while its peers are down`, async () => {
+    const cluster = await Cluster.of();
+    for (const peer of ["a", "b"]) cluster.stop(peer);
+    assert.deepEqual(await cluster.lacking(node, empty), ["users", "access"]);
+    assert.deepEqual(await cluster.lacking(node, { access: "one rule" }), ["access"]);
+    assert.deepEqual(await cluster.lacking(node, initial), []);
+  });
+
+  test(`${kind} node lacks the users that were never committed, and an old copy has them`, async () => {
+    const cluster = await Cluster.of();
+    await cluster.change("a", usersFile, user("eve", "1"));
+    await cluster.change("a", accessFile, content("new"));
+    assert.deepEqual(await cluster.lacking(node, empty), ["users"]);
+    assert.deepEqual(await cluster.lacking(node, initial), []);
+  });
+
+  test(`${kind} node lacks nothing if all content was committed`, async () => {
+    const cluster = await Cluster.of({ a: empty, b: empty, c: empty });
+    assert.deepEqual(await cluster.lacking("e", empty), []);
+    cluster.stop("b");
+    await cluster.change("a", usersFile, user("eve", "1"));
+    await cluster.change("a", accessFile, content("new"));
+    assert.deepEqual(await cluster.lacking(node, empty), []);
+  });
+}
+
+test("a peer that has joined with empty files does not vouch for another empty node", async () => {
+  const cluster = await Cluster.of({ b: empty });
+  assert.deepEqual(await cluster.lacking("c", empty), ["users", "access"]);
+});
+
+test("a manual edit on one of three nodes does not keep an empty node out", async () => {
+  const cluster = await Cluster.of({ a: empty, c: empty });
+  assert.deepEqual(await cluster.lacking("c", empty), []);
+});
+
+test("a node may bring its own users to its first start, but not when it is replaced", async () => {
+  const cluster = await Cluster.of();
+  assert.deepEqual(await cluster.lacking("d", { users: "own:1\n" }), []);
+  assert.deepEqual(await cluster.lacking("c", { users: "own:1\n" }), ["users"]);
 });

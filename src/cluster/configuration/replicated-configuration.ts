@@ -7,6 +7,7 @@ import type { DocumentCatalog, DocumentChange, DocumentFile, Head, Member, NodeR
 import type { DocumentDisk } from "./document-disk.ts";
 import { CommitUncertain, DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
 import { driftIn } from "./drift.ts";
+import { lackingFile, type LackingFile } from "./lacking-file.ts";
 import { LocalDocument } from "./local-document.ts";
 
 /** Dependencies of a {@link ReplicatedConfiguration}. */
@@ -77,6 +78,27 @@ export class ReplicatedConfiguration {
   async synchronize(): Promise<void> {
     this.#scannedAt = -Infinity;
     await this.#exclusively(() => this.#pass());
+  }
+
+  /**
+   * The managed files that a node with a new disk needs from other nodes. Changes and reports nothing.
+   * @throws EtcdUnavailable, EtcdError, SegmentReplaced
+   */
+  async lackingFiles(): Promise<LackingFile[]> {
+    const { catalog, members, node } = this.#options;
+    const names = new Set((await members()).map(({ name }) => name));
+    await this.#store.refresh();
+    const reports = new Map([...this.#store.reports].filter(([name]) => names.has(name)));
+    const documents = this.#listDocuments();
+    const lacking: LackingFile[] = [];
+    for (const id of new Set([...reports.values()].flatMap((report) => Object.keys(report)))) {
+      if (!catalog.isManaged(id)) continue;
+      const file = documents.find((local) => local.file.id === id)?.file ?? catalog.creatable(id);
+      const preview = file === null ? null : await this.#localOf(file).preview();
+      const found = lackingFile({ id, node, preview, head: this.#store.heads.get(id) }, reports);
+      if (found !== null) lacking.push(found);
+    }
+    return lacking;
   }
 
   /** Polls etcd and the local files until {@link close}. Never rejects. */

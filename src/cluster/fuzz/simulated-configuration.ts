@@ -124,7 +124,7 @@ export type SimulatedParts = Pick<ReplicatedConfigurationOptions, "node" | "clie
 export function simulatedConfiguration({ quotaBytes = 2 ** 31, ...parts }: SimulatedParts): ReplicatedConfiguration {
   return new ReplicatedConfiguration({
     ...parts,
-    catalog: { list: () => [usersFile, accessFile], creatable: () => null },
+    catalog: { list: () => [usersFile, accessFile], creatable: () => null, isManaged: () => true },
     usage: async () => ({ fileBytes: 0, usedBytes: 0, quotaBytes, hasAlarm: false }),
     finish: async (steps) => finishNow(steps),
     reload: async () => {},

@@ -45,6 +45,7 @@ import { SlotFailover } from "./slot-failover.ts";
 import { slotsMax } from "./slot-homes.ts";
 import { homeSlotListeners } from "./slot-listeners.ts";
 import { StatusRefresh } from "./status-refresh.ts";
+import { waitUntilJoinable } from "./unready-reason.ts";
 
 /** Interval of the reconcile loop. It can delay a failover by this much. */
 const reconcileMilliseconds = 250;
@@ -324,13 +325,15 @@ export class ClusterNode implements ClusterPeers {
   /** The `joining` state: creates an incarnation. Retries if the node is evicted while it joins. */
   async #join(): Promise<void> {
     const { clock, logger, isStopping } = this.#options;
+    const { checkNewFiles, synchronize } = this.configuration;
     for (;;) {
       this.#on("join");
       try {
         // Load the bans now, so that banned clients cannot connect before the first reconcile pass.
         await retryUntilAvailable(this.#options, this.bans.read);
-        // Likewise, a user that was removed while this node was down must never log in.
-        await retryUntilAvailable(this.#options, this.configuration.synchronize);
+        await waitUntilJoinable(this.#options, () => retryUntilAvailable(this.#options, checkNewFiles));
+        // A user that was removed while this node was down must never log in.
+        await retryUntilAvailable(this.#options, synchronize);
         const run = await Incarnation.enter({ ...this.#options, backoffUntil: this.#disk.backoffUntil });
         const failover = new SlotFailover(run, this.#options);
         this.#current = { run, failover };
