@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { archiveVersion, lineSchemas } from "../src/archive/mod.ts";
 import { queueKinds } from "../src/session/mod.ts";
-import { EventType, formatVersion, KeySpace, recordKinds } from "../src/store/mod.ts";
+import { EventType, formatVersion, KeySpace, recordKinds, TimeKey } from "../src/store/mod.ts";
 import { codeLines, isTestCode, sourceFiles } from "./tidy/source-tree.ts";
 
 const product = sourceFiles().filter((file) => !isTestCode(file.path));
@@ -61,6 +61,7 @@ it("the store gains no kind of data without a new storage format", () => {
   check(`storage-${formatVersion}`, {
     "event type": numbered(EventType),
     "key space": numbered(KeySpace),
+    "time key": Object.entries(TimeKey).map(([name, key]) => `${name}=${key.toString("hex")}`),
     "record kind": recordKinds.map((kind, index) => `${kind}=${index}`),
     "forwarded kind": tableNamed("ForwardedKind"),
     "message bit": tableNamed("MessageBit"),

@@ -26,7 +26,7 @@ export { freeBytes } from "./engine/folder-disk.ts";
 export { MessageSlab } from "./message-slab.ts";
 export type { RepairResult } from "./folder/repair-store.ts";
 export type { StoreLoss } from "./engine/salvage.ts";
-export { KeySpace, spaceName } from "./events/store-keys.ts";
+export { KeySpace, spaceName, TimeKey } from "./events/store-keys.ts";
 export { StoreView } from "./folder/store-view.ts";
 export type { ViewReader, ViewVisitor } from "./folder/view-reader.ts";
 export { openSqlite } from "./engine/sqlite.ts";
