@@ -85,6 +85,16 @@ describe("a bridge", () => {
     });
   }
 
+  it("keeps try_private if an outage of the broker ends after two attempts", async () => {
+    await using remote = await startRunningBroker();
+    using proxy = await Proxy.to(remote);
+    let closed = 0;
+    proxy.onRequest = (bytes) => bytes[0] !== 0x10 || ++closed > 2;
+    await using site = await BridgeSite.started(to(remote, 4, { url: proxy.url }), both);
+    await exchange(site, remote);
+    assert.equal(proxy.connects.at(-1)?.[8], 0x84);
+  });
+
   for (const how of ["a SUBACK", "a disconnect"]) {
     it(`reports a filter that the broker rejects with ${how}, and serves the other flows`, async () => {
       await using remote = await mosquitto();

@@ -77,22 +77,29 @@ export class Dialer {
   /**
    * True if the primary address accepts a connection, but does not react to a CONNECT in time. The bridge's own CONNECT
    * is not safe there: if both addresses lead to one cluster, a node that processes it late takes over the session.
-   * [MQTT-3.1.3-8] Every broker rejects an empty client identifier without a clean session, so this CONNECT affects no
-   * session and needs no credentials.
    */
   async isPrimarySilent(settings: MqttSettings, signal: AbortSignal): Promise<boolean> {
-    const url = Object.assign(new URL(urlsOf(settings)[0] ?? ""), { username: "", password: "" }).href;
+    const error = await this.#probe({ settings, signal, url: urlsOf(settings)[0] ?? "" });
+    return (error instanceof NoConnack ? error.cause : error) instanceof DeadlineExceeded;
+  }
+
+  /**
+   * Sends a CONNECT that affects no session and needs no credentials, and returns its error or null. [MQTT-3.1.3-8]
+   * Every broker rejects an empty client identifier without a clean session.
+   */
+  async #probe(request: Pick<LinkRequest, "settings" | "signal" | "url" | "hasBridgeBit">): Promise<unknown> {
+    const url = Object.assign(new URL(request.url), { username: "", password: "" }).href;
     const attempt: DialRequest["attempt"] = () => ({
       options: { clientId: "unused", clean: false },
       // The library's encoder accepts that combination only if the identifier is a buffer.
       prepare: (client) => client.once("packetsend", (packet) => Object.assign(packet, { clientId: Buffer.alloc(0) })),
     });
     try {
-      const anonymous = { ...settings, user: null, version: 4 } as const;
-      (await this.#open({ settings: anonymous, url, signal, attempt })).close();
-      return false;
+      const anonymous = { ...request.settings, user: null, version: 4 } as const;
+      (await this.#open({ ...request, settings: anonymous, url, attempt })).close();
+      return null;
     } catch (error) {
-      return (error instanceof NoConnack ? error.cause : error) instanceof DeadlineExceeded;
+      return error;
     }
   }
 
@@ -113,6 +120,11 @@ export class Dialer {
         else if (isUnsupportedVersion(error)) break;
         else throw error;
       }
+    }
+    if (unanswered !== null) {
+      // A broker that responds to a probe with the bit has closed the connections because of an outage.
+      const error = await this.#probe({ ...request, url, hasBridgeBit: true });
+      if (error instanceof SetupError && !isUnsupportedVersion(error)) throw unanswered;
     }
     const link = await this.#open({ ...request, url });
     this.#plain.add(address);
