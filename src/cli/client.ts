@@ -2,9 +2,10 @@
 
 import { createConnection } from "node:net";
 import type * as Library from "mqtt";
-import type { IClientOptions, MqttClient } from "mqtt";
+import type { IClientOptions, IDisconnectPacket, MqttClient } from "mqtt";
 
 import { AkasaError } from "../base/mod.ts";
+import { ReasonCode } from "../protocol/mod.ts";
 import { brokerName, type ClientOptions, librarySettings, propertiesOf } from "./client-options.ts";
 import { logPackets } from "./output/packet-lines.ts";
 import { declineAll, declined, handleMessages, type MessageHandler } from "./received-messages.ts";
@@ -60,7 +61,8 @@ export async function unlessQuiet({ quiet }: ClientOptions, run: () => Promise<v
 }
 
 const closedWithoutConnack =
-  "the connection was closed without a CONNACK: is this listener for TLS, WebSocket or a proxy, or is a limit reached?";
+  "the connection was closed without a CONNACK: the broker is unavailable or at a limit (see its log), " +
+  "or this listener is for TLS, WebSocket or a proxy";
 
 /** Rejects when the connection ends, with the reason that the broker gave. */
 export function connectionEnd(client: MqttClient, options: ClientOptions): Promise<never> {
@@ -69,24 +71,50 @@ export function connectionEnd(client: MqttClient, options: ClientOptions): Promi
     if (error !== declined) reject(unreachable(options, error));
   });
   let end = client.connected ? "the connection has ended" : closedWithoutConnack;
-  client.on("disconnect", ({ reasonCode = 0, properties }) => {
-    const reason = properties?.reasonString ?? `reason code 0x${reasonCode.toString(16).padStart(2, "0")}`;
-    end = `the broker ended the connection: ${reason}`;
+  client.on("disconnect", (packet) => {
+    end = disconnectText(packet);
   });
   client.on("close", () => reject(unreachable(options, new Error(end))));
   return promise;
 }
 
+/** Describes the broker's DISCONNECT. */
+export function disconnectText({ reasonCode = 0, properties }: IDisconnectPacket): string {
+  const reason = properties?.reasonString ?? `reason code 0x${reasonCode.toString(16).padStart(2, "0")}`;
+  return `the broker ended the connection: ${reason}`;
+}
+
 /** Delay between reconnect attempts. */
 export const reconnectMilliseconds = 1000;
 
+/** The CONNACK codes of a broker that may accept the client later. 3 is "Server unavailable" before MQTT 5.0. */
+const temporaryCodes: ReadonlySet<number> = new Set([
+  3,
+  ReasonCode.unspecifiedError,
+  ReasonCode.implementationSpecificError,
+  ReasonCode.serverUnavailable,
+  ReasonCode.serverBusy,
+  ReasonCode.quotaExceeded,
+  ReasonCode.useAnotherServer,
+  ReasonCode.connectionRateExceeded,
+]);
+
+/** Makes a connected client reconnect after every outage. Rejects when the broker refuses it permanently. */
+export function keepReconnecting(client: MqttClient, options: ClientOptions): Promise<never> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  client.options.reconnectPeriod = reconnectMilliseconds;
+  client.options.reconnectOnConnackError = true;
+  reportReconnects(client, options);
+  client.on("error", (error) => {
+    const code = "code" in error ? error.code : null;
+    if (typeof code === "number" && !temporaryCodes.has(code)) reject(unreachable(options, error));
+  });
+  return promise;
+}
+
 /** Reports disconnects and reconnects on standard error. */
-export function reportReconnects(client: MqttClient, options: ClientOptions): void {
-  if (options.quiet === true) {
-    // Without an error listener, a failed attempt would terminate the process.
-    client.on("error", () => {});
-    return;
-  }
+function reportReconnects(client: MqttClient, options: ClientOptions): void {
+  if (options.quiet === true) return;
   let reason = "";
   let isOffline = false;
   const report = (text: string): void => void process.stderr.write(`akasa: ${brokerName(options)}: ${text}\n`);

@@ -9,9 +9,10 @@ import type { MqttClient } from "mqtt";
 import { pause, systemClock, AkasaError } from "../../base/mod.ts";
 import { isTopicName } from "../../protocol/mod.ts";
 import { addClientOptions, type ClientOptions, propertiesOf } from "../client-options.ts";
-import { connectClient, connectionEnd, disconnect, unlessQuiet, unreachable } from "../client.ts";
+import { connectClient, connectionEnd, disconnect, keepReconnecting, unlessQuiet, unreachable } from "../client.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
+import { SeriesPublisher } from "../series-publisher.ts";
 
 interface PublishOptions extends ClientOptions {
   readonly topic?: string;
@@ -74,10 +75,15 @@ async function publish(options: PublishOptions): Promise<void> {
   const messages = await messagesOf(options);
   const client = await connectClient(options);
   try {
+    // A series continues after an outage. A single message fails instead, so that a script can decide.
+    const series = options.stdinLine === true || options.repeat > 1 ? new SeriesPublisher(client) : null;
     // The library's promise never settles if the connection ends first.
-    await Promise.race([sendAll(client, { topic, messages, options }), connectionEnd(client, options)]);
+    const failures =
+      series === null ? [connectionEnd(client, options)] : [keepReconnecting(client, options), series.failure];
+    await Promise.race([sendAll(client, { topic, messages, options, series }), ...failures]);
     await disconnect(client, options);
   } catch (error) {
+    client.end(true);
     throw error instanceof AkasaError ? error : unreachable(options, error);
   }
 }
@@ -86,16 +92,17 @@ interface PublishJob {
   readonly topic: string;
   readonly messages: AsyncIterable<Buffer> | Iterable<Buffer>;
   readonly options: PublishOptions;
+  readonly series: SeriesPublisher | null;
 }
 
-async function sendAll(client: MqttClient, { topic, messages, options }: PublishJob): Promise<void> {
+async function sendAll(client: MqttClient, { topic, messages, options, series }: PublishJob): Promise<void> {
   const { publish: properties } = propertiesOf(options);
   const packetOptions = properties === undefined ? {} : { properties };
   const settings = { qos: options.qos, retain: options.retain === true, ...packetOptions };
   for await (const payload of messages) {
     for (let sent = 0; sent < options.repeat; sent++) {
       if (sent > 0 && options.repeatDelay > 0) await pause(systemClock, options.repeatDelay * 1000);
-      await client.publishAsync(topic, payload, settings);
+      await (series?.publish(topic, payload, settings) ?? client.publishAsync(topic, payload, settings));
     }
   }
 }

@@ -10,8 +10,8 @@ import {
   connectClient,
   connectionEnd,
   disconnect,
+  keepReconnecting,
   reconnectMilliseconds,
-  reportReconnects,
   unlessQuiet,
 } from "../client.ts";
 import { type ConfirmOptions, confirmOnTerminal } from "../confirm.ts";
@@ -113,8 +113,9 @@ async function subscribe(options: SubscribeOptions): Promise<void> {
     client.options.reconnectPeriod = reconnectMilliseconds;
     const timeout = timeoutOf(options);
     await Promise.race([updateSubscriptions(client, topics, options), connectionEnd(client, options), timeout]);
-    reportReconnects(client, options);
-    if (options.exitAfterSubscribe !== true) await Promise.race([printer.ended, timeout]);
+    if (options.exitAfterSubscribe !== true) {
+      await Promise.race([printer.ended, keepReconnecting(client, options), timeout]);
+    }
     printer.stop();
     // The acknowledgement of a message that is being written must precede the DISCONNECT.
     await outputWritten();
