@@ -191,7 +191,7 @@ export const callOutKeys = {
     enum: ["refuse", "next", "allow"],
     default: "refuse",
     description: [
-      "Action if there is no valid response. refuse: refuse the client with 0x88 Server unavailable. next: try the",
+      "Action if there is no valid response. refuse: refuse the client temporarily. next: try the",
       "next authenticator. allow: accept the client, without a user name.",
     ],
   },
@@ -406,8 +406,6 @@ export const authenticationLimitKeys = {
     minimum: 0,
     maximum: 1000000,
     default: 256,
-    description: [
-      "Number of clients that may wait for each authenticator. Further ones are refused with 0x89 Server busy.",
-    ],
+    description: ["Number of clients that may wait for each authenticator. Further ones get a temporary refusal."],
   },
 } as const;

@@ -119,9 +119,7 @@ export const limitKeys = {
     minimum: 0,
     maximum: 10000000,
     default: 0,
-    description: [
-      "CONNECTs per second and listener; further ones are refused with 0x9F Connection rate exceeded. 0: no limit.",
-    ],
+    description: ["CONNECTs per second and listener; further ones get a temporary refusal. 0: no limit."],
   },
   max_messages_per_second: {
     type: "integer",

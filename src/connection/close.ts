@@ -97,13 +97,14 @@ export function guarded(connection: Connection, run: () => void): void {
 }
 
 /**
- * Rejects a CONNECT and closes the connection [MQTT-3.2.2-7]. `clientReason` is sent and `message` is logged. No CONNACK
- * is sent for a temporary refusal, or if the client's protocol version has no matching code.
+ * Rejects a CONNECT and closes the connection [MQTT-3.2.2-7]. `clientReason` is sent and `message` is logged. No
+ * CONNACK is sent for a temporary refusal, or if the client's protocol version has no matching code.
  */
 function refuseConnect(
   connection: Connection,
-  { reasonCode, clientReason, message, kind }: Pick<ConnectRefused, "reasonCode" | "clientReason" | "message" | "kind">,
+  refusal: Pick<ConnectRefused, "reasonCode" | "clientReason" | "message" | "kind">,
 ): void {
+  const { reasonCode, clientReason, message, kind } = refusal;
   if (connection.isOver) return;
   connection.context.statistics.connectionsRefused++;
   reportRefused(connection, reasonCode, message);

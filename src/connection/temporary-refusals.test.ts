@@ -84,7 +84,7 @@ describe("a CONNECT in a temporary condition", () => {
     assert.deepEqual([second.words(), second.closed, reasons], [["connack"], false, ["the service is down"]]);
   });
 
-  it("is closed at once while too many others wait", async () => {
+  it("is closed immediately while too many others wait", async () => {
     const { broker } = outage();
     await using _broker = broker;
     for (let index = 0; index < waitingConnectsMax; index++) broker.stream().connect(`c${index}`);
@@ -95,7 +95,7 @@ describe("a CONNECT in a temporary condition", () => {
     assert.equal((await connect(broker, "later")).closed, false);
   });
 
-  it("gets its reason code at once with temporary_refusals: reason_code", async () => {
+  it("gets its reason code immediately with temporary_refusals: reason_code", async () => {
     await using broker = outage({ temporary_refusals: "reason_code" }).broker;
     assert.deepEqual((await connect(broker, "c")).words(), ["refused 136"]);
   });

@@ -1,5 +1,5 @@
 // Many clients never reconnect after a refusing CONNACK, and MQTT 3.x cannot refuse a PUBLISH. But clients reconnect
-// and resend after a close. So a request that cannot be served for now waits briefly, and its connection is then closed.
+// and resend after a close. So a request that cannot be served for now waits briefly, and then its connection closes.
 import type { ReasonCode } from "../protocol/mod.ts";
 import type { DropReason } from "../session/mod.ts";
 import { closeConnection, ConnectRefused, guarded } from "./close.ts";

@@ -135,16 +135,14 @@ export class Trace {
     );
   }
 
-  /** Returns true if the broker may have refused a message that a 3.1.1 client sent before `time` on this connection. */
+  /** Returns true if the broker may have paused this 3.1.1 connection for a message sent before `time`. */
   mayBePaused(connection: Connection, time: number): boolean {
     if (connection.options.client !== legacyClient) return false;
     const { openedAt, leftAt } = connection;
+    const reasons = ["store_refused", "queue_full"];
     const refusals = this.drops.filter(
       ({ client, reason, at }) =>
-        client === null &&
-        ["store_refused", "queue_full"].includes(reason) &&
-        at > openedAt &&
-        at < this.settledAfter(leftAt),
+        client === null && reasons.includes(reason) && at > openedAt && at < this.settledAfter(leftAt),
     );
     return this.messages.some(
       (message) =>

@@ -20,6 +20,8 @@ export interface RealClient {
   signal(name: NodeJS.Signals): void;
   /** Resolves when the program does nothing any more, until it gets SIGCONT. */
   pause(): Promise<void>;
+  /** Writes text to the standard input of the program. */
+  writeInput(text: string): void;
   /** Writes text to the standard input of the program, and closes that input. */
   endInput(text: string): void;
   /** Resolves when the program has ended. Rejects when that took too long: the program is killed then. */
@@ -115,6 +117,7 @@ export function run(program: string, argv: readonly string[], { within = 60_000 
     // Not child.kill: that counts as ended.
     signal: (name) => void (child.pid !== undefined && process.kill(child.pid, name)),
     pause: () => (child.pid === undefined ? Promise.resolve() : pauseProcess(child.pid)),
+    writeInput: (input) => void child.stdin.write(input),
     endInput: (input) => void child.stdin.end(input),
     line: (pattern) =>
       new Promise((resolve, reject) => {

@@ -1,0 +1,79 @@
+// After an outage, ordinary clients continue by themselves, and no acknowledged message is missing.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { freePort, RawClient, temporaryFolder } from "../kit/mod.ts";
+import { akasa } from "./akasa-process.ts";
+import { eventually } from "./cluster-processes.ts";
+import { DefaultClients } from "./default-clients.ts";
+import { passwordFile } from "./password-file.ts";
+import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
+import { scenario } from "./scenario.ts";
+
+/** More messages than the window of mosquitto_pub. */
+const burst = 30;
+
+/** Resolves when the broker has closed the connections of the three 3.1.1 publishers. */
+function closesPublishers(running: RunningBroker): Promise<void> {
+  return eventually(async () => {
+    const closed = (await running.logged()).filter(
+      ({ fields }) => fields["reason"] === "the message cannot be stored now",
+    );
+    assert.ok(new Set(closed.map(({ fields }) => fields["clientId"])).size >= 3);
+  });
+}
+
+scenario(
+  "default clients continue after a restart and a full store",
+  async () => {
+    const listeners = { mqtt: { addr: `127.0.0.1:${await freePort()}` } };
+    const data_dir = temporaryFolder("come-back");
+    const settings = { listeners, durability: "local", data_dir, max_store_bytes: 2 ** 21 } as const;
+    await using first = await startRunningBroker(settings);
+    const offline = await RawClient.connected(first, 4, { clientId: "offline", cleanStart: false });
+    await offline.subscribe("t/#", { qos: 1 });
+    await offline.disconnect();
+    await using clients = new DefaultClients(first);
+    await clients.expectWorking();
+
+    clients.publish(burst);
+    await first.broker.stop();
+    clients.publish(burst);
+    await using second = await startRunningBroker(settings);
+    await clients.expectWorking();
+
+    const filler = await RawClient.connected(second, 5);
+    const retain = async (index: number, bytes: number): Promise<number> =>
+      (await filler.publishAcked(`fill/${index}`, randomBytes(bytes), { qos: 1, retain: true })).reasonCode;
+    let count = 0;
+    while ((await retain(count, 100_000)) !== 0x97) count++;
+    clients.publish(burst);
+    await closesPublishers(second);
+    for (let index = 0; index < count; index++) await retain(index, 0);
+    await eventually(async () => assert.equal((await second.broker.stats()).gauges.storeRefuses, false));
+    await clients.expectWorking();
+  },
+  { within: 200_000 },
+);
+
+scenario("akasa sub reconnects after a temporary CONNACK refusal, and exits after a lasting one", async () => {
+  const listeners = { mqtt: { addr: `127.0.0.1:${await freePort()}` } };
+  await using first = await startRunningBroker({ listeners });
+  await (await RawClient.connected(first, 5)).publishAcked("t", "first", { retain: true });
+  await using subscriber = akasa("sub", "-h", first.host, "-p", `${first.port}`, "-t", "t");
+  await subscriber.line(/^first$/);
+  await subscriber.pause();
+  await first.broker.stop();
+  await using second = await startRunningBroker({ listeners, max_sessions: 1, temporary_refusals: "reason_code" });
+  const other = await RawClient.connected(second, 5);
+  await other.publishAcked("t", "second", { retain: true });
+  subscriber.signal("SIGCONT");
+  await eventually(async () => assert.ok((await second.logged()).some(({ message }) => message === "client refused")));
+  await other.disconnect();
+  await subscriber.line(/^second$/);
+  await second.broker.stop();
+  await using users = await passwordFile();
+  await using _third = await startRunningBroker({ listeners, auth: { enable: true, password_file: users.path } });
+  const { exitCode, errors } = await subscriber.finished;
+  assert.notEqual(exitCode, 0);
+  assert.match(errors, /Connection refused: (?:Bad user|Not authorized)/i);
+});
