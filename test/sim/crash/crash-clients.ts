@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { AckPacket, ConnectPacket, Packet, PublishPacket } from "../../../src/protocol/mod.ts";
-import { noProperties } from "../../../src/protocol/mod.ts";
+import { noProperties, ReasonCode } from "../../../src/protocol/mod.ts";
 import { type PacketHandler, WireClient } from "./wire-client.ts";
 
 function connectPacket(clientId: string, receiveMaximum: number): ConnectPacket {
@@ -74,6 +74,10 @@ export abstract class PersistentClient implements PacketHandler {
   #handle(packet: Packet): void {
     if (packet.type !== "connack") {
       this.handle(packet);
+      return;
+    }
+    if (packet.reasonCode === ReasonCode.serverUnavailable) {
+      this.cut();
       return;
     }
     assert.equal(packet.reasonCode, 0);
