@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { constants, setPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { makeApiKey } from "../src/http/mod.ts";
+import { makeApiKey } from "../src/admin/http/mod.ts";
 import { ApiClient } from "./api/api-client.ts";
 import { type BrokerProcess, freePort, startBroker, untilReady } from "./broker-process.ts";
 import { Bystander, latencyLine } from "./bystander/bystander.ts";

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { startBroker } from "../src/broker/mod.ts";
-import { createConfig } from "../src/config/mod.ts";
+import { startBroker } from "../src/server/broker/mod.ts";
+import { createConfig } from "../src/foundation/config/mod.ts";
 
 const usage = `node bench/checksums.ts [--rounds N] [--folder PATH]
 
@@ -55,7 +55,7 @@ interface ValueCopier {
 }
 
 async function loadCopier(): Promise<ValueCopier> {
-  const loaded = (await import(`${import.meta.dirname}/../src/store/events/value-checksum.ts`)) as {
+  const loaded = (await import(`${import.meta.dirname}/../src/storage/store/events/value-checksum.ts`)) as {
     readonly ValueCopier: new () => ValueCopier;
   };
   return new loaded.ValueCopier();

@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connectAsync } from "mqtt";
+import { cliFile } from "../scripts/compatibility/source-layout.ts";
 import { freePort, stopChild, untilReady } from "./broker-process.ts";
 import { buildGenerator, runGenerator } from "./generator.ts";
 import { brokerEnvironment } from "./peers.ts";
@@ -64,7 +65,7 @@ function start(subject: Subject, folder: string, port: number): ChildProcess {
   }
   const listeners = { mqtt: { addr: `127.0.0.1:${port}` } };
   writeFileSync(file, JSON.stringify({ listeners, auth: { enable: false }, data_dir: "data", ...subject.settings }));
-  const program = resolve(subject.checkout, "src/cli/main.ts");
+  const program = cliFile(resolve(subject.checkout), "main.ts");
   return spawn(process.execPath, [program, "start", "--config", file], { cwd: folder, stdio: "ignore" });
 }
 

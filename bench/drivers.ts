@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { encodeForwardedProperties } from "../src/codec/mod.ts";
+import { encodeForwardedProperties } from "../src/foundation/codec/mod.ts";
 import {
   BatchWriter,
   completeSettings,
@@ -8,9 +8,9 @@ import {
   openDriver,
   readBatch,
   type Row,
-} from "../src/flow/mod.ts";
-import { topicName } from "../src/protocol/mod.ts";
-import { Publication } from "../src/store/mod.ts";
+} from "../src/processing/flow/mod.ts";
+import { topicName } from "../src/foundation/protocol/mod.ts";
+import { Publication } from "../src/storage/store/mod.ts";
 import { type FlowSink, openSink, sinkNames } from "./flow-sinks.ts";
 import { median } from "./median.ts";
 

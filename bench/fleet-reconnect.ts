@@ -7,7 +7,7 @@ import { availableParallelism, tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { type GeneratedUser, generateUsers } from "../src/auth/mod.ts";
+import { type GeneratedUser, generateUsers } from "../src/security/authentication/mod.ts";
 import { freePort } from "../test/kit/mod.ts";
 import * as packets from "../test/kit/packet-writer.ts";
 import { median } from "./median.ts";

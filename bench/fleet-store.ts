@@ -1,7 +1,7 @@
 // Measures how the cost of a stored message depends on the size of the fleet.
 import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
-import { SeededRandom } from "../src/base/mod.ts";
+import { SeededRandom } from "../src/foundation/base/mod.ts";
 import { type BrokerProcess, startBroker } from "./broker-process.ts";
 import { Bystander } from "./bystander/bystander.ts";
 import { CostMeter } from "./fleet/cost-meter.ts";

@@ -1,4 +1,4 @@
-import type { SinkType } from "../src/flow/mod.ts";
+import type { SinkType } from "../src/processing/flow/mod.ts";
 import { Kafka, usualJvm } from "../test/kit/kafka.ts";
 import { Mariadb } from "../test/kit/mariadb.ts";
 import { Postgresql } from "../test/kit/postgresql.ts";

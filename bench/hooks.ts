@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import type { HookRunner, Hooks } from "../src/hooks/mod.ts";
+import type { HookRunner, Hooks } from "../src/mqtt/hooks/mod.ts";
 import { type BrokerClass, loadMemoryBroker, measure, type Variant, variant } from "./publish-rounds.ts";
 
 const usage = `node bench/hooks.ts [--rounds N]

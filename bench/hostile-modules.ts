@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 
-import { silentLogger, systemClock } from "../src/base/mod.ts";
-import { GuestTrap, LiveGuest, ruleFuelDefault, ruleTimeDefault } from "../src/rules/mod.ts";
+import { silentLogger, systemClock } from "../src/foundation/base/mod.ts";
+import { GuestTrap, LiveGuest, ruleFuelDefault, ruleTimeDefault } from "../src/processing/rules/mod.ts";
 import { median } from "./median.ts";
 
 const usage = `node bench/hostile-modules.ts
@@ -92,7 +92,7 @@ const modules: Readonly<Record<string, ModuleText>> = {
 
 /** Imported at run time, because the module is a test helper of its layer. */
 async function loadAssembler(): Promise<(text: ModuleText) => Uint8Array> {
-  const path = `${import.meta.dirname}/../src/rules/fuzz/text-module.ts`;
+  const path = `${import.meta.dirname}/../test/fixtures/rules/text-module.ts`;
   return ((await import(path)) as { readonly textModule: (text: ModuleText) => Uint8Array }).textModule;
 }
 

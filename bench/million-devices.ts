@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { makeApiKey } from "../src/http/mod.ts";
+import { makeApiKey } from "../src/admin/http/mod.ts";
 import { ApiClient } from "./api/api-client.ts";
 import { type BrokerProcess, freePort, startBroker, untilReady } from "./broker-process.ts";
 import { Bystander } from "./bystander/bystander.ts";

@@ -91,7 +91,7 @@ if (options.help === true || !existsSync(wasm) || !existsSync(join(onnx, "node_m
       join(cwd, "akasa.yaml"),
       JSON.stringify({ listeners: { mqtt: { addr: `127.0.0.1:${port}` } }, ...setup.settings }),
     );
-    const words = [join(root, "src/cli/main.ts"), "start", "--config", "akasa.yaml"];
+    const words = [join(root, "src/admin/cli/main.ts"), "start", "--config", "akasa.yaml"];
     const broker = spawn(process.execPath, words, { cwd, stdio: ["ignore", "ignore", "inherit"] });
     try {
       await untilReady(broker, port, setup.name);

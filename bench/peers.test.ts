@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
-import { findPeer, flashmqPeer, namedPeer, peerFor } from "./peers.ts";
+import { asBuilt, findPeer, flashmqPeer, namedPeer, peerFor } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
 
 test("a broker is named by its command line", () => {
@@ -15,9 +15,18 @@ test("a broker is named by its command line", () => {
 test("a variant of Akasa runs from another checkout with its own configuration", () => {
   const peer = findPeer("akasa-shards-2@/elsewhere");
   assert.ok(peer !== undefined);
-  assert.ok(peer.command.includes("/elsewhere/src/cli/main.ts"));
+  assert.ok(peer.command.includes("/elsewhere/src/admin/cli/main.ts"));
   assert.match(peer.config, /shards: 2/);
   assert.equal(findPeer("mosquitto@/elsewhere"), undefined);
+});
+
+test("a checkout from before the groups of layers runs from its sources or its build", () => {
+  const folder = temporaryFolder("checkout");
+  mkdirSync(join(folder, "src/cli"), { recursive: true });
+  writeFileSync(join(folder, "src/cli/main.ts"), "");
+  const peer = findPeer(`akasa@${folder}`) ?? assert.fail("no peer");
+  assert.ok(peer.command.includes(join(folder, "src/cli/main.ts")));
+  assert.ok(asBuilt(peer).command.includes(join(folder, "bin/akasa.js")));
 });
 
 test("the configuration of a named broker comes from a file", () => {

@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { cliFile } from "../scripts/compatibility/source-layout.ts";
 import type { Carrier, Workload } from "./workload.ts";
 
 /**
@@ -53,7 +54,7 @@ function mosquittoVersion(): string {
 /** The Node.js flags that bin/akasa.js and `npm start` use. */
 export const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1"] as const;
 
-const mainFile = "src/cli/main.ts";
+const mainFile = "src/admin/cli/main.ts";
 
 /** Akasa with one more line in its configuration, and more keys for its TLS listener. Its window is mosquitto's. */
 function akasa(name: string, line = "", tlsKeys = ""): Peer {
@@ -217,7 +218,7 @@ export function findPeer(name: string): Peer | undefined {
   const [, own = name, folder] = /^(akasa[^@]*)@(.+)$/.exec(name) ?? [];
   const peer = peers.get(own);
   if (peer === undefined || folder === undefined) return peer;
-  const command = peer.command.map((word) => (word === mainFile ? join(folder, word) : word));
+  const command = peer.command.map((word) => (word === mainFile ? cliFile(folder, "main.ts") : word));
   return { ...peer, name, command, version: () => packageVersion(resolve(folder, "package.json")), variant: true };
 }
 
@@ -229,7 +230,10 @@ export function preloading(peer: Peer, file: string, flags: readonly string[] = 
 
 /** Makes a checkout of Akasa run its build, if the build is current. Other brokers are returned unchanged. */
 export function asBuilt(peer: Peer): Peer {
-  return { ...peer, command: peer.command.map((word) => word.replace(mainFile, "bin/akasa.js")) };
+  return {
+    ...peer,
+    command: peer.command.map((word) => word.replace(/src\/(?:admin\/)?cli\/main\.ts$/, "bin/akasa.js")),
+  };
 }
 
 /** Akasa as users start it, for measuring startup: the build from `npm ci`, with a warm compile cache. */

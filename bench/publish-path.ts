@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { checkoutFile } from "../scripts/compatibility/source-layout.ts";
 import { median } from "./median.ts";
 import { nodeOptions } from "./peers.ts";
 
@@ -19,7 +20,7 @@ const tenantRatioMax = 1.15;
 
 /** One run of a checkout. */
 function run(folder: string, flags: readonly string[]): Readonly<Record<string, number>> {
-  const script = join(folder, "src/shard/fuzz/publish-time.ts");
+  const script = checkoutFile(folder, "test/fixtures/shard/publish-time.ts", "src/shard/fuzz/publish-time.ts");
   // Otherwise the first rounds would depend on when the compiler thread is scheduled.
   const options = [...nodeOptions, "--no-concurrent-recompilation"];
   const output = execFileSync(process.execPath, [...options, script, ...flags], { cwd: folder, encoding: "utf8" });

@@ -1,4 +1,4 @@
-import type { HookRunner, Hooks } from "../src/hooks/mod.ts";
+import type { HookRunner, Hooks } from "../src/mqtt/hooks/mod.ts";
 
 /** Messages per round. */
 const messagesPerRound = 1000;
@@ -37,7 +37,7 @@ export interface Publishing {
 
 /** Imported at run time, because the module is a test helper of its layer. */
 export async function loadMemoryBroker(): Promise<BrokerClass> {
-  const path = `${import.meta.dirname}/../src/shard/fuzz/memory-broker.ts`;
+  const path = `${import.meta.dirname}/../test/fixtures/shard/memory-broker.ts`;
   return ((await import(path)) as { readonly MemoryBroker: BrokerClass }).MemoryBroker;
 }
 

@@ -1,6 +1,6 @@
 import { parseArgs } from "node:util";
-import type { TopicFilter } from "../src/protocol/mod.ts";
-import { Router, type Subscriber } from "../src/router/mod.ts";
+import type { TopicFilter } from "../src/foundation/protocol/mod.ts";
+import { Router, type Subscriber } from "../src/mqtt/router/mod.ts";
 
 const usage = `node bench/routes.ts [--subscriptions N]
 

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 
-import { silentLogger, systemClock } from "../src/base/mod.ts";
-import { LiveGuest } from "../src/rules/mod.ts";
-import { rule, type RuleOptions } from "../src/builtins/mod.ts";
+import { silentLogger, systemClock } from "../src/foundation/base/mod.ts";
+import { LiveGuest } from "../src/processing/rules/mod.ts";
+import { rule, type RuleOptions } from "../src/processing/builtins/mod.ts";
 import { loadMemoryBroker, measure, type Variant, variant } from "./publish-rounds.ts";
 
 const usage = `node bench/rules.ts [--rounds N]

@@ -34,11 +34,11 @@ nodeModule.enableCompileCache();
 const cache = nodeModule.getCompileCacheDir();
 if (cache !== undefined) process.env.NODE_COMPILE_CACHE ??= dirname(cache);
 const source = join(import.meta.dirname, "../src");
-const built = new URL("../dist/cli/main.js", import.meta.url);
+const built = new URL("../dist/admin/cli/main.js", import.meta.url);
 // The build writes this file last and sets its mtime to the time at which the build started.
 const stamp = new URL("../dist/built.txt", import.meta.url);
 const isBuilt = !existsSync(source) || (existsSync(stamp) && !hasNewer(source, statSync(stamp).mtimeMs));
-await import((isBuilt ? built : pathToFileURL(join(source, "cli/main.ts"))).href);
+await import((isBuilt ? built : pathToFileURL(join(source, "admin/cli/main.ts"))).href);
 
 /**
  * Returns true if anything in the directory changed after the given time. Checks ctime too, because a copy may keep the

@@ -1,5 +1,5 @@
 import { crc32, deflateSync } from "node:zlib";
-import { SeededRandom } from "../src/base/mod.ts";
+import { SeededRandom } from "../src/foundation/base/mod.ts";
 
 const [width, height] = [320, 180];
 

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { generateUsers } from "../src/auth/mod.ts";
-import { makeApiKey, type Role, roles } from "../src/http/mod.ts";
+import { generateUsers } from "../src/security/authentication/mod.ts";
+import { makeApiKey, type Role, roles } from "../src/admin/http/mod.ts";
 import { scene, type UserName, userNames } from "./scene.ts";
 
 /** The configuration file of a demo, and the credentials that were generated for it. */

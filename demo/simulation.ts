@@ -1,6 +1,6 @@
 import { createConnection, createServer } from "node:net";
 import { type IClientOptions, type IClientPublishOptions, MqttClient } from "mqtt";
-import { SeededRandom } from "../src/base/mod.ts";
+import { SeededRandom } from "../src/foundation/base/mod.ts";
 import type { UserName } from "./scene.ts";
 
 /** Options of MQTT.js, and the loopback address from which the client connects. */

@@ -7,10 +7,10 @@ const root = join(import.meta.dirname, "..");
 const output = join(root, "dist/dashboard");
 /** Holds the fingerprint of the sources of the last build. It is outside the folder that the broker serves. */
 const stamp = join(root, "node_modules/.cache/dashboard-build.txt");
-/** The dashboard may also import src/base. */
+/** The dashboard may also import src/foundation/base. */
 const inputs = [
   "dashboard/**/*.{ts,tsx,css,html,svg}",
-  "src/base/*.ts",
+  "src/foundation/base/*.ts",
   "package-lock.json",
   "scripts/build-dashboard.ts",
 ];

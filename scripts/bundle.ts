@@ -7,7 +7,7 @@ const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
 
 /** Entry points: files that are run directly or imported as "akasa". All other code goes into a few shared chunks. */
-const entries = { main: "cli/main.js", library: "mod.js" };
+const entries = { main: "admin/cli/main.js", library: "mod.js" };
 
 /** Worker thread entry points, by name. Callers locate them with new URL(`./NAME-thread.${...}`). */
 function threadPrograms(): [name: string, file: string][] {
@@ -45,15 +45,15 @@ export async function bundle(): Promise<void> {
           // Vite's default turns every top-level `const` into a `var`, which V8 cannot fold.
           topLevelVar: false,
           // Added to every file, because a user's bundler may reorder the files.
-          banner: 'import "../unbundled.js";',
+          banner: 'import "../../unbundled.js";',
         },
       },
     },
   });
   const kept = ["required-node.js", "unbundled.js", "dashboard/**", ".bundle/**"];
   for (const file of globSync("**/*.js", { cwd: dist, exclude: kept })) rmSync(join(dist, file));
-  for (const name of readdirSync(made)) renameSync(join(made, name), join(dist, "cli", name));
+  for (const name of readdirSync(made)) renameSync(join(made, name), join(dist, "admin/cli", name));
   rmSync(made, { recursive: true });
   // Report an unsupported Node.js version before any other code loads.
-  writeFileSync(join(dist, "mod.js"), 'import "./required-node.js";\nexport * from "./cli/library.js";\n');
+  writeFileSync(join(dist, "mod.js"), 'import "./required-node.js";\nexport * from "./admin/cli/library.js";\n');
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { configSchema, keyPaths } from "../src/config/mod.ts";
+import { configSchema, keyPaths } from "../src/foundation/config/mod.ts";
 import { configJsonSchema, configReference, referenceKeys } from "./config-reference.ts";
 
 /** The words of a schema and of those in it; the names of keys, which may be any word, are not among them. */

@@ -11,8 +11,8 @@ import {
   type KeySchemas,
   sentence,
   variableOf,
-} from "../src/config/mod.ts";
-import { isLiveKey } from "../src/shard/mod.ts";
+} from "../src/foundation/config/mod.ts";
+import { isLiveKey } from "../src/server/shard/mod.ts";
 
 /** The reference of all keys, in Markdown. */
 export function configReference(): string {

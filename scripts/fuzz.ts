@@ -24,7 +24,7 @@ const graceSeconds = 240;
 /** The number of inputs with `--fixed`. Targets with expensive inputs get fewer, so that each takes a few seconds. */
 const defaultRuns = 20_000;
 const runsByTarget: Readonly<Record<string, number>> = {
-  "access/patterns": 5000,
+  "authorization/patterns": 5000,
   "codec/any-split": 1000,
   "listener/websocket-split": 1000,
   "router/route-history": 2500,
@@ -38,9 +38,9 @@ const runsByTarget: Readonly<Record<string, number>> = {
 /** Maps target names such as `codec/any-bytes` to paths. The other files in a fuzz folder generate inputs. */
 function findTargets(): Map<string, string> {
   const targets = new Map<string, string>();
-  for (const file of globSync("src/**/fuzz/*.ts", { cwd: root, exclude: ["**/*.test.ts"] }).toSorted()) {
+  for (const file of globSync("test/fuzz/*/*.ts", { cwd: root, exclude: ["**/*.test.ts"] }).toSorted()) {
     if (!/^export (?:async function|function|const) run\b/m.test(readFileSync(join(root, file), "utf8"))) continue;
-    targets.set(file.slice("src/".length, -".ts".length).replace("/fuzz/", "/"), file);
+    targets.set(file.slice("test/fuzz/".length, -".ts".length), file);
   }
   return targets;
 }

@@ -1,4 +1,4 @@
-import { apiReference } from "../src/http/mod.ts";
+import { apiReference } from "../src/admin/http/mod.ts";
 import { apiTypes, type JsonSchema } from "./generate-api-types.ts";
 
 const reference = (await apiReference()) as { components: { schemas: Record<string, JsonSchema> } };
@@ -7,6 +7,6 @@ const reference = (await apiReference()) as { components: { schemas: Record<stri
 export function apiDocs(): Map<string, string> {
   return new Map([
     ["docs/reference/openapi.json", `${JSON.stringify(reference, null, 2)}\n`],
-    ["src/http/api-types.ts", apiTypes(reference.components.schemas)],
+    ["src/admin/http/api-types.ts", apiTypes(reference.components.schemas)],
   ]);
 }

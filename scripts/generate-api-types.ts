@@ -14,7 +14,7 @@ export interface JsonSchema {
   readonly deprecated?: boolean;
 }
 
-/** Returns the source of src/http/api-types.ts. */
+/** Returns the source of src/admin/http/api-types.ts. */
 export function apiTypes(schemas: Readonly<Record<string, JsonSchema>>): string {
   return `${[
     "// Generated from the route schemas by `npm run docs`; do not edit.",

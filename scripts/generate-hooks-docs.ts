@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Declaration, interfacesOf, type Member } from "./read-declarations.ts";
 
-const folder = join(import.meta.dirname, "../src/hooks");
+const folder = join(import.meta.dirname, "../src/mqtt/hooks");
 
 const lifecycle = new Set(["name", "start", "stop", "handOver", "takeOver"]);
 
@@ -13,12 +13,12 @@ export function hooksDocs(): Map<string, string> {
 
 function hooksReference(): string {
   const hooks = read("hooks.ts").find(({ name }) => name === "Hooks");
-  if (hooks === undefined) throw new Error("there is no interface Hooks in src/hooks/hooks.ts");
+  if (hooks === undefined) throw new Error("there is no interface Hooks in src/mqtt/hooks/hooks.ts");
   const points = hooks.members.filter(({ name }) => !lifecycle.has(name));
   const lines = [
     "# Hooks",
     "",
-    "Generated from the types in `src/hooks` by `npm run docs`; do not edit. [The guide](../guide/hooks.md) explains how to write hooks.",
+    "Generated from the types in `src/mqtt/hooks` by `npm run docs`; do not edit. [The guide](../guide/hooks.md) explains how to write hooks.",
     "",
     hooks.doc.text,
     "",

@@ -1,4 +1,4 @@
-import { metricsReference } from "../src/telemetry/mod.ts";
+import { metricsReference } from "../src/admin/telemetry/mod.ts";
 
 /** Returns the generated metrics reference, keyed by repository path. */
 export function metricsDocs(): Map<string, string> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { hookPointNames } from "../src/hooks/mod.ts";
+import { hookPointNames } from "../src/mqtt/hooks/mod.ts";
 import { hooksDocs } from "./generate-hooks-docs.ts";
 import { interfacesOf } from "./read-declarations.ts";
 

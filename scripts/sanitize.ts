@@ -12,11 +12,11 @@ import { testJobs } from "./runner/test-jobs.ts";
 const root = join(import.meta.dirname, "..");
 const folder = join(root, "native/.build/sanitized/");
 const tests = [
-  "src/listener/channel-contract.test.ts",
-  "src/listener/native-tls.test.ts",
-  "src/transport/channel-contract.test.ts",
-  "src/transport/listening-socket.test.ts",
-  "src/transport/native-transport.test.ts",
+  "src/network/listener/channel-contract.test.ts",
+  "src/network/listener/native-tls.test.ts",
+  "src/network/transport/channel-contract.test.ts",
+  "src/network/transport/listening-socket.test.ts",
+  "src/network/transport/native-transport.test.ts",
 ];
 
 /** The sanitizer runtime to preload, or undefined if the compiler has none. */

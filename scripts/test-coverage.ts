@@ -52,7 +52,7 @@ function filesIn(source: string): string[] {
 async function main(): Promise<boolean> {
   const { values, positionals } = parseArgs({ allowPositionals: true, options: { help: { type: "boolean" } } });
   const found = positionals.filter((name) => !isTest(name)).flatMap(filesIn);
-  const sources = found.filter((file) => !isTest(file) && !file.includes("/fuzz/"));
+  const sources = found.filter((file) => !isTest(file));
   const named = positionals.filter(isTest).flatMap((name) => (isTestGroup(name) ? testFilesOf(name) : [name]));
   const files = (named.length > 0 ? named : found.filter(isTest)).map((file) => resolve(root, file));
   if (values.help === true || sources.length === 0 || files.length === 0) {

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { cliFile } from "./compatibility/source-layout.ts";
 import { SkipTest } from "../test/kit/skip-test.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
 import { buildDashboard } from "./build-dashboard.ts";
@@ -149,7 +150,7 @@ async function runOnNodes(count: number, jobs: readonly Job[], report: Report, r
   const folder = temporaryFolder("nodes");
   try {
     using old = release === undefined ? null : checkOut(release);
-    const upgrade = old && { startSeconds: 180, firstStart: () => ({ main: join(old.path, "src/cli/main.ts") }) };
+    const upgrade = old && { startSeconds: 180, firstStart: () => ({ main: cliFile(old.path, "main.ts") }) };
     const options = { folder, logs: join(folder, "logs"), leaseSeconds: 10, ...upgrade };
     await using cluster = await ClusterMachines.start(await loopbackMachines(count), options);
     process.env["TEST_NODES"] = cluster.site.machines.map(({ mqtt }) => mqtt).join(",");

@@ -1,7 +1,7 @@
 // Exported names of earlier releases. docs/reference/topics/upgrading.md lists their replacements.
-import { AkasaError, type AkasaErrorCode } from "./base/mod.ts";
-import type { EmbeddedStats, FlowStatus } from "./broker/mod.ts";
-import type { OperationArgs, OperationName } from "./operations/mod.ts";
+import { AkasaError, type AkasaErrorCode } from "./foundation/base/mod.ts";
+import type { EmbeddedStats, FlowStatus } from "./server/broker/mod.ts";
+import type { OperationArgs, OperationName } from "./server/operations/mod.ts";
 
 /** @deprecated Use `AkasaError`, which is the same class. */
 export const WorldError: typeof AkasaError = AkasaError;

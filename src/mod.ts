@@ -34,7 +34,7 @@ export {
   type Timer,
   AkasaError,
   type AkasaErrorCode,
-} from "./base/mod.ts";
+} from "./foundation/base/mod.ts";
 export {
   type Broker,
   // The embedding API's statistics include deprecated aliases.
@@ -54,8 +54,8 @@ export {
   type UpgradeServer,
   type WebSocketAttachment,
   type WebSocketSettings,
-} from "./broker/mod.ts";
-export type { FlowMessage, FlowModule, FlowOutput } from "./flow/mod.ts";
+} from "./server/broker/mod.ts";
+export type { FlowMessage, FlowModule, FlowOutput } from "./processing/flow/mod.ts";
 export {
   accept,
   type Accepted,
@@ -101,7 +101,7 @@ export {
   type Unsubscribed,
   type UnsubscribeRequest,
   type WillPublished,
-} from "./hooks/mod.ts";
+} from "./mqtt/hooks/mod.ts";
 export {
   auditLog,
   type AuditLogOptions,
@@ -123,7 +123,7 @@ export {
   topicRewrite,
   type TopicRewriteOptions,
   type TopicSchema,
-} from "./builtins/mod.ts";
+} from "./processing/builtins/mod.ts";
 export type {
   CallOperation,
   OperationName,
@@ -132,8 +132,14 @@ export type {
   StreamFailure,
   StreamReport,
   WorkQueueReport,
-} from "./operations/mod.ts";
-export { type ProtocolVersion, type Properties, type Qos, ReasonCode, type SubscribeEntry } from "./protocol/mod.ts";
+} from "./server/operations/mod.ts";
+export {
+  type ProtocolVersion,
+  type Properties,
+  type Qos,
+  ReasonCode,
+  type SubscribeEntry,
+} from "./foundation/protocol/mod.ts";
 export {
   type ChangedConfig,
   type Config,
@@ -145,7 +151,7 @@ export {
   type HookReference,
   loadConfig,
   type LoadedConfig,
-} from "./config/mod.ts";
+} from "./foundation/config/mod.ts";
 export {
   definePlugin,
   defineSink,
@@ -166,7 +172,7 @@ export {
   type SinkRow,
   type SinkServer,
   testSink,
-} from "./plugins/mod.ts";
-export { SetupError } from "./outbound/mod.ts";
-export { type Job, workQueue, type WorkQueueOptions } from "./worker/mod.ts";
+} from "./server/plugins/mod.ts";
+export { SetupError } from "./foundation/outbound/mod.ts";
+export { type Job, workQueue, type WorkQueueOptions } from "./processing/queue-worker/mod.ts";
 export { type BrokerReading, type FlowReading, type WordsOf, WorldError, type WorldErrorCode } from "./deprecated.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
-import { readFlowFolder } from "../src/flow/mod.ts";
+import { readFlowFolder } from "../src/processing/flow/mod.ts";
 import { manualText } from "./kit/manual.ts";
 import { temporaryFolder } from "./kit/temporary-folder.ts";
 import { type CodeBlock, codeBlocksOf } from "./tidy/markdown.ts";

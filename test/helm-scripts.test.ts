@@ -5,7 +5,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Pod, Rollout } from "../packaging/helm/akasa/files/rollout.ts";
-import { makeApiKey, readApiKeys } from "../src/http/mod.ts";
+import { makeApiKey, readApiKeys } from "../src/admin/http/mod.ts";
 import { temporaryFolder } from "./kit/mod.ts";
 
 type Described = Pod["state"] | `${Pod["state"]} ${Pod["revision"]}`;

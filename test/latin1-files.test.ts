@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { parseRules } from "../src/access/mod.ts";
-import { insertScramUser, insertUser, readScramFile, removeUser } from "../src/auth/mod.ts";
-import { type Logger, silentLogger } from "../src/base/mod.ts";
+import { parseRules } from "../src/security/authorization/mod.ts";
+import { insertScramUser, insertUser, readScramFile, removeUser } from "../src/security/authentication/mod.ts";
+import { type Logger, silentLogger } from "../src/foundation/base/mod.ts";
 import { type ConfigSettings, createBroker, createConfig } from "../src/mod.ts";
-import { problemsInFiles } from "../src/shard/mod.ts";
+import { problemsInFiles } from "../src/server/shard/mod.ts";
 import { RawClient, type Target, temporaryFolder } from "./kit/mod.ts";
 
 const folder = temporaryFolder("latin1-files");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { parseEnv } from "node:util";
 import { parse } from "yaml";
-import { type Config, loadConfig } from "../src/config/mod.ts";
+import { type Config, loadConfig } from "../src/foundation/config/mod.ts";
 import { temporaryFolder } from "./kit/temporary-folder.ts";
 
 const packaging = join(import.meta.dirname, "../packaging");

@@ -4,20 +4,20 @@ import { createReadStream, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { SignJWT } from "jose";
-import { readRuleFile } from "../src/access/mod.ts";
-import { exportText, importLines } from "../src/archive/mod.ts";
+import { readRuleFile } from "../src/security/authorization/mod.ts";
+import { exportText, importLines } from "../src/storage/archive/mod.ts";
 import {
   AuthenticationCounters,
   countUsers,
   openJwtAuthenticator,
   readScramFile,
   type TokenKeySource,
-} from "../src/auth/mod.ts";
-import { ManualClock, readPemFile, silentLogger } from "../src/base/mod.ts";
-import { loadConfig } from "../src/config/mod.ts";
-import { readFlowFolder } from "../src/flow/mod.ts";
-import { payloadSchema } from "../src/builtins/mod.ts";
-import { readApiKeys } from "../src/http/mod.ts";
+} from "../src/security/authentication/mod.ts";
+import { ManualClock, readPemFile, silentLogger } from "../src/foundation/base/mod.ts";
+import { loadConfig } from "../src/foundation/config/mod.ts";
+import { readFlowFolder } from "../src/processing/flow/mod.ts";
+import { payloadSchema } from "../src/processing/builtins/mod.ts";
+import { readApiKeys } from "../src/admin/http/mod.ts";
 import { temporaryFolder } from "./kit/mod.ts";
 
 const folder = temporaryFolder("saved-files");

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { archiveVersion, lineSchemas } from "../src/archive/mod.ts";
-import { queueKinds } from "../src/session/mod.ts";
-import { EventType, formatVersion, KeySpace, recordKinds, TimeKey } from "../src/store/mod.ts";
+import { archiveVersion, lineSchemas } from "../src/storage/archive/mod.ts";
+import { queueKinds } from "../src/mqtt/session/mod.ts";
+import { EventType, formatVersion, KeySpace, recordKinds, TimeKey } from "../src/storage/store/mod.ts";
 import { codeLines, isTestCode, sourceFiles } from "./tidy/source-tree.ts";
 
 const product = sourceFiles().filter((file) => !isTestCode(file.path));
@@ -38,7 +38,7 @@ function termsOf(schema: unknown): string[] {
 
 /** A session with a reserved identifier, such as a group's backlog, has a meaning that its layout does not show. */
 const sessionKinds = {
-  "reserved prefix": namesIn(/^src\/(?:session|store)\//, /["`](\$[a-z-]+)\//g),
+  "reserved prefix": namesIn(/^src\/(?:mqtt\/session|storage\/store)\//, /["`](\$[a-z-]+)\//g),
   "backlog queue": queueKinds,
 };
 
@@ -66,7 +66,7 @@ it("the store gains no kind of data without a new storage format", () => {
     "forwarded kind": tableNamed("ForwardedKind"),
     "message bit": tableNamed("MessageBit"),
     "queued bit": tableNamed("QueuedBit"),
-    "stream command": namesIn(/^src\/store\/streams\/stream-command\.ts$/, /kind: "([^;]+)";/g),
+    "stream command": namesIn(/^src\/storage\/store\/streams\/stream-command\.ts$/, /kind: "([^;]+)";/g),
     ...sessionKinds,
   });
 });

@@ -3,7 +3,7 @@ import { basename, dirname } from "node:path/posix";
 import { describe, it } from "node:test";
 import { testFilesOf, testGroups, isTestGroup } from "../scripts/test-groups.ts";
 import { importCycles } from "./tidy/cycles.ts";
-import { breachOf, readLayers } from "./tidy/layers.ts";
+import { breachOf, layerOf, leadsUp, readGroups, readLayers } from "./tidy/layers.ts";
 import { codeLines, importsOf, isTestCode, type SourceFile, sourceFiles } from "./tidy/source-tree.ts";
 
 const files = sourceFiles();
@@ -51,6 +51,8 @@ function assertOnlyIn(allowed: Readonly<Record<string, string>>, found: readonly
 
 describe("layers", () => {
   const layers = readLayers(textOf("ARCHITECTURE.md"));
+  const groups = readGroups(textOf("ARCHITECTURE.md"));
+  const folders = [...groups].flatMap(([group, members]) => members.map((layer) => `src/${group}/${layer}`));
 
   it("import only what ARCHITECTURE.md lets them, and only through mod.ts", () => {
     assert.deepEqual(
@@ -59,37 +61,44 @@ describe("layers", () => {
     );
   });
 
-  it("are the folders of src/, all of them in ARCHITECTURE.md", () => {
-    const folders = new Set(
-      product.filter(({ path }) => path.split("/").length > 2).map(({ path }) => path.split("/")[1]),
-    );
+  it("import nothing from a higher group", () => {
+    // The previous test limits the imports between layers to these pairs.
+    const pairs = [...layers].flatMap(([from, allowed]) => allowed.map((to) => ({ from, to })));
     assert.deepEqual(
-      [...layers.keys()].filter((layer) => !folders.has(layer)),
+      pairs.filter(({ from, to }) => leadsUp(from, to, groups)),
       [],
-      "listed, but not there",
     );
+  });
+
+  it("are the folders of the groups in src/, all of them in ARCHITECTURE.md", () => {
+    const found = code.flatMap(({ path }) => /^src\/[^/]+\/[^/]+/.exec(path) ?? []);
+    assert.deepEqual([...new Set(found)].toSorted(), folders.toSorted());
+    assert.deepEqual([...layers.keys()].toSorted(), [...groups.values()].flat().toSorted());
+  });
+
+  it("give their names to the folders of contract suites, fixtures and fuzzers", () => {
+    const support = code.map(({ path }) => path).filter((path) => /^test\/(?:contract|fixtures|fuzz)\//.test(path));
     assert.deepEqual(
-      [...folders].filter((folder) => !layers.has(folder ?? "")),
+      support.filter((path) => !layers.has(layerOf(path) ?? "")),
       [],
-      "there, but not listed",
     );
   });
 
   it("load the language of rules and flows only if there are some", () => {
-    const loaded = new Set(["src/cli/program.ts", "src/broker/mod.ts"]);
+    const loaded = new Set(["src/admin/cli/program.ts", "src/server/broker/mod.ts"]);
     // A set goes on to what is added meanwhile.
     for (const path of loaded) {
       for (const { from, to, typesOnly, isLate } of imports) if (from === path && !typesOnly && !isLate) loaded.add(to);
     }
-    assert.equal(loaded.has("src/hooks/mod.ts"), true);
-    assert.equal(loaded.has("src/rules/mod.ts"), false);
+    assert.equal(loaded.has("src/mqtt/hooks/mod.ts"), true);
+    assert.equal(loaded.has("src/processing/rules/mod.ts"), false);
   });
 
   it("begin in a mod.ts that says what the layer is for", () => {
-    for (const { path, text } of code.filter((file) => /^src\/(?:[^/]+\/)?mod\.ts$/.test(file.path))) {
+    for (const { path, text } of code.filter((file) => /^src\/(?:[^/]+\/[^/]+\/)?mod\.ts$/.test(file.path))) {
       assert.ok(text.startsWith("/**"), `${path} does not begin with a comment`);
     }
-    for (const layer of layers.keys()) textOf(`src/${layer}/mod.ts`);
+    for (const folder of folders) textOf(`${folder}/mod.ts`);
   });
 
   it("are not imported in a circle, nor are the files in them (types apart)", () => {
@@ -186,15 +195,15 @@ describe("code", () => {
     assert.deepEqual(linesWith(/\bsetFlagsFromString\b/, [...product, ...launcher]), []);
   });
 
-  it("of the product takes time and chance from src/base only", () => {
+  it("of the product takes time and chance from src/foundation/base only", () => {
     const clock = /\bDate\.now\b|\bnew Date\(\)|\bperformance\.now\b|\bMath\.random\b/;
     // A socket has time limits of its own.
     const timers = /(?<!socket\.)\b(?:setTimeout|setInterval)\b|\b(?:setImmediate|queueMicrotask)\(|"node:timers/;
     const globals = new RegExp(`${clock.source}|${timers.source}`);
     assertOnlyIn(
       {
-        "src/base/clock.ts": "the one place where the machine's clock is asked",
-        "src/base/real-timers.ts": "the timers behind that clock",
+        "src/foundation/base/clock.ts": "the one place where the machine's clock is asked",
+        "src/foundation/base/real-timers.ts": "the timers behind that clock",
       },
       linesWith(globals, product),
     );
@@ -202,7 +211,7 @@ describe("code", () => {
 
   it("of the product does not print, but through the log and in the command", () => {
     assert.deepEqual(linesWith(/\bconsole\./, product), []);
-    const layers = product.filter(({ path }) => !/^src\/(?:cli|daemon)\//.test(path));
+    const layers = product.filter(({ path }) => !/^src\/admin\/(?:cli|daemon)\//.test(path));
     assert.deepEqual(linesWith(/\bprocess\.(?:stdout|stderr|exit)\b/, layers), []);
   });
 
@@ -211,8 +220,8 @@ describe("code", () => {
     const sleeps = /\b(?:setTimeout|setInterval)\b|\bAtomics\.wait\b/;
     assertOnlyIn(
       {
-        "src/telemetry/gc-observer.test.ts": "makes garbage until some of it was collected",
-        "src/base/clock.test.ts": "a timer that keeps the process alive, to show that the clock's does not",
+        "src/admin/telemetry/gc-observer.test.ts": "makes garbage until some of it was collected",
+        "src/foundation/base/clock.test.ts": "a timer that keeps the process alive, to show that the clock's does not",
         "test/conformance/v3.1.1/cut-off.ts": "a deadline after which a socket that was not closed has failed the test",
         "test/kit/cluster-machines.ts": "pauses between attempts to connect",
         "test/kit/inbox.ts": "the deadline of every wait for a packet",

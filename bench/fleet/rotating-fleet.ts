@@ -1,6 +1,6 @@
 // Devices that take turns to connect, and that check every message they receive.
 import { randomBytes } from "node:crypto";
-import { SeededRandom } from "../../src/base/mod.ts";
+import { SeededRandom } from "../../src/foundation/base/mod.ts";
 import { connectDevice, FleetClient, inParallel, publishPacket, subscribeTo } from "./fleet-client.ts";
 
 /** Devices that are in the middle of connecting or disconnecting. */

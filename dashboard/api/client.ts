@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 
 import { signal } from "@preact/signals";
 
@@ -105,7 +105,7 @@ export async function call<Result>(
   throw failedResponse(response, result);
 }
 
-export { nameInProxiedPath as nameInPath } from "../../src/base/path-name.ts";
+export { nameInProxiedPath as nameInPath } from "../../src/foundation/base/path-name.ts";
 
 /** Replaces a file. */
 export async function putFile(path: string, body: string | Blob): Promise<void> {

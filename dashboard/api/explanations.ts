@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 import { language } from "../ui/i18n.ts";
 
 /** Translations, keyed by the broker's codes. */

@@ -1,5 +1,5 @@
 import { useEffect } from "preact/hooks";
-import type { ApiSchemas } from "../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 import { type Failure, useRequest } from "./request.ts";
 import { call } from "./client.ts";
 

@@ -1,6 +1,6 @@
 import { effect } from "@preact/signals";
 import { Building2 } from "lucide-preact";
-import type { ApiSchemas } from "../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 import { account, call, type Page, selectedTenant } from "../api/client.ts";
 import { usePoll } from "../api/poll.ts";
 import { Badge } from "../ui/badge.tsx";

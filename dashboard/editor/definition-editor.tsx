@@ -2,7 +2,7 @@
 import { Check, Settings } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 import { ApiError, call, putFile } from "../api/client.ts";
 import { usePoll } from "../api/poll.ts";
 import { type Failure, failureOf } from "../api/request.ts";

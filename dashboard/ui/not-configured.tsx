@@ -1,5 +1,5 @@
 import { FileCog } from "lucide-preact";
-import type { ApiSchemas } from "../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 import { call } from "../api/client.ts";
 import { usePoll } from "../api/poll.ts";
 import { Card } from "./card.tsx";

@@ -1,4 +1,4 @@
-// The addon's entry point and the JavaScript class `Transport`. Its types are in src/transport/native-addon.ts.
+// The addon's entry point and the JavaScript class `Transport`. Its types are in src/network/transport/native-addon.ts.
 
 #include <cerrno>
 #include <cstring>

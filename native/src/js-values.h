@@ -1,5 +1,5 @@
 // Conversions from and to JavaScript values. A value of the wrong type reads as zero or empty, which is acceptable
-// because all calls are typed in src/transport/native-addon.ts.
+// because all calls are typed in src/network/transport/native-addon.ts.
 #pragma once
 
 #include <cstddef>

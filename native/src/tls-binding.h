@@ -1,4 +1,4 @@
-// The JavaScript class `TlsServer`. Its types are in src/transport/native-addon.ts.
+// The JavaScript class `TlsServer`. Its types are in src/network/transport/native-addon.ts.
 #pragma once
 
 #include <node_api.h>

@@ -1,8 +1,8 @@
 // Code shared by both backends: the connection table, events for JavaScript, output queues and graceful close.
 //
-// JavaScript and the addon communicate through shared arrays (see NativeOptions in src/transport/native-addon.ts), so a
-// wake-up costs one call in each direction, however many events it has. The addon knows nothing about MQTT and has no
-// global state: each thread has its own transports.
+// JavaScript and the addon communicate through shared arrays (see NativeOptions in
+// src/network/transport/native-addon.ts), so a wake-up costs one call in each direction, however many events it has.
+// The addon knows nothing about MQTT and has no global state: each thread has its own transports.
 #pragma once
 
 #include <cstddef>

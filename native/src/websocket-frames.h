@@ -1,5 +1,5 @@
 // Unmasks client WebSocket frames (RFC 6455 section 5.3). This is the fast path for the common case;
-// src/listener/frame-reader.ts implements the rest of the protocol.
+// src/network/listener/frame-reader.ts implements the rest of the protocol.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@ struct Frames {
 // `payloadMax` or incomplete.
 void readFrames(uint8_t* bytes, Frames* frames, size_t payloadMax);
 
-// Exports both functions, as FrameCalls in src/transport/native-addon.ts.
+// Exports both functions, as FrameCalls in src/network/transport/native-addon.ts.
 void exportFrames(napi_env env, napi_value exports);
 
 }  // namespace akasa

@@ -1,8 +1,8 @@
 // Prints the commands and flags of the source tree in the working directory, as JSON. Runs in its own process, because
 // it intercepts Commander to get the program without running it.
-import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Command } from "commander";
+import { cliFile } from "./source-layout.ts";
 import type { SurfaceItem } from "./surface.ts";
 
 function* commandSurface(command: Command, parent: string): Generator<[string, SurfaceItem]> {
@@ -40,6 +40,6 @@ Command.prototype.parseAsync = function (this: Command): Promise<Command> {
   process.stdout.write(JSON.stringify([...commandSurface(this, "command")]));
   return Promise.resolve(this);
 };
-const program = pathToFileURL(join(process.cwd(), "src/cli/program.ts")).href;
+const program = pathToFileURL(cliFile(process.cwd(), "program.ts")).href;
 const { run } = (await import(program)) as { run: (args: string[]) => Promise<number> };
 process.exitCode = await run([]);

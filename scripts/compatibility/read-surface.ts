@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { cliFile } from "./source-layout.ts";
 import { type Schema, schemaSurface } from "./schema-surface.ts";
 import type { Surface, SurfaceItem } from "./surface.ts";
 
@@ -58,7 +59,7 @@ async function servedRoutes(tree: string, config: Schema): Promise<string[]> {
   writeFileSync(join(folder.path, "keys"), "");
   writeFileSync(join(folder.path, "akasa.yaml"), JSON.stringify({ durability: "memory", listeners }));
   const preload = pathToFileURL(join(import.meta.dirname, "print-routes.ts")).href;
-  const args = ["--import", preload, join(tree, "src/cli/main.ts"), "start", "--config", "akasa.yaml"];
+  const args = ["--import", preload, cliFile(tree, "main.ts"), "start", "--config", "akasa.yaml"];
   const child = spawn(process.execPath, args, {
     cwd: folder.path,
     env: {},

@@ -3,7 +3,7 @@
 // Existing recordings are kept. Delete a file to record it again.
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { cliFile } from "./source-layout.ts";
 import { temporaryFolder } from "../../test/kit/mod.ts";
 import { featuresOf } from "../../test/system/released-data/features.ts";
 import { archiveOf, isRelease, type Recording, recordings } from "../../test/system/released-data/recordings.ts";
@@ -14,7 +14,7 @@ const [release = ""] = process.argv.slice(2);
 if (!isRelease(release)) throw new Error("usage: record-data.ts COMMIT; first add COMMIT to `releases`");
 
 using source = checkOut(release);
-const main = join(source.path, "src/cli/main.ts");
+const main = cliFile(source.path, "main.ts");
 const features = featuresOf(release);
 
 async function record(recording: Recording): Promise<void> {

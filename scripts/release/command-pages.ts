@@ -8,7 +8,7 @@ export interface Help {
 }
 
 /** The CLI entry point in a clone. The compiled release prints the same help, but starts faster. */
-const source = join(root, "src/cli/main.ts");
+const source = join(root, "src/admin/cli/main.ts");
 
 /** Collects the help texts in a child process. */
 export function readHelp(): Help {

@@ -56,7 +56,7 @@ function fillTree(tree: string, source: string, node: NodeRuntime): void {
   // Keep this outside the documentation directory, which container images exclude.
   put("usr/lib/akasa/node-license.gz", packed(readFileSync(node.license)));
   put("usr/share/doc/akasa/changelog.gz", packed(changelog()));
-  const program = join(source, "dist/cli/main.js");
+  const program = join(source, "dist/admin/cli/main.js");
   put("usr/share/man/man1/akasa.1.gz", packed(manualPage(readHelp())));
   put("usr/share/bash-completion/completions/akasa", completion("bash", program));
   put("usr/share/zsh/vendor-completions/_akasa", completion("zsh", program));

@@ -1,4 +1,4 @@
-import { run } from "../../src/cli/mod.ts";
+import { run } from "../../src/admin/cli/mod.ts";
 import type { Help } from "./command-pages.ts";
 
 // Prints the help of `akasa` and of every command as JSON. Starting one process per command would take a minute.

@@ -103,8 +103,8 @@ async function variantJobs({ report, namePattern }: PartContext): Promise<Job[]>
 
 /** The transports that work on this machine, except the default transport. */
 async function otherTransports(report: Report): Promise<string[]> {
-  const { silentLogger } = await import("../../src/base/mod.ts");
-  const { chooseTransport } = await import("../../src/transport/mod.ts");
+  const { silentLogger } = await import("../../src/foundation/base/mod.ts");
+  const { chooseTransport } = await import("../../src/network/transport/mod.ts");
   const [usual, ...choices] = (["auto", "io_uring", "epoll", "node"] as const).map((wanted) => {
     const choice = chooseTransport({ wanted, connectionsMax: 1, gatherMicroseconds: 0, logger: silentLogger });
     choice.transport.close();

@@ -1,8 +1,8 @@
 // A history is a broker configuration and a list of steps. Any subset of the steps is a valid history too: a step that
 // does not apply, such as a PUBLISH of an offline client, does nothing.
 import { inspect } from "node:util";
-import type { Setup } from "../../src/shard/fuzz/simulated-broker.ts";
-import type { StoreState } from "../../src/store/fuzz/memory-database.ts";
+import type { Setup } from "../fixtures/shard/simulated-broker.ts";
+import type { StoreState } from "../fixtures/store/memory-database.ts";
 
 export type { Setup, StoreState };
 

@@ -1,7 +1,7 @@
 // Each seed enables a random subset of the features (swarm testing). With all features in every history, frequent
 // events such as takeovers would keep rare states such as a long backlog from arising.
-import { SeededRandom } from "../../src/base/mod.ts";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import { SeededRandom } from "../../src/foundation/base/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { type Content, groups, type History, legacyClient, longSeconds, type Step } from "./history.ts";
 
 /** The percentage of histories with each feature. */

@@ -1,9 +1,9 @@
 // Runs a history against Akasa. At the end, all clients return and empty their queues, so that no message is "still
 // queued", and a new client on each shard reads the retained messages.
 import { type ConnectStep, type History, longSeconds, type Setup, type Step, type StoreState } from "./history.ts";
-import { MemoryDatabase } from "../../src/store/fuzz/memory-database.ts";
+import { MemoryDatabase } from "../fixtures/store/memory-database.ts";
 import { ScriptedClient } from "./scripted-client.ts";
-import { SimulatedBroker } from "../../src/shard/fuzz/simulated-broker.ts";
+import { SimulatedBroker } from "../fixtures/shard/simulated-broker.ts";
 import { Trace } from "./trace.ts";
 
 /** Longer than the broker delays any commit or confirmation. */

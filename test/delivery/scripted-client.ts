@@ -1,5 +1,5 @@
 // A correct MQTT client that performs the steps of a history, and records all packets in the trace.
-import type { MemoryPeer } from "../../src/transport/mod.ts";
+import type { MemoryPeer } from "../../src/network/transport/mod.ts";
 import { PacketReader } from "../kit/packet-reader.ts";
 import * as packets from "../kit/packet-writer.ts";
 import { prop, type Property } from "../kit/property-table.ts";

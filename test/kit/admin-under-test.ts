@@ -1,10 +1,17 @@
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
-import { type Admin, startAdmin } from "../../src/http/mod.ts";
-import { type Clock, LogFeed, type Logger, ManualClock, silentLogger, systemClock } from "../../src/base/mod.ts";
-import { type Broker, startBroker } from "../../src/broker/mod.ts";
-import { ConfigReload, readConfigOf } from "../../src/daemon/mod.ts";
-import { createConfig } from "../../src/config/mod.ts";
+import { type Admin, startAdmin } from "../../src/admin/http/mod.ts";
+import {
+  type Clock,
+  LogFeed,
+  type Logger,
+  ManualClock,
+  silentLogger,
+  systemClock,
+} from "../../src/foundation/base/mod.ts";
+import { type Broker, startBroker } from "../../src/server/broker/mod.ts";
+import { ConfigReload, readConfigOf } from "../../src/admin/daemon/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
 import { useBuiltThreads } from "./built-threads.ts";
 import { dataFolderFor } from "./data-folder.ts";
 import { type Family, parsePrometheus, series } from "./prometheus-text.ts";

@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeApiKey, type Role } from "../../src/http/mod.ts";
+import { makeApiKey, type Role } from "../../src/admin/http/mod.ts";
 import { startTestAdmin, type TestAdmin, type TestAdminOptions } from "./admin-under-test.ts";
 import type { ConfigOverrides } from "./start-akasa.ts";
 import { temporaryFolder } from "./temporary-folder.ts";

@@ -9,7 +9,7 @@ const root = new URL("../../", import.meta.url);
 /** The built version of a thread program in src/; see scripts/bundle.ts. Returns other programs unchanged. */
 function builtProgram(program: string | URL): string | URL {
   if (typeof program === "string" || !program.href.startsWith(`${root.href}src/`)) return program;
-  const built = new URL(`dist/cli/${basename(program.pathname, ".ts")}.js`, root);
+  const built = new URL(`dist/admin/cli/${basename(program.pathname, ".ts")}.js`, root);
   return program.pathname.endsWith("-thread.ts") && existsSync(built) ? built : program;
 }
 

@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { akasaMain, sourceMain } from "./akasa-main.ts";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { askEtcd, etcdArguments, etcdOf, needEtcd } from "./etcd.ts";
 import { freePort, freePortRow } from "./free-ports.ts";
 import type { Release } from "./next-release.ts";

@@ -5,7 +5,7 @@ import { temporaryFolder } from "./temporary-folder.ts";
 /** Creates the recorded data directory of an earlier storage format. */
 export function folderOfFormat(format: number): string {
   const folder = temporaryFolder(`restore-format-${format}`);
-  const recorded = readFileSync(new URL(`../../src/archive/format-${format}.ndjson`, import.meta.url), "utf8");
+  const recorded = readFileSync(new URL(`../fixtures/archive/format-${format}.ndjson`, import.meta.url), "utf8");
   for (const line of recorded.trimEnd().split("\n")) {
     const { file, content = "" } = JSON.parse(line) as { file?: string; content?: string };
     if (file === undefined) continue;

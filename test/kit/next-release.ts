@@ -1,6 +1,6 @@
 // The encodings of a pretended next release, which no node of this release can read: every byte of a frame body or a
 // record is inverted, and a marker is added.
-import { type Encodings, encodings, type FrameEncoding, type RecordEncoding } from "../../src/cluster/mod.ts";
+import { type Encodings, encodings, type FrameEncoding, type RecordEncoding } from "../../src/server/cluster/mod.ts";
 
 const marker = 0xa5;
 

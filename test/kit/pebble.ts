@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { sendHttpRequest } from "../../src/runtime/mod.ts";
+import { sendHttpRequest } from "../../src/foundation/async/mod.ts";
 import { freePorts } from "./free-ports.ts";
 import { ServerProcess } from "./server-process.ts";
 import { SkipTest } from "./skip-test.ts";

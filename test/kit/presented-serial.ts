@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect } from "node:tls";
-import { readPemFile } from "../../src/base/mod.ts";
+import { readPemFile } from "../../src/foundation/base/mod.ts";
 
 /** Connects to `host:port` as a node, and returns the serial number of the server's certificate. */
 export async function presentedSerial(

@@ -1,4 +1,4 @@
-import { systemClock } from "../../src/base/mod.ts";
+import { systemClock } from "../../src/foundation/base/mod.ts";
 import type { MachineSite } from "./cluster-machines.ts";
 import { ShapedProxy } from "./shaped-proxy.ts";
 

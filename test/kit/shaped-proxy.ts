@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { type Clock, pause } from "../../src/base/mod.ts";
+import { type Clock, pause } from "../../src/foundation/base/mod.ts";
 
 /** The slice in which connections take turns. */
 const sliceBytes = 16 * 1024;

@@ -1,4 +1,4 @@
-import type { Broker } from "../../src/broker/mod.ts";
+import type { Broker } from "../../src/server/broker/mod.ts";
 
 /** Shards of the brokers under test, each in a thread of its own, as `TEST_SHARDS` asks for; 1 where it does not. */
 export function shardsUnderTest(): number {

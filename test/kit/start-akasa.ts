@@ -1,5 +1,5 @@
-import { ManualClock } from "../../src/base/mod.ts";
-import type { Config, ConfigSettings } from "../../src/config/mod.ts";
+import { ManualClock } from "../../src/foundation/base/mod.ts";
+import type { Config, ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { useBuiltThreads } from "./built-threads.ts";
 import { type DataFolder, dataFolderFor } from "./data-folder.ts";
 import { shardsUnderTest } from "./shards-under-test.ts";
@@ -35,7 +35,7 @@ interface Plan {
  */
 export async function startAkasa(overrides: ConfigOverrides, manualClock: boolean): Promise<Running> {
   // Its modules are loaded only here: against another broker the kit runs without them.
-  const { createConfig } = await import("../../src/config/mod.ts");
+  const { createConfig } = await import("../../src/foundation/config/mod.ts");
   const kind = overrides.listeners === undefined ? chosenListener() : "tcp";
   const folder = dataFolderFor(overrides);
   // Tests count what clients publish, not what the broker tells of itself.
@@ -47,7 +47,7 @@ export async function startAkasa(overrides: ConfigOverrides, manualClock: boolea
 }
 
 async function startThreads({ config, kind, folder, manualClock }: Plan, count: number): Promise<Running> {
-  const { startThreadsOnOwnPorts } = await import("../../src/threads/fuzz/threads-on-own-ports.ts");
+  const { startThreadsOnOwnPorts } = await import("../fixtures/threads/threads-on-own-ports.ts");
   const threads = await startThreadsOnOwnPorts(config, { count, manualClock });
   checkTransport(config, threads.transport);
   let next = 0;
@@ -63,7 +63,7 @@ async function startThreads({ config, kind, folder, manualClock }: Plan, count: 
 }
 
 async function startOne({ config, kind, folder, manualClock }: Plan): Promise<Running> {
-  const { startBroker } = await import("../../src/broker/mod.ts");
+  const { startBroker } = await import("../../src/server/broker/mod.ts");
   const clock = manualClock ? new ManualClock() : null;
   const broker = await startBroker(config, clock === null ? {} : { clock });
   checkTransport(config, broker.transport);

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hashPassword, insertUser } from "../../src/auth/mod.ts";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { hashPassword, insertUser } from "../../src/security/authentication/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import type { ConnectOptions } from "./raw-client.ts";
 import type { ConfigOverrides } from "./start-akasa.ts";
 import { temporaryFolder } from "./temporary-folder.ts";

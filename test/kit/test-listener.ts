@@ -4,7 +4,7 @@ import net from "node:net";
 import type { Duplex } from "node:stream";
 import tls from "node:tls";
 import { createWebSocketStream, WebSocket } from "ws";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { TestAuthority } from "./test-certificates.ts";
 
 /** What a proxy says before a client's first byte: PROXY protocol version 1. */

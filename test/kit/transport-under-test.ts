@@ -1,4 +1,4 @@
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 
 const names = ["io_uring", "epoll", "node"] as const;
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments } from "yaml";
-import { loadConfig } from "../../src/config/mod.ts";
+import { loadConfig } from "../../src/foundation/config/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "../system/scenario.ts";
 import { chartWithInstalled, manifests } from "./helm.ts";

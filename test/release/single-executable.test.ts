@@ -134,7 +134,7 @@ scenario(
     const [content, { ino }] = [readFileSync(page), statSync(old)];
     truncateSync(page);
     utimesSync(old, 0, 0);
-    rmSync(join(folder, "dist/cli"), { recursive: true });
+    rmSync(join(folder, "dist/admin/cli"), { recursive: true });
     await Promise.all([unpack(home), unpack(home), unpack(home)]);
     assert.deepEqual(readFileSync(page), content);
     assert.equal(statSync(old).ino, ino);

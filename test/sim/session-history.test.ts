@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inMemory, onDisk, run } from "../../src/shard/fuzz/session-history.ts";
+import { inMemory, onDisk, run } from "../fuzz/shard/session-history.ts";
 
 // The same in every run, so that a change is refused for what it does. `npm run fuzz` looks for new histories.
 const seed = 20_260_104;

@@ -2,7 +2,7 @@
 // and leaves no session or retained message behind, so that memory and disk use must level off.
 import assert from "node:assert/strict";
 import { connect, type IClientOptions, type MqttClient } from "mqtt";
-import type { Random } from "../../src/base/mod.ts";
+import type { Random } from "../../src/foundation/base/mod.ts";
 import { account, type BrokerProcess, writeAccessRules } from "./deployment.ts";
 import { poll, sleep } from "./wait.ts";
 

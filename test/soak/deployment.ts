@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { loopbackMachines } from "../kit/cluster-machines.ts";
 import { needEtcd } from "../kit/etcd.ts";
 import { freePort } from "../kit/mod.ts";

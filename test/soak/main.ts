@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { reportSkippedRun } from "../../scripts/expected-skips.ts";
-import { type Random, SeededRandom } from "../../src/base/mod.ts";
+import { type Random, SeededRandom } from "../../src/foundation/base/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { activities, type Activity, openClient } from "./activities.ts";
 import { type BrokerProcess, Deployment, type SetupName, setups } from "./deployment.ts";

@@ -1,8 +1,8 @@
-import type { BrokerStats } from "../../src/broker/mod.ts";
+import type { BrokerStats } from "../../src/server/broker/mod.ts";
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { dropReasonNames, Limit } from "../../src/session/mod.ts";
+import { dropReasonNames, Limit } from "../../src/mqtt/session/mod.ts";
 import { heldBytes, packets, RawClient, run } from "../kit/mod.ts";
 import { pollInterval } from "../kit/poll-interval.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";

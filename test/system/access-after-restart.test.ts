@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { exportLines, importLines } from "../../src/archive/mod.ts";
-import { dropReasonNames } from "../../src/session/mod.ts";
+import { exportLines, importLines } from "../../src/storage/archive/mod.ts";
+import { dropReasonNames } from "../../src/mqtt/session/mod.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { persistent } from "./persistent.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { promisify } from "node:util";
 
-import { silentLogger, systemClock } from "../../src/base/mod.ts";
-import { LiveGuest } from "../../src/rules/mod.ts";
+import { silentLogger, systemClock } from "../../src/foundation/base/mod.ts";
+import { LiveGuest } from "../../src/processing/rules/mod.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 
 const root = join(import.meta.dirname, "../..");

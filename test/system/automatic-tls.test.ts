@@ -12,12 +12,12 @@ import {
   type AutomaticCertificateOptions,
   MemoryDocument,
   type SharedDocument,
-} from "../../src/acme/mod.ts";
-import { type Clock, type LogFields, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
-import { startBroker } from "../../src/broker/mod.ts";
-import { acmeFilesOf, createConfig } from "../../src/config/mod.ts";
-import { sendHttpRequest } from "../../src/runtime/mod.ts";
-import { sharedPorts, ThreadedBroker } from "../../src/threads/mod.ts";
+} from "../../src/network/acme/mod.ts";
+import { type Clock, type LogFields, SeededRandom, silentLogger, systemClock } from "../../src/foundation/base/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { acmeFilesOf, createConfig } from "../../src/foundation/config/mod.ts";
+import { sendHttpRequest } from "../../src/foundation/async/mod.ts";
+import { sharedPorts, ThreadedBroker } from "../../src/server/threads/mod.ts";
 import {
   type ConfigOverrides,
   freePort,

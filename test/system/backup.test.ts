@@ -4,7 +4,7 @@ import { createReadStream, existsSync, readdirSync, symlinkSync, watch } from "n
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { exportText, importLines } from "../../src/archive/mod.ts";
+import { exportText, importLines } from "../../src/storage/archive/mod.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { prop, RawClient, temporaryFolder } from "../kit/mod.ts";

@@ -4,7 +4,7 @@ import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import net from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { FlowReport } from "../../src/flow/mod.ts";
+import type { FlowReport } from "../../src/processing/flow/mod.ts";
 import { type ConfigOverrides, type Mosquitto, startMosquitto, temporaryFolder } from "../kit/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { it } from "node:test";
-import { exportLines, importLines } from "../../src/archive/mod.ts";
-import { ManualClock, silentLogger } from "../../src/base/mod.ts";
-import { type Broker, startBroker } from "../../src/broker/mod.ts";
-import { createConfig } from "../../src/config/mod.ts";
+import { exportLines, importLines } from "../../src/storage/archive/mod.ts";
+import { ManualClock, silentLogger } from "../../src/foundation/base/mod.ts";
+import { type Broker, startBroker } from "../../src/server/broker/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
 import { prop, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { userProperty } from "../kit/streams-under-test.ts";
 

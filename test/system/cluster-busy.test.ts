@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { createBroker } from "../../src/mod.ts";
-import { silentLogger } from "../../src/base/mod.ts";
+import { silentLogger } from "../../src/foundation/base/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 

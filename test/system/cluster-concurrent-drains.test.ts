@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { freePorts, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";

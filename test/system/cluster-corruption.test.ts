@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { freePorts, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { silentLogger } from "../../src/base/mod.ts";
-import { createBroker } from "../../src/broker/mod.ts";
-import { DiskStore } from "../../src/store/mod.ts";
+import { silentLogger } from "../../src/foundation/base/mod.ts";
+import { createBroker } from "../../src/server/broker/mod.ts";
+import { DiskStore } from "../../src/storage/store/mod.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { type RealClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { oneMachine, startEtcd } from "./cluster-processes.ts";

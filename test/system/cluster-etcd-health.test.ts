@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { askEtcd, damageMember, memberFolderIn } from "../kit/etcd.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock } from "../../src/base/mod.ts";
+import { systemClock } from "../../src/foundation/base/mod.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { temporaryFolder } from "../kit/mod.ts";

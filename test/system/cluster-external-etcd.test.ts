@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock } from "../../src/base/mod.ts";
-import { EtcdClient, fenceOperation, NodeLog } from "../../src/cluster/mod.ts";
+import { systemClock } from "../../src/foundation/base/mod.ts";
+import { EtcdClient, fenceOperation, NodeLog } from "../../src/server/cluster/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, startEtcd, TestCluster } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";

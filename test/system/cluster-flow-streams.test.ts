@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it, type TestContext } from "node:test";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";

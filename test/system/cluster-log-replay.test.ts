@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { systemClock } from "../../src/base/mod.ts";
-import { EtcdClient, NodeLog } from "../../src/cluster/mod.ts";
+import { systemClock } from "../../src/foundation/base/mod.ts";
+import { EtcdClient, NodeLog } from "../../src/server/cluster/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { oneMachine, startEtcd } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";

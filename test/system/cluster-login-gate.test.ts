@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeApiKey, startAdmin } from "../../src/http/mod.ts";
+import { makeApiKey, startAdmin } from "../../src/admin/http/mod.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { eventually, oneMachine, startEtcd } from "./cluster-processes.ts";
 import { startRunningBroker } from "./running-broker.ts";

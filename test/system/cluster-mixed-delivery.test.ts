@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
@@ -21,7 +22,7 @@ async function upgradeFrom(release: string): Promise<void> {
     throw new SkipTest(`the git history does not contain commit ${release}`);
   }
   using checkout = checkOut(release);
-  const old = { main: join(checkout.path, "src/cli/main.ts") };
+  const old = { main: cliFile(checkout.path, "main.ts") };
   const folder = temporaryFolder("mixed-delivery");
   // The lease is so long that a busy machine evicts no node.
   const options = {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { IClientOptions } from "mqtt";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, etcdArguments } from "../kit/etcd.ts";
 import { freePorts, type RealClient, run, temporaryFolder, transportUnderTest, uniqueName } from "../kit/mod.ts";

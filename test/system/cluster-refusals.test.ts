@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
-import { silentLogger, systemClock, Lease } from "../../src/base/mod.ts";
-import { createBroker } from "../../src/broker/mod.ts";
-import { localNodeInfo, EtcdClient, Membership } from "../../src/cluster/mod.ts";
-import { DiskStore } from "../../src/store/mod.ts";
+import { silentLogger, systemClock, Lease } from "../../src/foundation/base/mod.ts";
+import { createBroker } from "../../src/server/broker/mod.ts";
+import { localNodeInfo, EtcdClient, Membership } from "../../src/server/cluster/mod.ts";
+import { DiskStore } from "../../src/storage/store/mod.ts";
 import { type RealClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { pollInterval } from "../kit/poll-interval.ts";
 import { type ClusterSite, oneMachine, startEtcd } from "./cluster-processes.ts";

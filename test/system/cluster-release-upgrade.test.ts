@@ -4,10 +4,11 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { checkOut } from "../../scripts/compatibility/check-out.ts";
-import type { ConfigSettings } from "../../src/config/mod.ts";
-import { type ClusterVersions, encodings, supportedBy } from "../../src/cluster/mod.ts";
-import { makeApiKey } from "../../src/http/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
+import { type ClusterVersions, encodings, supportedBy } from "../../src/server/cluster/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, currentEtcd, needShippedEtcd } from "../kit/etcd.ts";
@@ -151,7 +152,7 @@ scenario(
     }
     needShippedEtcd();
     using checkout = checkOut(release);
-    const old = { main: join(checkout.path, "src/cli/main.ts") };
+    const old = { main: cliFile(checkout.path, "main.ts") };
     const folder = temporaryFolder("release-upgrade");
     await using sink = await FlowSink.start();
     await using remote = await startRunningBroker({});

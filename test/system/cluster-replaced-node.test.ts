@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { freePorts, run, temporaryFolder } from "../kit/mod.ts";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import type { IClientOptions } from "mqtt";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, etcdArguments, needEtcd } from "../kit/etcd.ts";
 import { folderOfFormat } from "../kit/folder-of-format.ts";

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { after, before, test } from "node:test";
-import { silentLogger, systemClock } from "../../src/base/mod.ts";
-import { type FromReplica, Relay } from "../../src/cluster/mod.ts";
-import { createConfig } from "../../src/config/mod.ts";
-import { PortCarrier } from "../../src/mesh/mod.ts";
-import { type Broker, startShard } from "../../src/shard/mod.ts";
-import { packValues } from "../../src/store/mod.ts";
+import { silentLogger, systemClock } from "../../src/foundation/base/mod.ts";
+import { type FromReplica, Relay } from "../../src/server/cluster/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
+import { PortCarrier } from "../../src/mqtt/mesh/mod.ts";
+import { type Broker, startShard } from "../../src/server/shard/mod.ts";
+import { packValues } from "../../src/storage/store/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 
 // Node 0 runs shard 0, and node 1 runs shards 1 to 4. All bytes from node 0 to node 1 pass a counting proxy.

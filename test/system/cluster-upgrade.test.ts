@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { SeededRandom } from "../../src/base/mod.ts";
-import { type ClusterVersions, encodings, supportedBy } from "../../src/cluster/mod.ts";
+import { SeededRandom } from "../../src/foundation/base/mod.ts";
+import { type ClusterVersions, encodings, supportedBy } from "../../src/server/cluster/mod.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { temporaryFolder } from "../kit/mod.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { makeFolder } from "../../src/archive/mod.ts";
-import { ReasonCode } from "../../src/protocol/mod.ts";
+import { makeFolder } from "../../src/storage/archive/mod.ts";
+import { ReasonCode } from "../../src/foundation/protocol/mod.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
 import { eventually, oneMachine, startEtcd } from "./cluster-processes.ts";

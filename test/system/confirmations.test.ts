@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ApiSchemas } from "../../src/http/mod.ts";
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { RawClient, SkipTest, temporaryFolder } from "../kit/mod.ts";

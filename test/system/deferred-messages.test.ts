@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createConfig } from "../../src/config/mod.ts";
-import { textModule } from "../../src/rules/fuzz/text-module.ts";
-import { DeniedAction } from "../../src/session/mod.ts";
-import { startShard } from "../../src/shard/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
+import { textModule } from "../fixtures/rules/text-module.ts";
+import { DeniedAction } from "../../src/mqtt/session/mod.ts";
+import { startShard } from "../../src/server/shard/mod.ts";
 import {
   type ConfigOverrides,
   type ConnectOptions,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { listUsers } from "../../src/auth/mod.ts";
+import { listUsers } from "../../src/security/authentication/mod.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
 import { stormUsers } from "../kit/login-storm.ts";

@@ -3,7 +3,7 @@ import { createHash, pbkdf2Sync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { hashSync } from "bcryptjs";
-import { formatEntry, hashPassword } from "../../src/auth/mod.ts";
+import { formatEntry, hashPassword } from "../../src/security/authentication/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
 import { UserFolder } from "./user-folder.ts";

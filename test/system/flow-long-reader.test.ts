@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createConnection } from "mysql2/promise";
 import { Client } from "pg";
-import type { FlowStatus } from "../../src/flow/mod.ts";
+import type { FlowStatus } from "../../src/processing/flow/mod.ts";
 import { Mariadb } from "../kit/mariadb.ts";
 import { Postgresql } from "../kit/postgresql.ts";
 import { CanaryBroker } from "./canary-broker.ts";

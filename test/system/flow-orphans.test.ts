@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { freePorts, type RealClient, run, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { it } from "node:test";
-import { makeApiKey } from "../../src/http/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { freePorts, run, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
@@ -36,7 +36,11 @@ it("check-config reports missing packages, and a running broker uses them once t
   const folder = installWithoutDrivers();
   const [mqtt = 0, http = 0, port = 0] = await freePorts(3);
   const { key, line } = makeApiKey("ann", "operator");
-  const [main, config, keys_file] = [join(folder, "src/cli/main.ts"), join(folder, "akasa.yaml"), join(folder, "keys")];
+  const [main, config, keys_file] = [
+    join(folder, "src/admin/cli/main.ts"),
+    join(folder, "akasa.yaml"),
+    join(folder, "keys"),
+  ];
   write(keys_file, line);
   const listeners = { mqtt: { addr: `127.0.0.1:${mqtt}` }, http: { addr: `127.0.0.1:${http}`, keys_file } };
   write(config, { listeners, durability: "memory", transport: "node", flows_dir: "./flows" });

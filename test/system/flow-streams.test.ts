@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import type { ApiSchemas } from "../../src/http/mod.ts";
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { freePorts, type RealClient, run, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { numbers } from "../kit/streams-under-test.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { dropReasonNames } from "../../src/session/mod.ts";
+import { dropReasonNames } from "../../src/mqtt/session/mod.ts";
 import { heldBytes, packets, pingWork, RawClient } from "../kit/mod.ts";
 import { persistent } from "./persistent.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { malformedPackets } from "../../src/codec/vectors/malformed.ts";
-import type { MalformedPacket } from "../../src/codec/vectors/malformed-packet.ts";
+import { malformedPackets } from "../fixtures/codec/vectors/malformed.ts";
+import type { MalformedPacket } from "../fixtures/codec/vectors/malformed-packet.ts";
 import { RawClient, startTestBroker, type TestBroker } from "../kit/mod.ts";
 import { versionNames, versions } from "./protocol-versions.ts";
 import { scenario } from "./scenario.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Limit } from "../../src/session/mod.ts";
+import { Limit } from "../../src/mqtt/session/mod.ts";
 import {
   heldBytes,
   packets,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import net from "node:net";
 import { once } from "node:events";
-import { SeededRandom } from "../../src/base/mod.ts";
-import { malformedPackets } from "../../src/codec/vectors/malformed.ts";
-import { packetVectors } from "../../src/codec/vectors/packets.ts";
+import { SeededRandom } from "../../src/foundation/base/mod.ts";
+import { malformedPackets } from "../fixtures/codec/vectors/malformed.ts";
+import { packetVectors } from "../fixtures/codec/vectors/packets.ts";
 import { packets, RawClient, type Version } from "../kit/mod.ts";
 import { versions } from "./protocol-versions.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";

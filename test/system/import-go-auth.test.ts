@@ -11,8 +11,8 @@ import { json } from "node:stream/consumers";
 
 import { hashSync } from "bcryptjs";
 
-import { startBroker } from "../../src/broker/mod.ts";
-import { loadConfig } from "../../src/config/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { loadConfig } from "../../src/foundation/config/mod.ts";
 import { Mariadb } from "../kit/mariadb.ts";
 import { freePort, temporaryFolder } from "../kit/mod.ts";
 import { Postgresql } from "../kit/postgresql.ts";

@@ -5,8 +5,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { after } from "node:test";
 
-import { startBroker } from "../../src/broker/mod.ts";
-import { loadConfig } from "../../src/config/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { loadConfig } from "../../src/foundation/config/mod.ts";
 import { freePort, temporaryFolder, TestAuthority, type TestCertificate } from "../kit/mod.ts";
 import { compare, importConf, inputFile, passwordLines, type Probe, type Setup } from "./mosquitto-comparison.ts";
 import { type Entrance, everyPair, willsAndRetained } from "./mosquitto-probes.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, linkSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { convertToLevelDb } from "../../src/store/contract/leveldb-folder.ts";
+import { convertToLevelDb } from "../fixtures/store/leveldb-folder.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";

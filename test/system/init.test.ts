@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { sendHttpRequest } from "../../src/runtime/mod.ts";
+import { sendHttpRequest } from "../../src/foundation/async/mod.ts";
 import { mosquittoPub, TestAuthority } from "../kit/mod.ts";
 import { onLoopback, publishAfterAcmeInit } from "./acme-init.ts";
 import { MqttJs } from "./mqttjs-client.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { type ArchiveLine, inspectFolder, makeFolder, messageFromLine } from "../../src/archive/mod.ts";
-import { ForwardedContentKind, type Publication } from "../../src/store/mod.ts";
+import { type ArchiveLine, inspectFolder, makeFolder, messageFromLine } from "../../src/storage/archive/mod.ts";
+import { ForwardedContentKind, type Publication } from "../../src/storage/store/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";

@@ -6,11 +6,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { hashPassword, insertUser } from "../../src/auth/mod.ts";
-import { type BrokerStats, startBroker } from "../../src/broker/mod.ts";
-import { type Config, createConfig } from "../../src/config/mod.ts";
-import { dropReasonNames, limitNames } from "../../src/session/mod.ts";
-import { startThreadsOnOwnPorts } from "../../src/threads/fuzz/threads-on-own-ports.ts";
+import { hashPassword, insertUser } from "../../src/security/authentication/mod.ts";
+import { type BrokerStats, startBroker } from "../../src/server/broker/mod.ts";
+import { type Config, createConfig } from "../../src/foundation/config/mod.ts";
+import { dropReasonNames, limitNames } from "../../src/mqtt/session/mod.ts";
+import { startThreadsOnOwnPorts } from "../fixtures/threads/threads-on-own-ports.ts";
 import { dataFolderFor } from "../kit/data-folder.ts";
 import {
   type ConfigOverrides,

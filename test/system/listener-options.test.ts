@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 
-import { startBroker } from "../../src/broker/mod.ts";
-import { createConfig } from "../../src/config/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
 import {
   type ConnectOptions,
   prop,

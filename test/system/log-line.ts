@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { LogFields } from "../../src/base/mod.ts";
+import type { LogFields } from "../../src/foundation/base/mod.ts";
 import type { RunningBroker } from "./running-broker.ts";
 
 /** The fields of what the broker logged about a client that it let in. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { Worker } from "node:worker_threads";
-import { systemClock } from "../../src/base/mod.ts";
+import { systemClock } from "../../src/foundation/base/mod.ts";
 import { LoginStorm, stormUsers } from "../kit/login-storm.ts";
 import { RawClient, shardsUnderTest, SkipTest } from "../kit/mod.ts";
 import { passwordFile } from "./password-file.ts";

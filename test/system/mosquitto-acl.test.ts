@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
-import { explain, readRuleFile, type RuleSet, type Subject } from "../../src/access/mod.ts";
-import { topicName } from "../../src/protocol/mod.ts";
+import { explain, readRuleFile, type RuleSet, type Subject } from "../../src/security/authorization/mod.ts";
+import { topicName } from "../../src/foundation/protocol/mod.ts";
 import { type Mosquitto, RawClient, startMosquitto, type Target, temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 

@@ -6,9 +6,9 @@ import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { mock } from "node:test";
 
-import { startBroker } from "../../src/broker/mod.ts";
-import { run as runCommand } from "../../src/cli/mod.ts";
-import { loadConfig } from "../../src/config/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { run as runCommand } from "../../src/admin/cli/mod.ts";
+import { loadConfig } from "../../src/foundation/config/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { type Finished, freePorts, type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 

@@ -1,6 +1,6 @@
 import { Ajv2020, type ValidateFunction } from "ajv/dist/2020.js";
 import fc from "fast-check";
-import { nameInPath } from "../../src/base/mod.ts";
+import { nameInPath } from "../../src/foundation/base/mod.ts";
 
 /** What the schemas of the API are made of. */
 export interface Schema {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
-import type { Role } from "../../src/http/mod.ts";
+import type { Role } from "../../src/admin/http/mod.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { failureReport } from "../kit/fuzz-run.ts";
 import type { ConfigOverrides } from "../kit/start-akasa.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { silentLogger } from "../../src/base/mod.ts";
+import { silentLogger } from "../../src/foundation/base/mod.ts";
 import { createBroker } from "../../src/mod.ts";
 import { packets, prop, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { durableBrokers, numbers, payloads, persistent, publishAll, subscribed } from "../kit/streams-under-test.ts";

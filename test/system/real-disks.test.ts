@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describeLoss, exportLines, repairFolder } from "../../src/archive/mod.ts";
-import { convertToLevelDb } from "../../src/store/contract/leveldb-folder.ts";
+import { describeLoss, exportLines, repairFolder } from "../../src/storage/archive/mod.ts";
+import { convertToLevelDb } from "../fixtures/store/leveldb-folder.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { collect } from "../kit/collect.ts";
 import { LoopDisk } from "../kit/loop-disk.ts";
@@ -243,7 +243,7 @@ faults["a bad block in the commit log stops the start, and a repair keeps the ot
   await assertRecovers(running);
 };
 
-/** A quota of ext4 needs a kernel option and a second user. src/store/engine/quota.test.ts imitates it. */
+/** A quota of ext4 needs a kernel option and a second user. src/storage/store/engine/quota.test.ts imitates it. */
 const quotaFaults: Record<string, Fault> = {
   "a store at its quota recovers when a queue is fetched": async (disk, folder) => {
     disk.limit(folder, 32);

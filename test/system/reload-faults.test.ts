@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { textModule } from "../fixtures/rules/text-module.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { startBroker } from "../../src/broker/mod.ts";
-import { loadConfig } from "../../src/config/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { loadConfig } from "../../src/foundation/config/mod.ts";
 import { freePorts, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { confFile, inputFile, runMosquitto } from "./mosquitto-comparison.ts";

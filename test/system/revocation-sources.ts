@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import type { ConnectionOptions } from "node:tls";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { insertScramUser, newCredential, removeUser } from "../../src/auth/mod.ts";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import { insertScramUser, newCredential, removeUser } from "../../src/security/authentication/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { type Reply, startHttpServer } from "../kit/http-server.ts";
 import { Mariadb } from "../kit/mariadb.ts";
 import {

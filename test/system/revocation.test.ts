@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pause, systemClock } from "../../src/base/mod.ts";
-import type { ConfigSettings } from "../../src/config/mod.ts";
-import { makeApiKey, startAdmin } from "../../src/http/mod.ts";
+import { pause, systemClock } from "../../src/foundation/base/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
+import { makeApiKey, startAdmin } from "../../src/admin/http/mod.ts";
 import { type RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { passwordLine } from "./password-file.ts";
 import { replace, type Source, sources } from "./revocation-sources.ts";

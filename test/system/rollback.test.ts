@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/mod.ts";
@@ -42,8 +43,7 @@ describe("after today's broker has written data", { skip }, () => {
   }
 
   before(async () => {
-    for (const release of sameEngine)
-      mains.set(release, join(resources.use(checkOut(release)).path, "src/cli/main.ts"));
+    for (const release of sameEngine) mains.set(release, cliFile(resources.use(checkOut(release)).path, "main.ts"));
     folder = temporaryFolder("rollback");
     await recordSite(folder, akasaMain, { features, shards: 1, signal: "SIGTERM" });
     renameSync(join(folder, "data"), join(folder, "akasa-data"));

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import { promisify } from "node:util";
 
-import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { textModule } from "../fixtures/rules/text-module.ts";
 import { type ConnectOptions, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";

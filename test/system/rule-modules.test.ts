@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { promisify } from "node:util";
 import { connectAsync } from "mqtt";
 
-import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { textModule } from "../fixtures/rules/text-module.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";

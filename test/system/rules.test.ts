@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { promisify } from "node:util";
 
-import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { textModule } from "../fixtures/rules/text-module.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 import { checkOrdinaryRules } from "./ordinary-rules/check-rules.ts";

@@ -1,6 +1,6 @@
-import { type Broker, startBroker } from "../../src/broker/mod.ts";
-import type { LogFields, Logger } from "../../src/base/mod.ts";
-import { type Config, createConfig } from "../../src/config/mod.ts";
+import { type Broker, startBroker } from "../../src/server/broker/mod.ts";
+import type { LogFields, Logger } from "../../src/foundation/base/mod.ts";
+import { type Config, createConfig } from "../../src/foundation/config/mod.ts";
 import { dataFolderFor } from "../kit/data-folder.ts";
 import { type ConfigOverrides, type RawClient, type Target, shardsUnderTest, transportUnderTest } from "../kit/mod.ts";
 import { assertShardCount } from "../kit/shards-under-test.ts";

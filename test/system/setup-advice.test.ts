@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
-import { startBroker } from "../../src/broker/mod.ts";
-import { loadConfig } from "../../src/config/mod.ts";
-import { ConfigReload, readConfigOf } from "../../src/daemon/mod.ts";
-import { type ApiSchemas, startLocalApi } from "../../src/http/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { loadConfig } from "../../src/foundation/config/mod.ts";
+import { ConfigReload, readConfigOf } from "../../src/admin/daemon/mod.ts";
+import { type ApiSchemas, startLocalApi } from "../../src/admin/http/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 

@@ -10,23 +10,29 @@ import { pathToFileURL } from "node:url";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 
 const sources = join(import.meta.dirname, "../../src");
-const main = join(sources, "cli/main.ts");
+const main = join(sources, "admin/cli/main.ts");
 
 /** Code that the default configuration does not use. Loading it would cost every broker start time and memory. */
 const optionalFeatures = [
-  "{acme,archive,builtins,cluster,flow,http,mesh,outbound,rules,streams,telemetry,threads,worker}/**",
-  "auth/{call-out,database}/**",
-  "auth/{jwt,scram}/authenticator.ts",
-  "cli/commands/!(start).ts",
-  "cli/{init,mosquitto}/**",
-  "daemon/logging/{log-file,syslog}.ts",
-  "listener/{psk-file,tls-material,tls-reload,websocket-stage}.ts",
-  "operations/streams/**",
-  "operations/commands.ts",
-  "plugins/!(mod|node-plugins|plugin|request-error|sink).ts",
-  "store/folder/{repair-store,salvage-replica}.ts",
-  "store/leveldb/**",
-  "store/streams/stream-store.ts",
+  "admin/cli/commands/!(start).ts",
+  "admin/cli/{init,mosquitto}/**",
+  "admin/daemon/logging/{log-file,syslog}.ts",
+  "admin/{http,telemetry}/**",
+  "foundation/outbound/**",
+  "mqtt/{mesh,streams}/**",
+  "network/acme/**",
+  "network/listener/{psk-file,tls-material,tls-reload,websocket-stage}.ts",
+  "processing/{builtins,flow,queue-worker,rules}/**",
+  "security/authentication/{call-out,database}/**",
+  "security/authentication/{jwt,scram}/authenticator.ts",
+  "server/operations/commands.ts",
+  "server/operations/streams/**",
+  "server/plugins/!(mod|node-plugins|plugin|request-error|sink).ts",
+  "server/{cluster,threads}/**",
+  "storage/archive/**",
+  "storage/store/folder/{repair-store,salvage-replica}.ts",
+  "storage/store/leveldb/**",
+  "storage/store/streams/stream-store.ts",
 ];
 
 /** Writes the address of each module that is loaded, one a line, into the file LOADED. */

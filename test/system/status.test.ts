@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import type { ApiSchemas } from "../../src/http/mod.ts";
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { prop, RawClient } from "../kit/mod.ts";

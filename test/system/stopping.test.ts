@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
-import { ManualClock } from "../../src/base/mod.ts";
-import { startBroker } from "../../src/broker/mod.ts";
-import { createConfig } from "../../src/config/mod.ts";
+import { ManualClock } from "../../src/foundation/base/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
 import { packets, RawClient } from "../kit/mod.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";

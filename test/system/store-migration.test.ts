@@ -4,16 +4,9 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { convertToLevelDb, openLevelDb } from "../../src/store/contract/leveldb-folder.ts";
-import {
-  entriesIn,
-  type Entry,
-  KeySpace,
-  offsetKey,
-  queuedKey,
-  sealValue,
-} from "../../src/store/contract/stored-entries.ts";
-import { DiskStore } from "../../src/store/mod.ts";
+import { convertToLevelDb, openLevelDb } from "../fixtures/store/leveldb-folder.ts";
+import { entriesIn, type Entry, KeySpace, offsetKey, queuedKey, sealValue } from "../fixtures/store/stored-entries.ts";
+import { DiskStore } from "../../src/storage/store/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
 import { scenario } from "./scenario.ts";
@@ -78,7 +71,7 @@ scenario("a migration does not start while the previous version has the director
 });
 
 const openStore = `await (await (await import(process.argv[1])).DiskStore.open(process.argv[2])).close()`;
-const storeModule = join(import.meta.dirname, "../../src/store/folder/disk-store.ts");
+const storeModule = join(import.meta.dirname, "../../src/storage/store/folder/disk-store.ts");
 
 for (const fault of ["signal=KILL", "error=EIO"]) {
   scenario(

@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
 import { connect as secure } from "node:tls";
-import { silentLogger, systemClock } from "../../src/base/mod.ts";
-import { connectControlChannel, openControlChannel, readControlKey } from "../../src/daemon/mod.ts";
+import { silentLogger, systemClock } from "../../src/foundation/base/mod.ts";
+import { connectControlChannel, openControlChannel, readControlKey } from "../../src/admin/daemon/mod.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder, TestAuthority } from "../kit/mod.ts";
 

@@ -1,7 +1,7 @@
 // A seeded history of publishers, persistent readers and unreliable workers, with reconnects and broker restarts.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { SeededRandom } from "../../src/base/mod.ts";
+import { SeededRandom } from "../../src/foundation/base/mod.ts";
 import { packets, RawClient } from "../kit/mod.ts";
 import {
   durableBrokers,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { createConfig } from "../../src/config/mod.ts";
-import { startBroker } from "../../src/broker/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
 import { mosquittoSub, transportUnderTest } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { it } from "node:test";
 import { promisify } from "node:util";
-import { nativeSkipReason } from "../../src/transport/contract/native-wire.ts";
+import { nativeSkipReason } from "../contract/transport/native-wire.ts";
 import { startTestBroker } from "../kit/mod.ts";
 
 const run = promisify(execFile);

@@ -1,7 +1,7 @@
 // For each quota and shared limit: an offender exceeds it, and the clients beside it notice nothing.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import type { TenantQuotasConfig } from "../../src/config/mod.ts";
+import type { TenantQuotasConfig } from "../../src/foundation/config/mod.ts";
 import { RawClient } from "../kit/mod.ts";
 import { until } from "./bridge-site.ts";
 import { type TenantSite, tenantSite } from "./tenant-site.ts";

@@ -1,8 +1,8 @@
 // A broker whose clients name their tenant as their user name, with flows and the API.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeApiKey } from "../../src/http/mod.ts";
-import type { TenantReport } from "../../src/operations/mod.ts";
+import { makeApiKey } from "../../src/admin/http/mod.ts";
+import type { TenantReport } from "../../src/server/operations/mod.ts";
 import { startTestAdmin, type TestAdmin } from "../kit/admin-under-test.ts";
 import { type ConfigOverrides, type ConnectOptions, RawClient, temporaryFolder } from "../kit/mod.ts";
 

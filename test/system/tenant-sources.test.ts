@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
-import { insertScramUser, newCredential, readScramFile } from "../../src/auth/mod.ts";
-import { startBroker } from "../../src/broker/mod.ts";
-import { createConfig } from "../../src/config/mod.ts";
+import { insertScramUser, newCredential, readScramFile } from "../../src/security/authentication/mod.ts";
+import { startBroker } from "../../src/server/broker/mod.ts";
+import { createConfig } from "../../src/foundation/config/mod.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
 import { connectByScram, mosquittoPub, RawClient, temporaryFolder, TestAuthority } from "../kit/mod.ts";

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { ApiSchemas } from "../../src/http/mod.ts";
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
 import { type ApiRequest, startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { prop, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { sparkplugPayload } from "../kit/sparkplug.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { DiskStore } from "../../src/store/mod.ts";
+import { DiskStore } from "../../src/storage/store/mod.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { RawClient, run, temporaryFolder } from "../kit/mod.ts";

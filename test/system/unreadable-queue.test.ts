@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describeLoss, exportLines, repairFolder } from "../../src/archive/mod.ts";
+import { describeLoss, exportLines, repairFolder } from "../../src/storage/archive/mod.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { collect } from "../kit/collect.ts";
 import { RawClient, type Target, temporaryFolder } from "../kit/mod.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 import { hashSync } from "bcryptjs";
-import type { ConfigSettings } from "../../src/config/mod.ts";
+import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { Mariadb } from "../kit/mariadb.ts";
 import { RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { Postgresql } from "../kit/postgresql.ts";

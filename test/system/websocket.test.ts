@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 import { WebSocket } from "ws";
-import { Limit } from "../../src/session/mod.ts";
+import { Limit } from "../../src/mqtt/session/mod.ts";
 import { collectGarbage, type ConfigOverrides, packets, uniqueName } from "../kit/mod.ts";
 import { closed } from "./closed.ts";
 import { portOf } from "./listener-port.ts";

@@ -20,6 +20,27 @@ export function readLayers(architecture: string): Layers {
   return layers;
 }
 
+/** Group -> its layers, from the top group to the bottom group. */
+export type Groups = ReadonlyMap<string, readonly string[]>;
+
+/** Reads the table of groups that ARCHITECTURE.md opens with. */
+export function readGroups(architecture: string): Groups {
+  const table = /^\| Group \|.*\n.*\n((?:\|.*\n)+)/m.exec(architecture)?.[1];
+  if (table === undefined) throw new Error("ARCHITECTURE.md has no table of groups");
+  const groups = new Map<string, readonly string[]>();
+  for (const row of table.trimEnd().split("\n")) {
+    const [, group = "", , layers = ""] = row.replaceAll(/[` ]/g, "").split("|");
+    groups.set(group, layers.split(","));
+  }
+  return groups;
+}
+
+/** True if the layer `to` is in a higher group than the layer `from`. */
+export function leadsUp(from: string, to: string, groups: Groups): boolean {
+  const depthOf = (layer: string): number => [...groups.values()].findIndex((layers) => layers.includes(layer));
+  return depthOf(to) < depthOf(from);
+}
+
 /** What is wrong with an import; undefined if nothing. */
 export function breachOf({ from, to }: Import, layers: Layers): string | undefined {
   const breach = rule(from, to, layers);
@@ -27,9 +48,10 @@ export function breachOf({ from, to }: Import, layers: Layers): string | undefin
 }
 
 function rule(from: string, to: string, layers: Layers): string | undefined {
-  if (!to.startsWith("src/")) {
-    return from.startsWith("src/") && !(isTestCode(from) && to.startsWith("test/kit/"))
-      ? "what is in src/ imports from src/ only (tests also from test/kit/)"
+  if (to.startsWith("test/") && from.startsWith("src/") && !isTestCode(from)) return "that is test code";
+  if (!isLayered(to)) {
+    return isLayered(from) && !(isTestCode(from) && to.startsWith("test/kit/"))
+      ? "a layer imports from layers only (its tests also from test/kit/)"
       : undefined;
   }
   const target = layerOf(to);
@@ -41,8 +63,8 @@ function rule(from: string, to: string, layers: Layers): string | undefined {
   // It runs in a browser, which cannot load what else the layer has.
   if (from.startsWith("dashboard/") && target === "base") return undefined;
   // Types only. Through mod.ts, the browser code would be type-checked against the Node.js modules of the layer.
-  if (from.startsWith("dashboard/") && to === "src/http/api-types.ts") return undefined;
-  if (to !== `src/${target}/mod.ts`) return "a layer is entered through its mod.ts only";
+  if (from.startsWith("dashboard/") && to === "src/admin/http/api-types.ts") return undefined;
+  if (!/^src\/[^/]+\/[^/]+\/mod\.ts$/.test(to)) return "a layer is entered through its mod.ts only";
   // src/mod.ts and everything outside src/ stand above all layers.
   if (layer === undefined) return undefined;
   return layers.get(layer)?.includes(target) === true
@@ -50,7 +72,14 @@ function rule(from: string, to: string, layers: Layers): string | undefined {
     : `ARCHITECTURE.md does not let ${layer} import ${target}`;
 }
 
-/** `codec` for src/codec/...; undefined for what is in no layer. */
+function isLayered(path: string): boolean {
+  return path.startsWith("src/") || layerOf(path) !== undefined;
+}
+
+/**
+ * `codec` for src/foundation/codec/..., and for that layer's test code in test/contract, test/fixtures and test/fuzz;
+ * undefined for what is in no layer.
+ */
 export function layerOf(path: string): string | undefined {
-  return /^src\/([^/]+)\//.exec(path)?.[1];
+  return /^(?:src\/[^/]+|test\/(?:contract|fixtures|fuzz))\/([^/]+)\//.exec(path)?.[1];
 }

@@ -47,7 +47,7 @@ export function codeLines(text: string): string[] {
 
 /** A test, or something that only tests use. */
 export function isTestCode(path: string): boolean {
-  return path.startsWith("test/") || path.endsWith(".test.ts") || /^src\/\w+\/(?:contract|fuzz|vectors)\//.test(path);
+  return path.startsWith("test/") || path.endsWith(".test.ts");
 }
 
 const importStatement =

@@ -1,6 +1,6 @@
 import { Ban as BanIcon, Pencil, Plus, Undo2 } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, mayOperate } from "../../api/client.ts";
 import { useList } from "../../api/list.ts";
 import { RequestDialog } from "../../forms/request-dialog.tsx";

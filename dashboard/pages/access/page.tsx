@@ -1,5 +1,5 @@
 import { Ban, ListOrdered, Users } from "lucide-preact";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, mayAdminister } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";

@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { RequestDialog, type RequestField } from "../../forms/request-dialog.tsx";
 import type { Values } from "../../forms/schema-form.tsx";
 import { commonTexts } from "../../ui/texts.ts";

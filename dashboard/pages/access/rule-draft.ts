@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, readText, type SharedText, writeText } from "../../api/client.ts";
 import { type Failure, failureOf } from "../../api/request.ts";
 import { draftOf, dropDraft, keepDraft, savedDraft } from "../../editor/drafts.ts";

@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, nameInPath } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";

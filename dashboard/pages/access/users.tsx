@@ -1,6 +1,6 @@
 import { KeyRound, Plus, Trash2, Users } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { ApiError, call, nameInPath, putIf } from "../../api/client.ts";
 import { useList } from "../../api/list.ts";
 import { queryParameter, setQuery } from "../../app/router.ts";

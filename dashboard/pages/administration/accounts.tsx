@@ -1,6 +1,6 @@
 import { KeyRound, Pencil, Plus, Trash2 } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { account as loggedIn, call, nameInPath } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { RequestDialog } from "../../forms/request-dialog.tsx";

@@ -1,6 +1,6 @@
 import { DatabaseBackup, Download } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { LinkButton } from "../../ui/button.tsx";

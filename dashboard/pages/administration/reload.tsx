@@ -1,6 +1,6 @@
 import { RefreshCw } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call } from "../../api/client.ts";
 import { type Failure, failureOf } from "../../api/request.ts";
 import type { Tone } from "../../ui/badge.tsx";

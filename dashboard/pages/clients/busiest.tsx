@@ -1,5 +1,5 @@
 import { Activity } from "lucide-preact";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, withTenant } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { hrefWith, queryParameter } from "../../app/router.ts";

@@ -1,5 +1,5 @@
 // The actions that change clients. Each asks first, reports its result, and resolves to true if the list has changed.
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, nameInPath, withTenant } from "../../api/client.ts";
 import { failureOf } from "../../api/request.ts";
 import { confirm } from "../../ui/dialog.tsx";

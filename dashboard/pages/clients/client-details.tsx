@@ -1,6 +1,6 @@
 import { Activity, Trash2, Unplug, X } from "lucide-preact";
 import { useEffect } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, isLimitedToTenant, mayOperate, nameInPath, type Page, withTenant } from "../../api/client.ts";
 import type { Explanation } from "../../api/explanations.ts";
 import { useList } from "../../api/list.ts";

@@ -1,5 +1,5 @@
 import { CircleCheck } from "lucide-preact";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { type Page, withTenant } from "../../api/client.ts";
 import type { Poll } from "../../api/poll.ts";
 import { Code } from "../../ui/code.tsx";

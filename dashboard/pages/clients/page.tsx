@@ -1,6 +1,6 @@
 import { Activity, ListOrdered, ShieldX, Snail, Split, Users } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, type Page } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";

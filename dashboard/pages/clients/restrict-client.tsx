@@ -1,6 +1,6 @@
 import { Ban, Gauge } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, type Page } from "../../api/client.ts";
 import { failureOf } from "../../api/request.ts";
 import { Button } from "../../ui/button.tsx";

@@ -1,6 +1,6 @@
 import { Check, PlugZap } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { ApiError, call } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { failureOf } from "../../api/request.ts";

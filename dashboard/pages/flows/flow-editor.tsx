@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { draftPath } from "../../editor/definition-draft.ts";
 import { DefinitionEditor, type DefinitionFormProps } from "../../editor/definition-editor.tsx";
 import { useDraftState } from "../../editor/drafts.ts";

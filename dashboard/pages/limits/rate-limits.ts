@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { inTenant, nameInPath } from "../../api/client.ts";
 
 /** The rate limits of one target. */

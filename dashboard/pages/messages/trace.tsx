@@ -1,7 +1,7 @@
 import { Pause, Play, Radio, X } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, withTenant } from "../../api/client.ts";
 import { dropText, eventText } from "../../api/explanations.ts";
 import { usePoll } from "../../api/poll.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call } from "../../api/client.ts";
 import { useRequest } from "../../api/request.ts";
 import { Button } from "../../ui/button.tsx";

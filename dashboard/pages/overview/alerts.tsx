@@ -1,6 +1,6 @@
 import { ArrowRight } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { isLimitedToTenant, mayAdminister } from "../../api/client.ts";
 import { dropText } from "../../api/explanations.ts";
 import { links } from "../../app/links.ts";

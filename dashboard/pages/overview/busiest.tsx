@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, isLimitedToTenant } from "../../api/client.ts";
 import { connection } from "../../api/live.ts";
 import { usePoll } from "../../api/poll.ts";

@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 
 /** What is wrong, and what to do. Commands and keys are in backticks. */
 export type ProblemText = readonly [summary: string, remedy: string];

@@ -1,5 +1,5 @@
 import { CircleCheck } from "lucide-preact";
-import { isIntendedDrop } from "../../../src/base/intended-drop.ts";
+import { isIntendedDrop } from "../../../src/foundation/base/intended-drop.ts";
 import { dropText } from "../../api/explanations.ts";
 import { type Sample, samples } from "../../api/live.ts";
 import { links } from "../../app/links.ts";

@@ -1,5 +1,5 @@
 import { useRef } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, isLimitedToTenant, mayAdminister } from "../../api/client.ts";
 import { connection, outage, samples, valueOf } from "../../api/live.ts";
 import { type Node, useNode } from "../../api/node.ts";

@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { defineTexts } from "../../ui/i18n.ts";
 import { chineseProblems, type ProblemText } from "./chinese-problems.ts";
 

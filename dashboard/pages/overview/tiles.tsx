@@ -7,7 +7,7 @@ import {
   MonitorSmartphone,
   Trash2,
 } from "lucide-preact";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { isLimitedToTenant } from "../../api/client.ts";
 import { samples, valueOf } from "../../api/live.ts";
 import { rateLine, timeline } from "../../charts/series.ts";

@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { Code } from "../../ui/code.tsx";
 import { exact, short } from "../../ui/format.ts";
 import { KeyValues } from "../../ui/key-values.tsx";

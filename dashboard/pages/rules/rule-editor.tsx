@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { DefinitionEditor } from "../../editor/definition-editor.tsx";
 import { type FormSchema, SchemaForm } from "../../forms/schema-form.tsx";
 import { Badge, type Tone } from "../../ui/badge.tsx";

@@ -1,5 +1,5 @@
 import { useRef } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call } from "../../api/client.ts";
 import { type Poll, usePoll } from "../../api/poll.ts";
 import { perSecond } from "../../ui/format.ts";

@@ -1,5 +1,5 @@
 // The readers of a stream, and the workers of a queue.
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, isLimitedToTenant } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";

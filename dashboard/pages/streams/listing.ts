@@ -1,5 +1,5 @@
 import { useMemo } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, isLimitedToTenant, nameInPath, selectedTenant } from "../../api/client.ts";
 import { type Poll, usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";

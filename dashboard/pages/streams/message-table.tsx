@@ -1,6 +1,6 @@
 import { ChevronDown, ChevronRight } from "lucide-preact";
 import { useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { links } from "../../app/links.ts";
 import { Button } from "../../ui/button.tsx";
 import { Code, CodeBlock } from "../../ui/code.tsx";

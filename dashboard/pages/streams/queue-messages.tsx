@@ -1,7 +1,7 @@
 // The messages and the dead letters of a queue.
 import { ArrowLeft, ArrowRight, RefreshCw, RotateCw, Trash2 } from "lucide-preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, mayAdminister, mayOperate, type Page } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Button } from "../../ui/button.tsx";

@@ -1,6 +1,6 @@
 import { ArrowRight } from "lucide-preact";
 import { useLayoutEffect, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, type Page } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { queryParameter, setQuery } from "../../app/router.ts";

@@ -1,5 +1,5 @@
 import { Building2, Pause, Play, Trash2 } from "lucide-preact";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, mayAdminister, mayOperate, type Page } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Badge } from "../../ui/badge.tsx";

@@ -1,4 +1,4 @@
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, nameInPath } from "../../api/client.ts";
 import { failureOf } from "../../api/request.ts";
 import { toast } from "../../ui/toast.tsx";

@@ -1,5 +1,5 @@
 // The content of a topic's messages: their fields, and the changes between two messages.
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { bytesOf, hexLinesOf, type JsonLine, jsonLinesOf, plotValueOf, textOf, wholePayload } from "./payload.ts";
 
 /** Messages that were not recorded. During an interruption, the broker did not count them either. */

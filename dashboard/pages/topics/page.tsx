@@ -1,6 +1,6 @@
 import { CircleHelp, ListTree, Pause, Play, SearchX, Trash2 } from "lucide-preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, isLimitedToTenant, mayOperate, selectedTenant } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";

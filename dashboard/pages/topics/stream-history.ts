@@ -1,5 +1,5 @@
 // Reads the numeric history of one topic from a stream. It needs no browser, so that tests can run it directly.
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { DownsampledSeries, type SeriesPoint } from "./downsampled-series.ts";
 import { booleanOf, jsonLinesOf, numberOf, textOf, wholePayload } from "./payload.ts";
 

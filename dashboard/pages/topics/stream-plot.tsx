@@ -1,5 +1,5 @@
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, mayOperate } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { hrefWith, queryParameter, setQuery } from "../../app/router.ts";

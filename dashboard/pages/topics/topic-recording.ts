@@ -1,5 +1,5 @@
 // Accumulates the messages of one topic, and knows where some are missing. It needs no browser.
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import type { Gap, Message } from "./message-content.ts";
 
 type Detail = ApiSchemas["TopicDetail"];

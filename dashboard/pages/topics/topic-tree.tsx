@@ -1,6 +1,6 @@
 import { Archive, ChevronRight } from "lucide-preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { duration, exact, perSecond } from "../../ui/format.ts";
 import { useVirtualRows } from "../../ui/virtual-rows.ts";
 import { PayloadPreview } from "./payload-preview.tsx";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { Logger, LogFields } from "../../../src/base/mod.ts";
-import { type Broker, startBroker } from "../../../src/broker/mod.ts";
-import { createConfig } from "../../../src/config/mod.ts";
+import type { Logger, LogFields } from "../../../src/foundation/base/mod.ts";
+import { type Broker, startBroker } from "../../../src/server/broker/mod.ts";
+import { createConfig } from "../../../src/foundation/config/mod.ts";
 import { type ConfigOverrides, onlyAkasa, packets, pitfall, RawClient, type Target } from "../../kit/mod.ts";
 import { persistent } from "../persistent-session.ts";
 import { refusal } from "../v5.0/expect-refused.ts";

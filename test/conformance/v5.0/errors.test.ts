@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { malformedPackets } from "../../../src/codec/vectors/malformed.ts";
+import { malformedPackets } from "../../fixtures/codec/vectors/malformed.ts";
 import {
   fence,
   onlyAkasa,

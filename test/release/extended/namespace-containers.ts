@@ -6,7 +6,7 @@ import { type RealClient, run, temporaryFolder } from "../../kit/mod.ts";
 import { SplitNetwork } from "../../system/split-network.ts";
 
 /** The entry point of the image. */
-export const akasa: readonly string[] = [process.execPath, join(import.meta.dirname, "../../../src/cli/main.ts")];
+export const akasa: readonly string[] = [process.execPath, join(import.meta.dirname, "../../../src/admin/cli/main.ts")];
 
 /** A container to run. */
 export interface Container {

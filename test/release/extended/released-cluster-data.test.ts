@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { IClientOptions } from "mqtt";
+import { cliFile } from "../../../scripts/compatibility/source-layout.ts";
 import { ClusterMachines, loopbackMachines } from "../../kit/cluster-machines.ts";
 import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
 import { eventually } from "../../system/cluster-processes.ts";
@@ -29,7 +30,7 @@ function checkOutRelease(): string {
   }
   assert.equal(spawnSync("tar", ["-xf", archive], { cwd: folder }).status, 0);
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
-  return join(folder, "src/cli/main.ts");
+  return cliFile(folder, "main.ts");
 }
 
 scenario(

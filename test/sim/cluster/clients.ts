@@ -1,11 +1,11 @@
-import { noProperties, type Packet, type PublishPacket, ReasonCode } from "../../../src/protocol/mod.ts";
-import { inWords, MemoryClient } from "../../../src/shard/fuzz/memory-client.ts";
-import type { MemoryPeer } from "../../../src/transport/mod.ts";
+import { noProperties, type Packet, type PublishPacket, ReasonCode } from "../../../src/foundation/protocol/mod.ts";
+import { inWords, MemoryClient } from "../../fixtures/shard/memory-client.ts";
+import type { MemoryPeer } from "../../../src/network/transport/mod.ts";
 import type { NumberedMessage } from "../../system/cluster-history/judge.ts";
 import { PersistentClient, type Wire } from "../crash/crash-clients.ts";
 import type { PacketHandler } from "../crash/wire-client.ts";
 import type { NodeRun } from "./simulated-node.ts";
-import { Lane, Life } from "../../../src/base/fuzz/timeline.ts";
+import { Lane, Life } from "../../fixtures/base/timeline.ts";
 
 /** Messages that a publisher has under way at most. */
 const window = 6;

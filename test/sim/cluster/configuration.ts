@@ -1,14 +1,14 @@
 // The check "configuration converges". It has its own random numbers, so it does not change the history of a seed.
-import type { Life } from "../../../src/base/fuzz/timeline.ts";
-import { AkasaError, pause, type Random, SeededRandom } from "../../../src/base/mod.ts";
-import { EtcdUnavailable, type ReplicatedConfiguration } from "../../../src/cluster/mod.ts";
+import type { Life } from "../../fixtures/base/timeline.ts";
+import { AkasaError, pause, type Random, SeededRandom } from "../../../src/foundation/base/mod.ts";
+import { EtcdUnavailable, type ReplicatedConfiguration } from "../../../src/server/cluster/mod.ts";
 import {
   accessFile,
   KeySpace,
   MemoryDisk,
   simulatedConfiguration,
   usersFile,
-} from "../../../src/cluster/fuzz/simulated-configuration.ts";
+} from "../../fixtures/cluster/simulated-configuration.ts";
 import type { World } from "./faults.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 

@@ -1,4 +1,4 @@
-import { ReasonCode } from "../../../src/protocol/mod.ts";
+import { ReasonCode } from "../../../src/foundation/protocol/mod.ts";
 import type { PacketHandler } from "../crash/wire-client.ts";
 import { SimulatedWire } from "./clients.ts";
 import type { Fault, World } from "./faults.ts";

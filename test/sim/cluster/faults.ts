@@ -1,4 +1,4 @@
-import { leaseMilliseconds } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { leaseMilliseconds } from "../../fixtures/cluster/simulated-etcd.ts";
 import { evictionFaults } from "./eviction-faults.ts";
 import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";

@@ -1,5 +1,5 @@
-import type { ConnectPacket, Packet, TopicName } from "../../../src/protocol/mod.ts";
-import { inWords } from "../../../src/shard/fuzz/memory-client.ts";
+import type { ConnectPacket, Packet, TopicName } from "../../../src/foundation/protocol/mod.ts";
+import { inWords } from "../../fixtures/shard/memory-client.ts";
 import { SimulatedWire } from "./clients.ts";
 import type { FaultName, World } from "./faults.ts";
 import type { SimulatedNode } from "./simulated-node.ts";

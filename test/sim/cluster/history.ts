@@ -1,6 +1,6 @@
-import type { TopicName } from "../../../src/protocol/mod.ts";
+import type { TopicName } from "../../../src/foundation/protocol/mod.ts";
 import type { PersistentClient } from "../crash/crash-clients.ts";
-import { differencesOf, movesIn, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
+import { differencesOf, movesIn, sessionsIn } from "../../fixtures/store/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
 import { retainedFaults, RetainedRelay } from "./retained-order.ts";
 import { StatusDevices } from "./status-devices.ts";
@@ -10,10 +10,10 @@ import { ConfigurationCheck } from "./configuration.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
 import { SimulatedVersions } from "./lifecycle-faults.ts";
 import { HealthyClients, singleNodeFaults } from "./healthy-clients.ts";
-import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { SimulatedEtcd } from "../../fixtures/cluster/simulated-etcd.ts";
 import { nodeIndexes, SimulatedNode } from "./simulated-node.ts";
-import { Network } from "../../../src/cluster/fuzz/simulated-relay.ts";
-import { Timeline } from "../../../src/base/fuzz/timeline.ts";
+import { Network } from "../../fixtures/cluster/simulated-relay.ts";
+import { Timeline } from "../../fixtures/base/timeline.ts";
 
 /** What a history is made of. */
 export interface HistoryOptions {

@@ -1,8 +1,15 @@
 // Drains and upgrades, with the product's drain, version negotiation and encodings.
-import { silentLogger } from "../../../src/base/mod.ts";
-import { admit, ClusterDrain, type ClusterVersions, Protocol, raise, supportedBy } from "../../../src/cluster/mod.ts";
-import { drainShard } from "../../../src/shard/fuzz/joining-shard.ts";
-import type { DrainStep } from "../../../src/shard/mod.ts";
+import { silentLogger } from "../../../src/foundation/base/mod.ts";
+import {
+  admit,
+  ClusterDrain,
+  type ClusterVersions,
+  Protocol,
+  raise,
+  supportedBy,
+} from "../../../src/server/cluster/mod.ts";
+import { drainShard } from "../../fixtures/shard/joining-shard.ts";
+import type { DrainStep } from "../../../src/server/shard/mod.ts";
 import { type Release, releases } from "../../kit/next-release.ts";
 import type { Fault, World } from "./faults.ts";
 import type { NodeRun, SimulatedNode } from "./simulated-node.ts";

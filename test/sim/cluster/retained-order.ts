@@ -1,5 +1,5 @@
 // The check "the last acknowledged retained write wins", and the writes that put it to the test.
-import type { Timeline } from "../../../src/base/fuzz/timeline.ts";
+import type { Timeline } from "../../fixtures/base/timeline.ts";
 import type { Publisher, Sent } from "./clients.ts";
 
 /** Writes per topic. The result of every short sequence stays visible until the end of the history. */

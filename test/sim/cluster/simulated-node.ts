@@ -1,4 +1,4 @@
-import { type Logger, pause, SeededRandom, Lease } from "../../../src/base/mod.ts";
+import { type Logger, pause, SeededRandom, Lease } from "../../../src/foundation/base/mod.ts";
 import {
   hasPartialSnapshot,
   homeSlots,
@@ -7,10 +7,10 @@ import {
   slotsMax,
   ReplicatedWriter,
   TakeoverWatch,
-} from "../../../src/cluster/mod.ts";
-import { createConfig } from "../../../src/config/mod.ts";
-import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
-import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
+} from "../../../src/server/cluster/mod.ts";
+import { createConfig } from "../../../src/foundation/config/mod.ts";
+import { JoiningShard } from "../../fixtures/shard/joining-shard.ts";
+import { PacedPort, PacedChannel } from "../../fixtures/store/paced-ports.ts";
 import {
   type FromStore,
   isFailing,
@@ -20,18 +20,18 @@ import {
   type StoreServer,
   StoreWriter,
   type ToStore,
-} from "../../../src/store/mod.ts";
-import { type MemoryListener, nodeTransport } from "../../../src/transport/mod.ts";
-import { SimulatedDisk } from "../../../src/store/fuzz/simulated-disk.ts";
+} from "../../../src/storage/store/mod.ts";
+import { type MemoryListener, nodeTransport } from "../../../src/network/transport/mod.ts";
+import { SimulatedDisk } from "../../fixtures/store/simulated-disk.ts";
 import {
   type EtcdReach,
   leaseMilliseconds,
   type Members,
   type SimulatedEtcd,
   SimulatedEtcdClient,
-} from "../../../src/cluster/fuzz/simulated-etcd.ts";
-import { type Network, SimulatedCarrier, SimulatedRelay } from "../../../src/cluster/fuzz/simulated-relay.ts";
-import { Life, type Timeline } from "../../../src/base/fuzz/timeline.ts";
+} from "../../fixtures/cluster/simulated-etcd.ts";
+import { type Network, SimulatedCarrier, SimulatedRelay } from "../../fixtures/cluster/simulated-relay.ts";
+import { Life, type Timeline } from "../../fixtures/base/timeline.ts";
 import type { SimulatedVersions } from "./lifecycle-faults.ts";
 import { copyIfBehind, type Machine, retentionOf, type RetentionParts } from "./simulated-retention.ts";
 

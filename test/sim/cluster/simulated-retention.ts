@@ -1,9 +1,15 @@
 // Connects the product's log retention and snapshot copy to the simulated etcd and disks.
-import { type Logger, pause } from "../../../src/base/mod.ts";
-import type { Life } from "../../../src/base/fuzz/timeline.ts";
-import type { SimulatedEtcd, SimulatedEtcdClient } from "../../../src/cluster/fuzz/simulated-etcd.ts";
-import { catchUp, type ClusterState, LogRetention, type NodeLog, type Progress } from "../../../src/cluster/mod.ts";
-import type { SimulatedDisk } from "../../../src/store/fuzz/simulated-disk.ts";
+import { type Logger, pause } from "../../../src/foundation/base/mod.ts";
+import type { Life } from "../../fixtures/base/timeline.ts";
+import type { SimulatedEtcd, SimulatedEtcdClient } from "../../fixtures/cluster/simulated-etcd.ts";
+import {
+  catchUp,
+  type ClusterState,
+  LogRetention,
+  type NodeLog,
+  type Progress,
+} from "../../../src/server/cluster/mod.ts";
+import type { SimulatedDisk } from "../../fixtures/store/simulated-disk.ts";
 
 /** A machine, as other nodes see it. */
 export interface Machine {

@@ -1,5 +1,5 @@
 // The check "a will never follows a message of a later connection", and the devices that put it to the test.
-import { type ConnectPacket, noProperties, type Packet } from "../../../src/protocol/mod.ts";
+import { type ConnectPacket, noProperties, type Packet } from "../../../src/foundation/protocol/mod.ts";
 import { SimulatedWire, type Subscriber } from "./clients.ts";
 import type { World } from "./faults.ts";
 

@@ -1,5 +1,5 @@
 // The check "wills arrive once", and the clients that put it to the test.
-import { noProperties, type Packet } from "../../../src/protocol/mod.ts";
+import { noProperties, type Packet } from "../../../src/foundation/protocol/mod.ts";
 import { SimulatedWire, type Subscriber } from "./clients.ts";
 import type { World } from "./faults.ts";
 

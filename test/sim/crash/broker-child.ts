@@ -1,7 +1,7 @@
 // A broker in a process of its own that waits, with everything loaded, until it is told its data folder.
 import { useBuiltThreads } from "../../kit/built-threads.ts";
-import { startBroker } from "../../../src/broker/mod.ts";
-import { createConfig } from "../../../src/config/mod.ts";
+import { startBroker } from "../../../src/server/broker/mod.ts";
+import { createConfig } from "../../../src/foundation/config/mod.ts";
 import { transportUnderTest } from "../../kit/transport-under-test.ts";
 import { keyedPurge, keyedSettings } from "../../system/cluster-history/keyed-workload.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { AckPacket, ConnectPacket, Packet, PublishPacket } from "../../../src/protocol/mod.ts";
-import { noProperties, ReasonCode } from "../../../src/protocol/mod.ts";
+import type { AckPacket, ConnectPacket, Packet, PublishPacket } from "../../../src/foundation/protocol/mod.ts";
+import { noProperties, ReasonCode } from "../../../src/foundation/protocol/mod.ts";
 import { type PacketHandler, WireClient } from "./wire-client.ts";
 
 function connectPacket(clientId: string, receiveMaximum: number): ConnectPacket {

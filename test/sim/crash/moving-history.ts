@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
-import { SeededRandom } from "../../../src/base/mod.ts";
-import { DurableCluster } from "../../../src/shard/fuzz/durable-cluster.ts";
-import { MemoryClient } from "../../../src/shard/fuzz/memory-client.ts";
-import type { Packet } from "../../../src/protocol/mod.ts";
-import { testFolder } from "../../../src/store/contract/journal-kind.ts";
+import { SeededRandom } from "../../../src/foundation/base/mod.ts";
+import { DurableCluster } from "../../fixtures/shard/durable-cluster.ts";
+import { MemoryClient } from "../../fixtures/shard/memory-client.ts";
+import type { Packet } from "../../../src/foundation/protocol/mod.ts";
+import { testFolder } from "../../fixtures/store/journal-kind.ts";
 import { NotingSubscriber, NumberedPublisher, type Wire } from "./crash-clients.ts";
 import type { PacketHandler } from "./wire-client.ts";
 

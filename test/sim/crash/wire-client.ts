@@ -5,8 +5,8 @@ import {
   parseFrames,
   type FrameTarget,
   type PartialFrame,
-} from "../../../src/codec/mod.ts";
-import type { Packet } from "../../../src/protocol/mod.ts";
+} from "../../../src/foundation/codec/mod.ts";
+import type { Packet } from "../../../src/foundation/protocol/mod.ts";
 
 /** What a client of the crash test does with packets. */
 export interface PacketHandler {

@@ -1,10 +1,10 @@
 // The check "configuration converges": users change during each fault, and afterwards all nodes have the same users.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hashPassword, insertUser, removeUser } from "../../../src/auth/mod.ts";
-import { systemClock } from "../../../src/base/mod.ts";
-import { requestChange } from "../../../src/cluster/mod.ts";
-import type { ConfigSettings } from "../../../src/config/mod.ts";
+import { hashPassword, insertUser, removeUser } from "../../../src/security/authentication/mod.ts";
+import { systemClock } from "../../../src/foundation/base/mod.ts";
+import { requestChange } from "../../../src/server/cluster/mod.ts";
+import type { ConfigSettings } from "../../../src/foundation/config/mod.ts";
 import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 import type { Changes } from "./changes.ts";
 

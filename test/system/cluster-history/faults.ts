@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Random } from "../../../src/base/mod.ts";
+import type { Random } from "../../../src/foundation/base/mod.ts";
 import { type ClusterMachines, leadingMachine, type MachineProgram } from "../../kit/cluster-machines.ts";
 import type { Release } from "../../kit/next-release.ts";
 import type { ShapedLinks } from "../../kit/shaped-links.ts";

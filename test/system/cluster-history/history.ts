@@ -1,5 +1,5 @@
 import { type IClientOptions, type MqttClient, Store } from "mqtt";
-import type { Random } from "../../../src/base/mod.ts";
+import type { Random } from "../../../src/foundation/base/mod.ts";
 import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";

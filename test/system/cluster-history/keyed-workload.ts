@@ -1,7 +1,7 @@
 // The checks "each key stays in order", for a consumer group and an ordered queue, and "only purged and superseded
 // messages are erased". The crash tests and the cluster histories share them.
-import type { ConfigSettings } from "../../../src/config/mod.ts";
-import { isFailure, noProperties, type Packet, ReasonCode, topicName } from "../../../src/protocol/mod.ts";
+import type { ConfigSettings } from "../../../src/foundation/config/mod.ts";
+import { isFailure, noProperties, type Packet, ReasonCode, topicName } from "../../../src/foundation/protocol/mod.ts";
 import { Consumer } from "./stream-clients.ts";
 import type { StoredNumber } from "./stream-judge.ts";
 

@@ -1,5 +1,5 @@
 // Faults of links that keep working: delay, limited bandwidth, and stalls that are shorter than the lease.
-import { systemClock } from "../../../src/base/mod.ts";
+import { systemClock } from "../../../src/foundation/base/mod.ts";
 import type { ShapedLinks } from "../../kit/shaped-links.ts";
 import { allowForRoundTrip } from "./clients.ts";
 import type { Fault, World } from "./faults.ts";

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { SeededRandom } from "../../../src/base/mod.ts";
+import { SeededRandom } from "../../../src/foundation/base/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineSite } from "../../kit/cluster-machines.ts";
 import { needEtcd } from "../../kit/etcd.ts";
 import { bindAddress, ShapedLinks } from "../../kit/shaped-links.ts";
@@ -125,7 +125,14 @@ function mayHaveOwnWorld(): boolean {
 function fillCompileCache(): void {
   const root = new URL("../../../", import.meta.url);
   process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL("node_modules/.cache/compiled", root));
-  const modules = ["cli/program", "cli/commands/start", "broker/mod", "cluster/mod", "threads/mod", "mesh/batch-mesh"];
+  const modules = [
+    "admin/cli/program",
+    "admin/cli/commands/start",
+    "server/broker/mod",
+    "server/cluster/mod",
+    "server/threads/mod",
+    "mqtt/mesh/batch-mesh",
+  ];
   spawnSync(process.execPath, [
     ...modules.map((name) => `--import=${new URL(`src/${name}.ts`, root).href}`),
     "--eval=0",

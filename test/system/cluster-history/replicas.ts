@@ -1,11 +1,11 @@
 import { cpSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { differencesOf, movesIn } from "../../../src/store/fuzz/compare-replicas.ts";
-import type { Entries } from "../../../src/store/fuzz/simulated-disk.ts";
-import { DiskStore } from "../../../src/store/mod.ts";
+import { differencesOf, movesIn } from "../../fixtures/store/compare-replicas.ts";
+import type { Entries } from "../../fixtures/store/simulated-disk.ts";
+import { DiskStore } from "../../../src/storage/store/mod.ts";
 import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 import { pauseProcess } from "../../kit/pause-process.ts";
-import { entriesIn } from "../../../src/store/contract/stored-entries.ts";
+import { entriesIn } from "../../fixtures/store/stored-entries.ts";
 
 /** Faults that are told. */
 const toldMax = 8;

@@ -1,5 +1,5 @@
 // Stream readers and queue workers that control their own acknowledgements, which MQTT.js does not allow.
-import { isFailure, noProperties, type Packet, type PublishPacket } from "../../../src/protocol/mod.ts";
+import { isFailure, noProperties, type Packet, type PublishPacket } from "../../../src/foundation/protocol/mod.ts";
 import { type PacketHandler, WireClient } from "../../sim/crash/wire-client.ts";
 import type { Endpoint } from "./clients.ts";
 import type { QueueJudge, StoredNumber, StreamJudge, WorkerConnection } from "./stream-judge.ts";

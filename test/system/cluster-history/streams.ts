@@ -1,6 +1,6 @@
 // The checks "streams have everything, in one order" and "each job is completed, by one worker at a time".
-import { systemClock, type Timer } from "../../../src/base/mod.ts";
-import type { ConfigSettings } from "../../../src/config/mod.ts";
+import { systemClock, type Timer } from "../../../src/foundation/base/mod.ts";
+import type { ConfigSettings } from "../../../src/foundation/config/mod.ts";
 import { akasaMain } from "../../kit/akasa-main.ts";
 import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 import { run } from "../../kit/mod.ts";

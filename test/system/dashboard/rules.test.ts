@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { textModule } from "../../../src/rules/fuzz/text-module.ts";
+import { textModule } from "../../fixtures/rules/text-module.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";

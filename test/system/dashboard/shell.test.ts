@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createConfig } from "../../../src/config/mod.ts";
-import { type Admin, startAdmin } from "../../../src/http/mod.ts";
+import { createConfig } from "../../../src/foundation/config/mod.ts";
+import { type Admin, startAdmin } from "../../../src/admin/http/mod.ts";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, eventStreamOpened, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { matchesTopic } from "../../../dashboard/pages/messages/topic-filter.ts";
 import { pointsMax } from "../../../dashboard/pages/topics/downsampled-series.ts";
 import { budget, StreamHistory, type StreamPage } from "../../../dashboard/pages/topics/stream-history.ts";
-import { type TopicFilter, topicMatches, type TopicName } from "../../../src/protocol/mod.ts";
+import { type TopicFilter, topicMatches, type TopicName } from "../../../src/foundation/protocol/mod.ts";
 
 /** A history whose pages never end. It gets one message per second. */
 function endless(pageOf: (number: number) => string[], payloadBytes = 1) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Locator, Page } from "playwright-core";
-import type { Role } from "../../../src/http/mod.ts";
+import type { Role } from "../../../src/admin/http/mod.ts";
 import { startTestAdmin } from "../../kit/admin-under-test.ts";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, type DashboardPage, goTo, logIn } from "../../kit/dashboard-page.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
-import type { Role } from "../../../src/http/mod.ts";
+import type { Role } from "../../../src/admin/http/mod.ts";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, logIn } from "../../kit/dashboard-page.ts";
 import { prop, RawClient } from "../../kit/mod.ts";

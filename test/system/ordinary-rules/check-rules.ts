@@ -1,8 +1,8 @@
 // Runs the five rules of a module in this folder with default settings, and compares each result with a reference.
 import assert from "node:assert/strict";
 
-import { RuleTrial } from "../../../src/builtins/mod.ts";
-import { noProperties } from "../../../src/protocol/mod.ts";
+import { RuleTrial } from "../../../src/processing/builtins/mod.ts";
+import { noProperties } from "../../../src/foundation/protocol/mod.ts";
 
 const messageCount = Number(process.env["TEST_RULE_MESSAGES"] ?? 3000);
 const head = { qos: 1, retain: false, properties: noProperties, clientId: "c", userName: null, at: 0 } as const;

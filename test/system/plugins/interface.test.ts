@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
-import { type LogFields, silentLogger } from "../../../src/base/mod.ts";
+import { type LogFields, silentLogger } from "../../../src/foundation/base/mod.ts";
 import { createBroker, definePlugin, type Plugin, type PluginContext } from "../../../src/mod.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../../kit/mod.ts";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Clock, replaceFile, systemClock } from "../../../src/base/mod.ts";
-import { type Broker, startBroker } from "../../../src/broker/mod.ts";
-import { loadConfig } from "../../../src/config/mod.ts";
-import { ConfigReload, readConfigOf } from "../../../src/daemon/mod.ts";
-import { makeApiKey, startAdmin } from "../../../src/http/mod.ts";
+import { type Clock, replaceFile, systemClock } from "../../../src/foundation/base/mod.ts";
+import { type Broker, startBroker } from "../../../src/server/broker/mod.ts";
+import { loadConfig } from "../../../src/foundation/config/mod.ts";
+import { ConfigReload, readConfigOf } from "../../../src/admin/daemon/mod.ts";
+import { makeApiKey, startAdmin } from "../../../src/admin/http/mod.ts";
 import type { Hooks } from "../../../src/mod.ts";
 import { type ConfigOverrides, type RawClient, type Target, temporaryFolder } from "../../kit/mod.ts";
 

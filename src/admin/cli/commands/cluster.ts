@@ -1,0 +1,245 @@
+// `akasa cluster`: shows the status of the nodes, and adds or removes nodes through the HTTP API.
+
+import type { Command } from "commander";
+import { formatDuration, nameInProxiedPath } from "../../../foundation/base/mod.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
+import type { DrainOptions } from "./drain-node.ts";
+import { nodeName } from "../../../foundation/config/mod.ts";
+import { safeText, tableLines } from "../safe-text.ts";
+
+type ClusterResponse = ApiSchemas["Cluster"];
+
+/** The addresses that a joining node needs. */
+type AddressesResponse = ApiSchemas["ClusterAddresses"];
+
+const more = `
+Examples:
+  akasa cluster                                      list the nodes and the session slots that they own
+  akasa cluster join mqtt-4.example.com              add a node and print its configuration
+  akasa cluster leave mqtt-2.example.com             remove a node permanently; its sessions fail over
+  akasa cluster drain --url http://mqtt-2:8881       move the clients of a node to the other nodes
+  akasa cluster recover --config /etc/akasa/akasa.yaml    rebuild from this node after losing quorum
+  akasa cluster restore --config /etc/akasa/akasa.yaml akasa.ndjson    create a new cluster from a backup
+`;
+
+/** `akasa cluster` */
+export function addCluster(program: Command): void {
+  const cluster = program
+    .command("cluster")
+    .description("Manage the cluster of a running broker.")
+    .addHelpText("after", more);
+  const status = cluster
+    .command("status", { isDefault: true })
+    .description("List the nodes and the session slots that they own.");
+  addApiOptions(status).action(showStatus);
+  const join = cluster
+    .command("join")
+    .description("Add a node to the cluster.")
+    .argument("<node>", "cluster address of the node, as host or host:port");
+  addApiOptions(join).action(joinNode);
+  const leave = cluster
+    .command("leave")
+    .description("Remove a node permanently. Another node takes over its sessions.")
+    .argument("<node>", "name of the node, as shown by akasa cluster status");
+  addApiOptions(leave).action(leaveNode);
+  const drain = cluster
+    .command("drain")
+    .description("Make the node at --url reject new clients, and move its clients to the other nodes.")
+    .option("--rate <clients>", "clients to disconnect per second (default: cluster.drain_clients_per_second)")
+    .option("--no-wait", "return without waiting until all clients have been disconnected")
+    .option("--force", "drain even if stopping this node would lose the quorum")
+    .option("--cancel", "end the drain and accept clients again");
+  addApiOptions(drain).action(async (options: DrainOptions) => {
+    const { drainNode } = await import("./drain-node.ts");
+    await drainNode(options);
+  });
+  const rebalance = cluster
+    .command("rebalance")
+    .description("Move clients from nodes that have more than the average to nodes that have fewer.")
+    .option("--rate <clients>", "clients to disconnect per second (default: cluster.drain_clients_per_second)")
+    .option("--no-wait", "return without waiting until the clients have been disconnected")
+    .option("--cancel", "end the rebalance");
+  addApiOptions(rebalance).action(async (options: DrainOptions) => {
+    const { rebalanceCluster } = await import("./rebalance-cluster.ts");
+    await rebalanceCluster(options);
+  });
+  cluster
+    .command("resize")
+    .description("Add and remove nodes until the cluster matches cluster.nodes. Needs no API key.")
+    .requiredOption("-c, --config <file>", "a node's configuration file, with the new list of nodes")
+    .option("--if-running", "succeed without a change if the cluster is not running")
+    .action(async (options: { readonly config: string; readonly ifRunning?: boolean }) => {
+      const { resizeTo } = await import("./resize-cluster.ts");
+      await resizeTo(options);
+    });
+  cluster
+    .command("upgrade-etcd")
+    .description("Upgrade the etcd members of a running cluster, one at a time. Needs no API key.")
+    .requiredOption("-c, --config <file>", "a node's configuration file")
+    .option("--to <version>", "the minor version of etcd, such as 3.6 (default: the version that Akasa ships)")
+    .action(async (options: { readonly config: string; readonly to?: string }) => {
+      const { upgradeEtcdOf } = await import("./upgrade-etcd.ts");
+      await upgradeEtcdOf(options);
+    });
+  cluster
+    .command("recover")
+    .description("Rebuild the cluster from this node after a permanent loss of quorum. Stop its broker first.")
+    .requiredOption("-c, --config <file>", "the configuration file of this machine's broker")
+    .option("--confirm <node>", "the name of this node; without it, nothing is changed")
+    .action(async (options: { readonly config: string; readonly confirm?: string }) => {
+      const { recoverCluster } = await import("./recover-cluster.ts");
+      await recoverCluster(options);
+    });
+  cluster
+    .command("restore")
+    .description("Create a new cluster from existing data. Run it on one storage node, before any node starts.")
+    .argument("<source>", "a backup, an export, or the data directory of a stopped broker; it is not modified")
+    .requiredOption("-c, --config <file>", "the configuration file of this machine's node")
+    .action(async (source: string, options: { readonly config: string }) => {
+      const { restoreFrom } = await import("./restore-cluster.ts");
+      await restoreFrom(source, options);
+    });
+}
+
+async function showStatus(options: ApiOptions): Promise<void> {
+  const response = (await (await callApi(options, "/cluster")).json()) as ClusterResponse;
+  if (options.json === true) return void process.stdout.write(`${JSON.stringify(response)}\n`);
+  const rows = response.nodes.map((node) => {
+    const { name, state, stores, isReachable, sessionsOf, behind, clients, version, shards } = node;
+    const activity = node.isDraining && state === "running" ? "draining" : state;
+    const linkState = node.link?.state ?? "ok";
+    const connected = linkState === "ok" ? activity : `${activity}, ${linkState} link`;
+    const shown = state === "gone" || isReachable ? connected : `${activity}, no connection`;
+    return [
+      name,
+      shown,
+      stores ? "yes" : "no",
+      version ?? "-",
+      String(clients),
+      stores ? String(behind) : "-",
+      sessionsOf.join(" ") || "-",
+      // A node of an earlier version does not report its shards.
+      Object.hasOwn(node, "shards") ? String(shards) : "-",
+    ];
+  });
+  // Older versions do not report the etcd members.
+  const { etcd = null } = response as Partial<ClusterResponse>;
+  const members = etcd?.members.map(({ url, state, version }) => [url, state, version ?? "-"]) ?? [];
+  const problems = [
+    ...(response.leader === null || etcd?.hasQuorum === false ? [quorumAdvice(response)] : []),
+    ...(etcd === null ? [] : etcdAdvice(etcd)),
+    // A node that restarts without a quorum never learns the states of the members.
+    ...(etcd?.hasQuorum === false || response.unreadyReason === "noQuorum" ? [recoveryAdvice] : []),
+    ...response.nodes.flatMap((node) => adviceFor(node, response).map((text) => `${node.name}: ${text}`)),
+    // Older versions do not report drift.
+    ...((response as Partial<ClusterResponse>).drift ?? []).map(
+      ({ node, document, reason }) => `${node}: configuration drift in ${document}: ${reason}`,
+    ),
+    ...response.refused.map(({ name, host, reason }) => `${host} could not join as ${name}: ${reason}`),
+  ];
+  const lines = [
+    `node     ${response.node}${response.obstacle === null ? "" : ` (${response.obstacle})`}`,
+    `etcd     ${response.leader === null ? "no leader" : `leader ${response.leader}`}`,
+    ...(etcd === null ? [] : [`quorum   ${toleranceOf(etcd)}`]),
+    ...(response.wireVersion ? [`versions wire ${response.wireVersion}, log ${response.logVersion}`] : []),
+    ...(rows.length === 0
+      ? []
+      : [
+          "",
+          ...tableLines([["NODE", "STATE", "STORAGE", "VERSION", "CLIENTS", "LAG", "OWNED SLOTS", "SHARDS"], ...rows]),
+        ]),
+    ...(etcd === null ? [] : ["", ...tableLines([["ETCD MEMBER", "STATE", "VERSION"], ...members])]),
+    ...(problems.length === 0 ? [] : ["", ...problems]),
+  ];
+  process.stdout.write(`${lines.map(safeText).join("\n")}\n`);
+}
+
+/** Replication lag, in log entries, above which a node is reported as slow. */
+const lagEntriesMax = 1000;
+const clockSecondsMax = 1;
+
+type EtcdResponse = NonNullable<ClusterResponse["etcd"]>;
+
+const recoveryAdvice =
+  "etcd: if a majority has lost its data, stop all nodes and run akasa cluster recover on a node that has its data";
+
+function toleranceOf({ hasQuorum, failuresTolerated: count }: EtcdResponse): string {
+  if (!hasQuorum) return "lost";
+  return count === 0 ? "survives no further failure" : `survives ${count} more ${count === 1 ? "failure" : "failures"}`;
+}
+
+function etcdAdvice({ members, hasQuorum, failuresTolerated }: EtcdResponse): string[] {
+  const advice: string[] = [];
+  if (hasQuorum && failuresTolerated === 0 && members.some(({ state }) => state !== "healthy"))
+    advice.push("etcd: a member is not healthy; see the log of its node, and stop no other storage node");
+  if (members.some(({ version }) => version?.startsWith("3.4.") === true))
+    advice.push("etcd: version 3.4 is outdated; run akasa cluster upgrade-etcd");
+  return advice;
+}
+
+function quorumAdvice({ nodes, etcd }: ClusterResponse): string {
+  if (etcd?.members.some(({ state }) => state === "alarm") === true)
+    return "etcd: the CORRUPT alarm blocks all writes; see docs/reference/topics/cluster-etcd.md#the-corrupt-alarm";
+  // A node that has not reached etcd yet knows no nodes, and its cluster may never have had a quorum.
+  return `etcd: ${nodes.length === 0 ? "no quorum" : "quorum lost"}; start a majority of the etcd members`;
+}
+
+/** True if `akasa cluster leave` can remove a node that is down. That takes a write to etcd and a new session owner. */
+function canRemoveNodes({ leader, obstacle, nodes }: ClusterResponse): boolean {
+  return leader !== null && obstacle === null && nodes.some(({ stores, state }) => stores && state === "running");
+}
+
+/** Returns troubleshooting advice for a node; empty if it is healthy. */
+function adviceFor(node: ClusterResponse["nodes"][number], cluster: ClusterResponse): string[] {
+  const { name, state, isReachable, behind, clockAheadSeconds } = node;
+  if (state === "gone") {
+    // The node list of a joining node includes the node itself.
+    if (name === cluster.node) return [];
+    return [
+      canRemoveNodes(cluster) ? `restart it; if it is permanently lost: akasa cluster leave ${name}` : "restart it",
+    ];
+  }
+  const advice = state === "joining" ? ["it is catching up; see its log if this takes long"] : [];
+  if (!isReachable) advice.push("check that it is running, and the network and the firewall between the nodes");
+  else if (node.link && node.link.state !== "ok") {
+    advice.push(
+      `check its network and its load: data for it has been waiting for ${formatDuration(node.link.delaySeconds)}`,
+    );
+  }
+  if (behind > lagEntriesMax) advice.push("its disk or CPU cannot keep up with replication");
+  const skewSeconds = clockAheadSeconds ?? 0;
+  if (Math.abs(skewSeconds) > clockSecondsMax) {
+    advice.push(
+      `synchronize its clock (NTP): it is ${formatDuration(Math.abs(skewSeconds))} ${skewSeconds > 0 ? "ahead" : "behind"}`,
+    );
+  }
+  return advice;
+}
+
+async function joinNode(node: string, options: ApiOptions): Promise<void> {
+  const response = await callApi(options, "/cluster/nodes", { method: "POST", json: { name: node } });
+  const { nodes, etcd } = (await response.json()) as AddressesResponse;
+  if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd })}\n`);
+  const name = nodeName(node);
+  const lines = [
+    `${name} may join. Give it the configuration of another node, with this in the cluster section:`,
+    "",
+    "cluster:",
+    `  node: ${JSON.stringify(name)}`,
+    `  nodes: ${JSON.stringify(nodes)}`,
+    ...(etcd.length === 0 ? [] : [`  etcd: ${JSON.stringify(etcd)}`]),
+    "",
+    "Then start it. The other nodes keep running; add the new node to cluster.nodes on each of them.",
+  ];
+  process.stdout.write(`${lines.map(safeText).join("\n")}\n`);
+}
+
+async function leaveNode(node: string, options: ApiOptions): Promise<void> {
+  const name = nodeName(node);
+  const response = await callApi(options, `/cluster/nodes/${nameInProxiedPath(name)}`, { method: "DELETE" });
+  const { nodes, etcd, heir } = (await response.json()) as AddressesResponse;
+  if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd, heir })}\n`);
+  const outcome = heir === null ? `${name} leaves the cluster` : `${name} was removed; ${heir} took over its sessions`;
+  process.stdout.write(`${safeText(outcome)}\n`);
+}

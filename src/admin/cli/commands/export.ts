@@ -1,0 +1,80 @@
+import { once } from "node:events";
+import type { Command } from "commander";
+
+import { type ExportReports, exportLines, type MissingMessages, viewFolder } from "../../../storage/archive/mod.ts";
+import { AkasaError } from "../../../foundation/base/mod.ts";
+import { ExitCode } from "../exit-code.ts";
+import { Progress } from "../output/progress.ts";
+import { reportInterrupted } from "../output/report-interrupted.ts";
+import { missingText } from "../output/report-missing.ts";
+import { CommandError } from "../report-error.ts";
+
+/** Characters per write. One write per line would dominate the run time. */
+const writtenCharacters = 256 * 1024;
+
+/** The broker's limits are unknown here, and a default limit must not drop a message from the export. */
+const noLimits = {
+  max_in_db_pending_messages: 2 ** 32 - 1,
+  max_queued_bytes_per_session: 2 ** 40,
+  max_store_bytes: 2 ** 50,
+  max_retained_messages: 2 ** 32 - 1,
+  max_retained_bytes: 2 ** 40,
+  max_topic_levels: 0xffff,
+} as const;
+
+/** `akasa export` */
+export function addExport(program: Command): void {
+  program
+    .command("export")
+    .description("Export the data of a stopped broker to standard output as NDJSON.")
+    .argument("<data-dir>", "the data directory (data_dir in the configuration)")
+    .addHelpText("after", "\n  akasa export akasa-data > akasa.ndjson\n  akasa import new-data < akasa.ndjson\n")
+    .action(writeExport);
+}
+
+async function writeExport(folder: string): Promise<void> {
+  using progress = new Progress("lines exported");
+  const missing: MissingMessages[] = [];
+  const reports: ExportReports = {
+    onProgress: progress.add,
+    onLost: (_, entry) => void missing.push(entry),
+    onInterrupted: reportInterrupted,
+  };
+  let text = "";
+  for await (const line of linesOf(folder, reports)) {
+    text += `${line}\n`;
+    if (text.length < writtenCharacters) continue;
+    const hasCapacity = process.stdout.write(text);
+    text = "";
+    if (!hasCapacity) await once(process.stdout, "drain");
+  }
+  process.stdout.write(text);
+  if (missing.length === 0) return;
+  throw new CommandError(ExitCode.failure, `${folder}: the export is incomplete. ${missingText(missing)}`);
+}
+
+/**
+ * Messages can be in transit between shards after a crash, or on a cluster node. They are delivered to their queues in
+ * memory, because a node could not resume with a directory that was modified here.
+ * @param temporaryFolder see `viewFolder`
+ */
+export async function* linesOf(
+  folder: string,
+  reports: ExportReports,
+  temporaryFolder?: string,
+): AsyncGenerator<string> {
+  await using view = await viewFolder(folder, reports, temporaryFolder);
+  try {
+    yield* exportLines(view, reports);
+    return;
+  } catch (error) {
+    // That error is thrown before the first line.
+    if (!(error instanceof AkasaError) || error.code !== "usage") throw error;
+  }
+  const [{ settleStore }, { createConfig }] = await Promise.all([
+    import("../../../server/broker/mod.ts"),
+    import("../../../foundation/config/mod.ts"),
+  ]);
+  await settleStore(view, createConfig({ ...noLimits, data_dir: folder, durability: "local", shards: 1 }));
+  yield* exportLines(view, reports);
+}

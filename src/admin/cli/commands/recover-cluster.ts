@@ -1,0 +1,61 @@
+import { systemClock } from "../../../foundation/base/mod.ts";
+import type { RecoveryReport } from "../../../server/cluster/mod.ts";
+import { ExitCode } from "../exit-code.ts";
+import { loadConfigFile } from "../load-config-file.ts";
+import { createLineLogger } from "../../daemon/mod.ts";
+import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
+
+/** `akasa cluster recover`: prints the plan, and executes it if the node's name is confirmed. */
+export async function recoverCluster({
+  config: file,
+  confirm,
+}: {
+  readonly config: string;
+  readonly confirm?: string;
+}): Promise<void> {
+  const { config } = loadConfigFile(file);
+  const { cluster, node_id: nodeId } = config;
+  if (cluster === null) throw new CommandError(ExitCode.config, `${file}: has no cluster section`);
+  const logger = createLineLogger({ level: "warn", format: "text", nodeId });
+  const { ClusterRecovery } = await import("../../../server/cluster/mod.ts");
+  const recovery = await ClusterRecovery.open({ ...config, cluster }, { clock: systemClock, logger });
+  try {
+    const { report } = recovery;
+    const { node, lost } = report;
+    printLines(explanationOf(report));
+    if (confirm === undefined) return printLines(["", `To proceed, add --confirm ${node}`]);
+    if (confirm !== node) throw new CommandError(ExitCode.usage, `--confirm: expected ${node}, got ${confirm}`);
+    await recovery.begin();
+    const advice = "Start its broker now. Add other nodes with akasa cluster join, using empty data directories.";
+    printLines(["", `Done: ${node} is the cluster${lost.length === 0 ? "" : `, without ${lost.join(", ")}`}.`, advice]);
+  } finally {
+    await recovery.close();
+  }
+}
+
+function explanationOf(report: RecoveryReport): readonly string[] {
+  const { node, lost, sessions, queuedMessages, retainedMessages, changedAt, hasLog } = report;
+  const counts = `${sessions} sessions, ${queuedMessages} queued and ${retainedMessages} retained messages`;
+  return [
+    `${node} becomes a single-node cluster with the contents of its data directory: ${counts}.`,
+    `The data last changed at ${new Date(changedAt).toISOString()}.`,
+    hasLog
+      ? "Newer entries in the local etcd member are applied as well."
+      : "The local etcd member is new and has no newer entries.",
+    hasLog
+      ? "Changes to users, access rules, keys, rules and flows are kept, and reach the nodes that join."
+      : "This node keeps its user, access, key, rule and flow files. Copy them to every node that joins.",
+    "",
+    "Possible data loss: messages, subscriptions and session deletions that other nodes acknowledged but had not yet",
+    "replicated to this node. Messages that other nodes delivered shortly before the failure",
+    "may be delivered again.",
+    lost.length === 0
+      ? "There are no other nodes."
+      : `These nodes are removed permanently and must not start with their old data: ${lost.join(", ")}.`,
+  ];
+}
+
+function printLines(lines: readonly string[]): void {
+  process.stdout.write(`${lines.map(safeText).join("\n")}\n`);
+}

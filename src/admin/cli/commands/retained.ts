@@ -1,0 +1,82 @@
+import { type Command, Option } from "commander";
+import { formatSize } from "../../../foundation/base/mod.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
+import { type ConfirmOptions, confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
+import { safeText } from "../safe-text.ts";
+import { Progress } from "../output/progress.ts";
+import { payloadText } from "../output/payload-text.ts";
+
+interface RetainedOptions extends ApiOptions, ConfirmOptions {
+  readonly payloads?: boolean;
+  readonly delete?: boolean;
+  readonly count?: boolean;
+  readonly csv?: boolean;
+}
+
+type RetainedItem = ApiSchemas["WaitingMessage"];
+
+/** `akasa retained` */
+export function addRetained(program: Command): void {
+  const command = program
+    .command("retained")
+    .description("List, count or delete the retained messages of a running broker.")
+    .argument("<filter>", 'topic filter, such as "site/#"')
+    .option("--payloads", "show the payloads; only --json and --csv print long or binary payloads in full")
+    .addOption(new Option("--count", "print how many messages --delete would delete").conflicts(["delete", "csv"]))
+    .option("--csv", "print CSV, for spreadsheets")
+    .option("--delete", "delete them; current subscribers receive an empty message")
+    .option("--yes", "delete without asking on a terminal");
+  addTenantOptions(command).action(retained);
+}
+
+async function retained(filter: string, options: RetainedOptions): Promise<void> {
+  if (options.count === true) {
+    const count = await countOf(filter, options);
+    process.stdout.write(`${options.json === true ? JSON.stringify({ count }) : count}\n`);
+    return;
+  }
+  if (options.delete === true) {
+    await confirmOnTerminal(options, async () => {
+      const count = await countOf(filter, options);
+      const isBulk = count > (/[#+]/.test(filter) ? 0 : 1);
+      return isBulk ? `this deletes ${counted(count, "retained message")} matching ${safeText(filter)}` : null;
+    });
+    process.stdout.write(`${await deleteAll(filter, options)} retained messages are deleted\n`);
+    return;
+  }
+  const payloads = options.payloads === true ? "true" : undefined;
+  if (options.csv === true) {
+    await printCsv(options, "/retained", { filter, payloads });
+    return;
+  }
+  for await (const item of listItems<RetainedItem>(options, "/retained", { filter, payloads })) {
+    const { topic, tenant, payloadBytes, payload } = item;
+    const shown = payload === null ? formatSize(payloadBytes) : payloadText({ ...item, payload });
+    process.stdout.write(
+      options.json === true ? `${JSON.stringify(item)}\n` : `${nameWithTenant(topic, tenant)}  ${shown}\n`,
+    );
+  }
+}
+
+async function countOf(filter: string, options: ApiOptions): Promise<number> {
+  const response = await callApi(options, `/retained-count?${new URLSearchParams({ filter }).toString()}`);
+  return ((await response.json()) as { readonly count: number }).count;
+}
+
+/** Messages deleted per request, so that progress can be shown. */
+const deleteBatchSize = 1000;
+
+async function deleteAll(filter: string, options: ApiOptions): Promise<number> {
+  using progress = new Progress("retained messages deleted");
+  const path = `/retained?${new URLSearchParams({ filter, limit: String(deleteBatchSize) }).toString()}`;
+  let count = 0;
+  for (;;) {
+    const response = await callApi(options, path, { method: "DELETE" });
+    const { deleted, complete } = (await response.json()) as { readonly deleted: number; readonly complete: boolean };
+    count += deleted;
+    progress.add(deleted);
+    if (complete) return count;
+  }
+}

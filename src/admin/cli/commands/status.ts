@@ -1,0 +1,82 @@
+import type { Command } from "commander";
+import { AkasaError, formatDuration, formatRate, formatSize, systemClock } from "../../../foundation/base/mod.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { addApiOptions, type ApiOptions, callApi, nameWithTenant } from "../api-connection.ts";
+import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
+
+type Status = ApiSchemas["Status"];
+
+type Row = readonly [name: string, text: string];
+
+const more = `
+The problems are the alerts of the dashboard's Overview page. They do not change the exit code.
+`;
+
+/** `akasa status` */
+export function addStatus(program: Command): void {
+  const status = program
+    .command("status")
+    .description("Show the versions, clients, rates and current problems of a running broker.")
+    .addHelpText("after", more);
+  addApiOptions(status).action(showStatus);
+}
+
+async function showStatus(options: ApiOptions): Promise<void> {
+  const node = (await (await callApi(options, "/node")).json()) as ApiSchemas["Node"];
+  const result = await readStatus(options);
+  if (options.json === true) {
+    process.stdout.write(`${JSON.stringify(result.ok ? { ...node, ...result.status } : node)}\n`);
+    return;
+  }
+  const rows: Row[] = [
+    ...nodeRows(node),
+    ...(result.ok ? statusRows(result.status) : [["problems", `unknown: ${result.error}`] as const]),
+  ];
+  for (const [name, text] of rows) if (text !== "") process.stdout.write(`${name.padEnd(14)} ${safeText(text)}\n`);
+}
+
+/** A stopping broker, and a broker before 0.2.0, respond to /node but not to /status. */
+async function readStatus(
+  options: ApiOptions,
+): Promise<{ readonly ok: true; readonly status: Status } | { readonly ok: false; readonly error: string }> {
+  try {
+    return { ok: true, status: (await (await callApi(options, "/status")).json()) as Status };
+  } catch (error) {
+    if (error instanceof CommandError || error instanceof AkasaError) return { ok: false, error: error.message };
+    throw error;
+  }
+}
+
+function nodeRows({ listeners, ...values }: ApiSchemas["Node"]): Row[] {
+  return [
+    ...Object.entries(values).map(([name, value]): Row => [
+      name,
+      Array.isArray(value) ? value.join(", ") : String(value),
+    ]),
+    ...listeners.map(({ name, address }): Row => ["listener", `${name} ${address}`]),
+    // Scripts may read the line uptimeSeconds, so it stays.
+    ["uptime", formatDuration(values.uptimeSeconds)],
+  ];
+}
+
+function statusRows({ alerts, ...load }: Status): Row[] {
+  return [
+    ["clients", `${load.clients} connected, ${load.offlineSessions} offline`],
+    ["subscriptions", String(load.subscriptions)],
+    ["messages", `${formatRate(load.messagesInPerSecond)} in, ${formatRate(load.messagesOutPerSecond)} out`],
+    ["queued", formatSize(load.queuedBytes)],
+    ["problems", alerts.length === 0 ? "none" : String(alerts.length)],
+    ...[...Map.groupBy(alerts, ({ kind }) => kind).values()].flatMap(problemRows),
+  ];
+}
+
+/** The occurrences of one problem, and its remedy. Older brokers send no remedy. */
+function problemRows(alerts: Status["alerts"]): Row[] {
+  return [...alerts.map((alert): Row => [`  ${alert.severity}`, alertText(alert)]), ["", alerts[0]?.remedy ?? ""]];
+}
+
+function alertText({ message, since, count, tenant }: ApiSchemas["Alert"]): string {
+  const duration = formatDuration(Math.max(1, (systemClock.wallTime() - Date.parse(since)) / 1000));
+  return `${nameWithTenant(message, tenant)} (${count === undefined ? `for ${duration}` : `${count} in ${duration}`})`;
+}

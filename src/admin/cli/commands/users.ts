@@ -1,0 +1,412 @@
+import { isUtf8 } from "node:buffer";
+import { existsSync } from "node:fs";
+import { buffer } from "node:stream/consumers";
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+
+import {
+  type AdditionResult,
+  defaultHashing,
+  formatEntry,
+  generateUsers,
+  type HashedUser,
+  hashPassword,
+  hashPasswordInPool,
+  importUsers,
+  putUser,
+  type ListedUser,
+  listUsers,
+  removeUser,
+  type UserAddition,
+  userKey,
+  type WantedUser,
+  wantedUsersProblem,
+} from "../../../security/authentication/mod.ts";
+import { decodeText, nameInProxiedPath } from "../../../foundation/base/mod.ts";
+import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "../api-connection.ts";
+import { askPassword } from "../ask-password.ts";
+import { changeCredentials, clusterHelp } from "../change-credentials.ts";
+import { confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
+import { ExitCode } from "../exit-code.ts";
+import { addHashOptions, hashingOf, type HashOptions } from "../hash-options.ts";
+import type { ApiSchemas, UserListOptions } from "../../http/mod.ts";
+import { digitsInUse, numberedNames } from "../numbered-names.ts";
+import { printNewUserHints } from "../output/new-user-hints.ts";
+import { printItems } from "../output/print-items.ts";
+import { Progress } from "../output/progress.ts";
+import { readWholeText } from "../read-text-file.ts";
+import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
+
+interface FileOptions extends ApiOptions {
+  readonly path?: string;
+  readonly authenticator?: string;
+}
+
+interface AddOptions extends FileOptions {
+  readonly generate?: boolean;
+  readonly from?: string;
+  readonly count?: number;
+  readonly tenant?: string;
+  readonly overwrite?: boolean;
+  readonly skipExisting?: boolean;
+  readonly yes?: boolean;
+  readonly csv?: boolean;
+}
+
+const more = `
+Examples:
+  akasa users add pump-7 --generate                        print the secret of a new device
+  akasa users add meter- --count 10000 --generate > m.csv  create meter-00001 to meter-10000
+  akasa users add --from names.csv --generate > out.csv    create the users in a list
+  akasa users add meter- --count 12000 --generate --skip-existing > more.csv
+                                                           add the missing users, and keep all other secrets
+  akasa users import passwords.csv                         add users with the passwords that they already have
+  akasa users add ann                                      prompt for a person's password
+  akasa users add ann --overwrite                          change a password
+  akasa users anonymous deny                               end anonymous access
+  akasa users list --path passwords
+
+With --path, the commands edit that file, and a running broker picks up the change within a second. Without --path, they
+call the HTTP API of a running broker. A generated secret is printed once and cannot be recovered.
+${clusterHelp}
+`;
+
+const countMax = 1_000_000;
+
+/** The limit of the API. It is checked first, because hashing takes long. */
+const importedMax = 100_000;
+
+/** MD5, SHA-1, SHA-256 or SHA-512 without a marker, which cannot be told from a random token. */
+const hexDigest = /^(?:[\da-f]{32}|[\da-f]{40}|[\da-f]{64}|[\da-f]{128})$/i;
+
+/** Enough to keep Node's thread pool busy. */
+const hashesPerBatch = 32;
+
+/** `akasa users` */
+export function addUsers(program: Command): void {
+  const users = program.command("users").description("Manage users and device secrets.").addHelpText("after", more);
+  addFileOptions(
+    users
+      .command("list", { isDefault: true })
+      .description("List the users.")
+      .option("--tenant <name>", "only the users of this tenant"),
+  ).action(list);
+  const add = users
+    .command("add")
+    .description("Add users with generated secrets, or one user with a password.")
+    .argument("[names...]", "user names; with --count, their common prefix")
+    .option("--generate", "generate secrets, which the broker checks in microseconds")
+    .option("--from <file>", "read the names from a list or CSV file; - is standard input")
+    .option("--count <number>", "create this many numbered users", userCount)
+    .option("--csv", "print CSV, which is the default for several users");
+  addAdditionOptions(add).action((names: string[], options: AddOptions) =>
+    options.generate === true ? generate(names, options) : addWithPassword(names, options),
+  );
+  const imported = users
+    .command("import")
+    .description("Add users with their existing passwords or hashes from a CSV file.")
+    .argument("<file>", "CSV with the header user_name,password and optionally tenant; - is standard input");
+  addAdditionOptions(addHashOptions(imported)).action(importPasswords);
+  const remove = users
+    .command("remove")
+    .description("Remove a user, and disconnect its clients.")
+    .argument("<name>", "the user")
+    .option("--tenant <name>", "the tenant of the user, if several tenants have this name");
+  addFileOptions(remove).action(removeOne);
+  const anonymous = users
+    .command("anonymous")
+    .description("Show, allow or end anonymous access to a running broker.")
+    .addArgument(new Argument("[decision]", "default: show the current state").choices(["allow", "deny"]));
+  addApiOptions(anonymous).action(changeAnonymous);
+}
+
+async function changeAnonymous(decision: "allow" | "deny" | undefined, options: ApiOptions): Promise<void> {
+  const path = "/anonymous-access";
+  if (decision !== undefined) await callApi(options, path, { method: "PUT", json: { allowed: decision === "allow" } });
+  const state = (await (await callApi(options, path)).json()) as ApiSchemas["AnonymousAccess"];
+  const text = `anonymous clients ${state.allowed ? "can" : "cannot"} connect`;
+  process.stdout.write(`${options.json === true ? JSON.stringify(state) : text}\n`);
+}
+
+function addAdditionOptions(command: Command): Command {
+  return addFileOptions(
+    command
+      .option("--tenant <name>", "the tenant of the users")
+      .addOption(new Option("--skip-existing", "add only the users that do not exist").conflicts("overwrite"))
+      .option("--overwrite", "replace the secrets of users that exist")
+      .option("--yes", "overwrite several users without asking on a terminal"),
+  );
+}
+
+function addFileOptions(command: Command): Command {
+  return addApiOptions(
+    command
+      .option("--path <file>", "the password file; add creates it if necessary (default: use the HTTP API)")
+      .option("--authenticator <name>", "with the HTTP API: the authenticator whose password file to use"),
+  ).hook("preAction", (given) => checkTarget(given.opts<FileOptions>()));
+}
+
+function checkTarget(options: FileOptions): void {
+  if (options.path !== undefined) {
+    if (options.authenticator !== undefined) throw usage("--authenticator applies to the HTTP API, not to --path");
+    return;
+  }
+  try {
+    targetOf(options);
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    throw usage(`name the password file with --path FILE. Without it, the command needs the API, but ${error.message}`);
+  }
+}
+
+function userCount(text: string): number {
+  const count = Number(text);
+  if (Number.isInteger(count) && count >= 1 && count <= countMax) return count;
+  throw new InvalidArgumentError(`Expected an integer from 1 to ${countMax}.`);
+}
+
+function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
+}
+
+function apiPath(path: string, { authenticator }: FileOptions, query: Readonly<Record<string, string>> = {}): string {
+  const search = new URLSearchParams({ ...query, ...(authenticator === undefined ? {} : { authenticator }) });
+  return `${path}?${search.toString()}`;
+}
+
+/** `--tenant` is an attribute of the new users. Other commands send it as a query parameter. */
+function withoutTenant(options: AddOptions): FileOptions {
+  const { tenant: _, ...others } = options;
+  return others;
+}
+
+async function list(options: FileOptions): Promise<void> {
+  const { path, authenticator, json } = options;
+  const items =
+    path === undefined ? listItems<ListedUser>(options, "/users", { authenticator }) : usersIn(path, options.tenant);
+  const rowOf = ({ userName, generated, tenant = "" }: ListedUser): string[] => [
+    safeText(userName),
+    generated === true ? "generated" : "password",
+    tenant,
+  ];
+  await printItems(items, { json, head: ["USER", "CREDENTIAL", "TENANT"], rowOf });
+}
+
+async function* usersIn(path: string, tenant?: string): AsyncGenerator<ListedUser> {
+  yield* listUsers(path, { tenant });
+}
+
+/** The users that exist, in all tenants. @param prefix selects the first thousand users whose names continue it */
+async function knownUsers(options: AddOptions, prefix?: string): Promise<readonly ListedUser[]> {
+  const { path, authenticator } = options;
+  const page = prefix === undefined || prefix === "" ? {} : { after: prefix, search: prefix };
+  const limit = prefix === undefined ? Infinity : 1000;
+  if (path !== undefined) return existsSync(path) ? listUsers(path, { ...page, limit }) : [];
+  const users: ListedUser[] = [];
+  for await (const user of listItems<ListedUser>(withoutTenant(options), "/users", { ...page, authenticator })) {
+    if (users.push(user) >= limit) break;
+  }
+  return users;
+}
+
+async function readList<User>(
+  file: string,
+  { tenant }: AddOptions,
+  parse: (text: string, source: string, options: UserListOptions) => User[],
+): Promise<User[]> {
+  const text = file === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(file);
+  return parse(text, file === "-" ? "standard input" : file, {
+    hasDefaultTenant: tenant !== undefined,
+    onIgnored(columns) {
+      const listed = safeText(columns.join(", "));
+      process.stderr.write(`akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${listed}\n`);
+    },
+  });
+}
+
+async function wantedUsers(names: readonly string[], options: AddOptions): Promise<readonly WantedUser[]> {
+  const { from, count } = options;
+  if (from !== undefined) {
+    if (names.length > 0 || count !== undefined) throw usage("--from cannot be combined with names or --count");
+    const { parseUserList } = await import("../../http/mod.ts");
+    return checked(await readList(from, options, parseUserList), options);
+  }
+  if (count !== undefined && names.length !== 1) throw usage("--count needs exactly one name, which is the prefix");
+  const all = count === undefined ? names : await fleetNames(names[0] ?? "", count, options);
+  return checked(
+    all.map((userName) => ({ userName })),
+    options,
+  );
+}
+
+async function fleetNames(prefix: string, count: number, options: AddOptions): Promise<string[]> {
+  const known = (await knownUsers(options, prefix)).filter(({ tenant }) => tenant === (options.tenant ?? tenant));
+  const digits = digitsInUse(
+    prefix,
+    count,
+    known.map(({ userName }) => userName),
+  );
+  if (options.skipExisting === true || digits === String(count).length) return numberedNames(prefix, count, digits);
+  process.stderr.write(
+    `akasa: warning: the existing users are numbered with ${digits} digits; --skip-existing continues that series\n`,
+  );
+  return numberedNames(prefix, count, String(count).length);
+}
+
+/** Applies `--tenant`, and validates the names. */
+function checked<User extends WantedUser>(given: readonly User[], { tenant }: AddOptions): readonly User[] {
+  const other = given.find((user) => tenant !== undefined && (user.tenant ?? tenant) !== tenant);
+  if (other !== undefined) throw usage(`the tenant of "${safeText(other.userName)}" differs from --tenant`);
+  const users = tenant === undefined ? given : given.map((user) => ({ ...user, tenant }));
+  const problem = wantedUsersProblem(users);
+  if (problem !== null) throw usage(problem);
+  return users;
+}
+
+/** Adds users through a route of the API, or with `--path` by `write`. Returns the users that were written. */
+async function store<Given extends WantedUser, Added extends WantedUser>(
+  users: readonly Given[],
+  options: AddOptions,
+  route: string,
+  write: (path: string, addition: UserAddition<Given>) => AdditionResult<Added>,
+): Promise<readonly Added[]> {
+  const { path, overwrite = false, skipExisting = false } = options;
+  if (overwrite && users.length > 1) await confirmOnTerminal(options, () => overwriteEffect(users, options));
+  if (path === undefined) {
+    // Older brokers refuse `skipExisting`, even if it is false.
+    const target = apiPath(route, options, skipExisting ? { skipExisting: "true" } : { overwrite: String(overwrite) });
+    const response = await callApi(withoutTenant(options), target, { method: "POST", json: { users } });
+    return ((await response.json()) as { readonly items: readonly Added[] }).items;
+  }
+  const addition = { users, overwrite, skipExisting, mode: "create" } as const;
+  const { result } = await changeCredentials(path, (file) => write(file, addition));
+  if (!result.ok) throw existsError(result.existing, users.length);
+  return result.users;
+}
+
+async function generate(names: readonly string[], options: AddOptions): Promise<void> {
+  const { json, csv, from, count } = options;
+  if (json === true && csv === true) throw usage("--json cannot be combined with --csv");
+  const users = await wantedUsers(names, options);
+  // Loaded before the change, so that nothing can fail between storing the secrets and printing them.
+  const { secretsCsv } = await import("../../http/mod.ts");
+  const generated = await store(users, options, "/users", generateUsers);
+  if (json === true) process.stdout.write(generated.map((user) => `${JSON.stringify(user)}\n`).join(""));
+  else if (csv === true || names.length > 1 || (from ?? count) !== undefined)
+    process.stdout.write(secretsCsv(generated));
+  else process.stdout.write(generated.map(({ secret }) => `${secret}\n`).join(""));
+  const subject = generated.length === 1 ? "1 user; the secret is" : `${generated.length} users; the secrets are`;
+  if (generated.length > 0) process.stderr.write(`added ${subject} shown only once\n`);
+  await printNotes(generated, users.length, options);
+}
+
+async function importPasswords(file: string, options: AddOptions & HashOptions): Promise<void> {
+  const hashing = hashingOf(options);
+  const { parsePasswordList } = await import("../../http/mod.ts");
+  const users = checked(await readList(file, options, parsePasswordList), options);
+  if (users.length > importedMax) throw usage(`one import takes at most ${importedMax} users; split the file`);
+  if (users.every((user) => "password" in user && hexDigest.test(user.password))) {
+    process.stderr.write("akasa: warning: all passwords look like hexadecimal hashes, but are taken as passwords\n");
+  }
+  const wanted = await withoutExisting(users, options);
+  const hashed: HashedUser[] = [];
+  {
+    using progress = new Progress(`of ${wanted.length.toLocaleString("en")} passwords hashed`);
+    for (let start = 0; start < wanted.length; start += hashesPerBatch) {
+      const batch = wanted.slice(start, start + hashesPerBatch).map(async (given) => {
+        if ("passwordHash" in given) return given;
+        const { password, ...user } = given;
+        return { ...user, passwordHash: formatEntry(await hashPasswordInPool(Buffer.from(password), hashing)) };
+      });
+      hashed.push(...(await Promise.all(batch)));
+      progress.add(batch.length);
+    }
+  }
+  const added = hashed.length === 0 ? [] : await store(hashed, options, "/user-imports", importUsers);
+  if (options.json === true) process.stdout.write(added.map((user) => `${JSON.stringify(user)}\n`).join(""));
+  else process.stdout.write(`imported ${added.length} ${added.length === 1 ? "user" : "users"}\n`);
+  await printNotes(added, users.length, options);
+}
+
+/** Skips or refuses the users that exist, before a prompt or slow hashes. The change itself checks again. */
+async function withoutExisting<User extends WantedUser>(
+  users: readonly User[],
+  options: AddOptions,
+): Promise<readonly User[]> {
+  if (options.overwrite === true) return users;
+  const known = await knownKeys(options);
+  return users.filter(({ userName, tenant }) => {
+    const exists = known.has(userKey(userName, tenant));
+    if (exists && options.skipExisting !== true) throw existsError(userName, users.length);
+    return !exists;
+  });
+}
+
+async function printNotes(added: readonly WantedUser[], wanted: number, options: AddOptions): Promise<void> {
+  const skipped = wanted - added.length;
+  if (skipped > 0) process.stderr.write(`skipped ${skipped} existing ${skipped === 1 ? "user" : "users"}\n`);
+  if (options.path === undefined && added[0] !== undefined) await printNewUserHints(withoutTenant(options), added[0]);
+}
+
+async function overwriteEffect(users: readonly WantedUser[], options: AddOptions): Promise<string | null> {
+  const known = await knownKeys(options);
+  const count = users.filter(({ userName, tenant }) => known.has(userKey(userName, tenant))).length;
+  return count === 0 ? null : `this replaces the credentials of ${counted(count, "existing user")}`;
+}
+
+async function knownKeys(options: AddOptions): Promise<ReadonlySet<string>> {
+  return new Set((await knownUsers(options)).map(({ userName, tenant }) => userKey(userName, tenant)));
+}
+
+function existsError(userName: string, wanted = 1): CommandError {
+  const advice = wanted > 1 ? "--skip-existing adds only the missing users" : "--overwrite replaces its credentials";
+  return new CommandError(ExitCode.failure, `user "${safeText(userName)}" exists, so nothing was changed; ${advice}`);
+}
+
+async function addWithPassword(names: readonly string[], options: AddOptions): Promise<void> {
+  const { path, from, count, csv, overwrite } = options;
+  if (names.length > 1 || (from ?? count ?? csv) !== undefined)
+    throw usage("several users and CSV need --generate; for existing passwords, use akasa users import");
+  const [user] = await withoutExisting(await wantedUsers(names, options), options);
+  if (user === undefined) {
+    await printNotes([], 1, options);
+    return;
+  }
+  const { userName, ...attributes } = user;
+  const api = withoutTenant(options);
+  const password = await askPassword({ input: process.stdin, prompt: process.stderr });
+  if (path === undefined) {
+    if (!isUtf8(password)) throw usage("the password is not UTF-8");
+    const json = { password: password.toString(), ...attributes };
+    // Another admin may have added the user during the prompt.
+    const headers = overwrite === true ? {} : { "if-none-match": "*" };
+    await callApi(api, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "PUT", json, headers });
+  } else {
+    const entry = { ...hashPassword(password, defaultHashing), ...attributes };
+    const mustExist = overwrite === true ? undefined : false;
+    const { result } = await changeCredentials(path, (file) =>
+      putUser(file, { userName, entry, mode: "create", mustExist }),
+    );
+    if (!result) throw existsError(userName);
+  }
+  if (options.json !== true) process.stdout.write(`user "${safeText(userName)}" can connect with this password\n`);
+  if (path === undefined) await printNewUserHints(api, { userName, ...attributes });
+}
+
+async function removeOne(userName: string, options: FileOptions): Promise<void> {
+  const { path, json, tenant } = options;
+  if (path === undefined) {
+    await callApi(options, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "DELETE" });
+  } else {
+    const { result, wasRemovedElsewhere } = await changeCredentials(
+      path,
+      (file) => removeUser(file, userName, tenant),
+      tenant === undefined ? userName : null,
+    );
+    if (!result && !wasRemovedElsewhere) {
+      throw new CommandError(ExitCode.failure, `${path}: there is no user "${safeText(userName)}"`);
+    }
+  }
+  if (json !== true) process.stdout.write(`user "${safeText(userName)}" is removed\n`);
+}

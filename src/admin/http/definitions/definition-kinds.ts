@@ -1,0 +1,162 @@
+// What flows, connections and rules each need in order to be created, changed and deleted through the API.
+import { basename, dirname, join, parse, resolve } from "node:path";
+import { AkasaError } from "../../../foundation/base/mod.ts";
+import { type Config, moduleOptions, modulePathOf, readYaml } from "../../../foundation/config/mod.ts";
+import type * as FlowLayer from "../../../processing/flow/mod.ts";
+import { configOf, type ConfiguredFiles, missingSetting, notConfigured } from "../files/configured-files.ts";
+import { type FieldProblem, Problem } from "../problem.ts";
+import { type DefinitionFile, pathIn, readDefinitionFile, swapModuleFile } from "./definition-file.ts";
+
+/** The contents of a YAML file. */
+export type Values = Readonly<Record<string, unknown>>;
+
+/** One kind of definition. The methods throw a Problem, or an AkasaError for an invalid definition. */
+export interface DefinitionKind {
+  readonly noun: "flow" | "connection" | "rule";
+  /** The file for a name, which need not exist. Null if no file can have the name. */
+  fileOf(name: string): Promise<DefinitionFile | null>;
+  /** The content that a caller may see. */
+  show(file: DefinitionFile): Promise<{ readonly text?: string; readonly values: Values }>;
+  /** Validates new content, and returns the text to write. */
+  plan(name: string, text: string, file: DefinitionFile): Promise<string>;
+  checkRemoval(name: string, file: DefinitionFile): Promise<void>;
+  /** Deletes the files that were uploaded for content that could not be saved. */
+  afterRejection?(file: DefinitionFile): Promise<void>;
+  /** Deletes the files that belonged to a deleted definition. */
+  afterRemoval?(file: DefinitionFile): Promise<void>;
+}
+
+type Dependencies = Pick<ConfiguredFiles, "broker" | "control">;
+
+/** Loaded on demand, because most brokers have no flows. */
+export function flowLayer(): Promise<typeof FlowLayer> {
+  return import("../../../processing/flow/mod.ts");
+}
+
+/** @throws Problem if `flows_dir` is not set */
+export function policyOf(dependencies: Dependencies): FlowLayer.RemotePolicy {
+  const { flows_dir: directory, api_offers: offers } = configOf(dependencies);
+  if (directory === null) throw notConfigured(missingSetting(dependencies, "flows_dir", "flows"));
+  return { directory: resolve(directory), offers };
+}
+
+/** Finds the keys that a validation error names, so that a form can show each error at its field. */
+export function fieldProblemsIn(message: string): FieldProblem[] {
+  return message.split("\n").flatMap((line) => {
+    const rest = line.trim().replace(/^(?:\S+\.ya?ml: )?(?:line \d+: )?/, "");
+    const [, key, expected] = /^([\w.[\]-]+): (.+?)(?: \(column \d+\))?$/.exec(rest) ?? [];
+    return key === undefined || expected === undefined ? [] : [{ field: `body.values.${key}`, expected }];
+  });
+}
+
+function fileIn(prefix: string, directory: string, name: string): DefinitionFile | null {
+  const path = pathIn(directory, name);
+  return path === null ? null : readDefinitionFile(`${prefix}/${name}`, path);
+}
+
+const showAll: DefinitionKind["show"] = ({ text }) => Promise.resolve({ text, values: readYaml(text).values });
+
+/** Flows in `flows_dir`. The queue of a deleted flow stays as an orphaned queue. */
+export function flowKind(dependencies: Dependencies): DefinitionKind {
+  return {
+    noun: "flow",
+    fileOf: async (name) => fileIn("flows", policyOf(dependencies).directory, name),
+    show: showAll,
+    async plan(name, text) {
+      (await flowLayer()).planFlow(policyOf(dependencies).directory, name, text);
+      return text;
+    },
+    checkRemoval: () => Promise.resolve(),
+  };
+}
+
+/** Connections in `flows_dir/connections`. */
+export function connectionKind(dependencies: Dependencies): DefinitionKind {
+  const checkUnused = async (name: string, action: string): Promise<void> => {
+    const flows = (await flowLayer()).flowsUsing(policyOf(dependencies).directory, name);
+    if (flows.length === 0) return;
+    throw new Problem("connection-in-use", `cannot ${action} ${name}, because these flows use it: ${flows.join(", ")}`);
+  };
+  return {
+    noun: "connection",
+    fileOf: async (name) => fileIn("connections", join(policyOf(dependencies).directory, "connections"), name),
+    // Without the text, because a comment may hold an old password.
+    show: async ({ text }) => ({ values: (await flowLayer()).maskedConnection(readYaml(text).values) }),
+    async plan(name, draft, file) {
+      const { planConnection, literalSecretsIn } = await flowLayer();
+      const { text, definition, before } = planConnection(
+        { name, text: draft, current: file.text },
+        policyOf(dependencies),
+      );
+      if (before !== null && before.system !== definition.system) await checkUnused(name, "change the type of");
+      const mayStoreSecrets = configOf(dependencies).cluster?.replicate_secrets ?? true;
+      const advice =
+        "the cluster would store this secret in etcd; set `cluster.replicate_secrets: true` to allow that, " +
+        "or use a ${env:NAME} reference that api_offers offers";
+      const problems = mayStoreSecrets ? [] : literalSecretsIn(readYaml(text).values).map((key) => `${key}: ${advice}`);
+      if (problems.length > 0) throw new AkasaError("config_invalid", problems.join("\n"));
+      return text;
+    },
+    checkRemoval: (name) => checkUnused(name, "delete"),
+  };
+}
+
+/** Rules in `rules_dir`, and the expression files of the rules in `hooks`, which can only be changed. */
+export function ruleKind(dependencies: Dependencies): DefinitionKind {
+  const { broker } = dependencies;
+  return {
+    noun: "rule",
+    async fileOf(name) {
+      const running = (await broker.call("rules", null)).find((rule) => rule.name === name);
+      if (running?.file?.isText === true) {
+        const path = localRulePath(dependencies.control?.current, name, running.file.path);
+        return readDefinitionFile(`rules-dir/${name}`, path);
+      }
+      if (running !== undefined) {
+        throw new Problem("name-taken", `the rule ${name} is defined under \`hooks\`, without an expression file`);
+      }
+      const { rules_dir: directory } = configOf(dependencies);
+      if (directory === null) throw notConfigured(missingSetting(dependencies, "rules_dir", "rules"));
+      return fileIn("rules-dir", resolve(directory), name);
+    },
+    show: showAll,
+    async plan(_name, text, { path }) {
+      const draft = await broker.call("previewRule", { file: path, text, messages: [], loadsModule: true });
+      if (draft === null) throw new Problem("not-running", "the rule could not be validated");
+      if (draft.problem === "") return text;
+      throw new AkasaError("config_invalid", withFileName(draft.problem, path));
+    },
+    async checkRemoval(name, { path }) {
+      if (isInRulesDirectory(configOf(dependencies), path)) return;
+      throw new Problem("rule-unchanged", `remove the rule ${name} from \`hooks\` in the configuration, and reload`);
+    },
+    async afterRemoval({ path, text }) {
+      const { values } = readYaml(text);
+      for (const option of moduleOptions)
+        if (option in values) await swapModuleFile(broker, modulePathOf(path, option), null);
+    },
+  };
+}
+
+/** Replaces a path in an error message with its last part. */
+export function withFileName(message: string, path: string): string {
+  return message.replaceAll(path, () => basename(path));
+}
+
+/** True if a rule runs only because its file is in `rules_dir`, so that deleting the file removes the rule. */
+export function isInRulesDirectory({ rules_dir: directory, hooks }: Config, path: string): boolean {
+  const isListed = hooks.some(({ options, from }) => resolve(from, String(options["file"])) === path);
+  return !isListed && directory !== null && dirname(path) === resolve(directory) && /\.ya?ml$/.test(path);
+}
+
+/** The path of a rule's expression file on this node. In a cluster, `reported` may be the path on another node. */
+export function localRulePath(config: Config | undefined, name: string, reported: string): string {
+  if (config === undefined || config.cluster === null) return reported;
+  for (const { module, options, from } of config.hooks) {
+    const { file, name: given } = options;
+    if (module === "akasa:rule" && typeof file === "string" && (given ?? parse(file).name) === name) {
+      return resolve(from, file);
+    }
+  }
+  return (config.rules_dir === null ? null : pathIn(resolve(config.rules_dir), name)) ?? reported;
+}

@@ -1,0 +1,62 @@
+import { type Clock, AkasaError, type AkasaErrorCode } from "../../../foundation/base/mod.ts";
+import { WorkerPool } from "../../../foundation/async/mod.ts";
+import type { fileChanges } from "./file-changes.ts";
+import { Problem } from "../problem.ts";
+
+type Changes = typeof fileChanges;
+/** The name of a change. */
+export type ChangeName = keyof Changes;
+
+/** A request to the thread. */
+export interface FileTask {
+  readonly name: ChangeName;
+  readonly args: unknown;
+}
+
+/** The thread's response. */
+export type FileAnswer =
+  | { readonly kind: "done"; readonly result: unknown }
+  | { readonly kind: "failed"; readonly code: AkasaErrorCode; readonly message: string };
+
+/** Maximum number of queued changes. */
+const waitingMax = 16;
+
+const program = new URL(`./file-change-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+
+/** Idle timeout of the thread. Starting a thread takes longer than most changes. */
+const idleMilliseconds = 10_000;
+
+/** Reads and changes files sequentially in a worker thread, so that MQTT clients are not blocked. */
+export class FileThread {
+  readonly #pool: WorkerPool<FileTask, FileAnswer>;
+  #waiting = 0;
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(clock: Clock) {
+    this.#pool = new WorkerPool({ program, name: "file change" }, clock, idleMilliseconds);
+  }
+
+  /** @throws AkasaError if the change fails, or Problem if the queue is full */
+  async call<Name extends ChangeName>(
+    name: Name,
+    args: Parameters<Changes[Name]>[0],
+  ): Promise<ReturnType<Changes[Name]>> {
+    if (this.#waiting >= waitingMax) throw new Problem("busy", `${waitingMax} file changes are already queued`);
+    this.#waiting++;
+    const answer = this.#last.then(() => this.#pool.run({ name, args }));
+    this.#last = answer.catch(() => {});
+    try {
+      const response = await answer;
+      if (response.kind === "failed") throw new AkasaError(response.code, response.message);
+      // The `fileChanges` table defines the result type.
+      return response.result as ReturnType<Changes[Name]>;
+    } finally {
+      this.#waiting--;
+    }
+  }
+
+  /** Stops the thread. The next change starts a new thread. */
+  close(): void {
+    this.#pool.stopAll();
+  }
+}

@@ -1,0 +1,101 @@
+import type { FastifyInstance } from "fastify";
+import { type Static, Type } from "typebox";
+import type { Broker } from "../../../server/broker/mod.ts";
+import {
+  type CurrentProblem,
+  problemMessage,
+  problemNames,
+  problemTable,
+  severities,
+  type StatusMonitor,
+} from "../../telemetry/mod.ts";
+import { oneOf, tenantField } from "../schemas/schema-types.ts";
+
+const AlertSchema = Type.Object(
+  {
+    kind: oneOf(problemNames),
+    severity: oneOf(severities),
+    subject: Type.String({
+      description: "The affected flow, queue, node, listener, file, hook point or client, or a reason. May be empty.",
+    }),
+    tenant: tenantField,
+    since: Type.String({ description: "When the problem was first detected, at most ten seconds after it began." }),
+    count: Type.Optional(Type.Integer({ description: "Dropped messages, refused connections, errors or takeovers." })),
+    message: Type.String({ description: "The problem in English." }),
+    summary: Type.String({ description: "The kind of problem as an English sentence, without the subject." }),
+    remedy: Type.String({ description: "What to do, in English. Commands and keys are in backticks." }),
+  },
+  { $id: "Alert" },
+);
+
+const rate = Type.Number({ description: "Average over the last 5 to 15 seconds." });
+
+const Status = Type.Object(
+  {
+    clients: Type.Integer({ description: "Connected clients." }),
+    offlineSessions: Type.Integer(),
+    subscriptions: Type.Integer(),
+    queuedBytes: Type.Integer(),
+    messagesInPerSecond: rate,
+    messagesOutPerSecond: rate,
+    alerts: Type.Array(Type.Ref("Alert"), { description: "Most severe first. Empty if the broker is healthy." }),
+  },
+  { $id: "Status" },
+);
+
+/** Registers the /status route, which the dashboard and `akasa status` share. */
+export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor, broker: Broker): void {
+  api.addSchema(AlertSchema);
+  api.addSchema(Status);
+  api.get(
+    "/status",
+    {
+      config: { role: "viewer", tenants: "shared" },
+      schema: {
+        summary: "Get the load and the current problems",
+        description:
+          "Dropped messages and refused connections are reported until a minute after the last occurrence. Messages " +
+          "that are dropped by design (access rules, rules and hooks, expiry, the end of a session) are not a problem. " +
+          "An account with a tenant gets the tenant's status.",
+        response: { 200: Type.Ref("Status") },
+      },
+    },
+    async ({ owner }) => {
+      await monitor.sample();
+      const { alerts, ...load } = monitor.status(owner?.tenant);
+      const conflicts = await conflictAlerts(broker, owner?.tenant);
+      // The table only detects that there are conflicts. This route may also name the clients.
+      const others = alerts.filter(({ kind }) => kind !== "clientIdConflict");
+      const sorted = [...others, ...conflicts].toSorted(
+        (one, other) => problemNames.indexOf(one.kind) - problemNames.indexOf(other.kind),
+      );
+      return { ...load, alerts: sorted.map(shownAlert) };
+    },
+  );
+}
+
+/** More conflicts would crowd out the other alerts. GET /client-conflicts lists all of them. */
+const conflictAlertsMax = 5;
+
+async function conflictAlerts(broker: Broker, ownTenant: string | undefined): Promise<CurrentProblem[]> {
+  const { items } = await broker.call("clientConflicts", { tenant: ownTenant });
+  return items.slice(0, conflictAlertsMax).map(({ clientId, tenant, firstAt, takeovers }) => ({
+    kind: "clientIdConflict",
+    subject: clientId,
+    ...(tenant === undefined ? {} : { tenant }),
+    since: firstAt,
+    count: takeovers,
+  }));
+}
+
+function shownAlert(alert: CurrentProblem): Static<typeof AlertSchema> {
+  const { severity, summary, remedy } = problemTable[alert.kind];
+  return {
+    ...alert,
+    severity,
+    since: new Date(alert.since).toISOString(),
+    message: problemMessage(alert.kind, alert.subject),
+    summary,
+    remedy,
+  };
+}

@@ -1,0 +1,305 @@
+import type { FastifyInstance, FastifyRequest } from "fastify";
+import { type Static, Type } from "typebox";
+import {
+  type AdditionResult,
+  type UserAddition,
+  userNameProblem,
+  type WantedUser,
+  wantedUsersProblem,
+} from "../../../security/authentication/mod.ts";
+import {
+  AkasaError,
+  decodeText,
+  isTenantName,
+  tenantNamePattern,
+  tenantNameRule,
+} from "../../../foundation/base/mod.ts";
+import { type Config, namedAuthenticators } from "../../../foundation/config/mod.ts";
+import {
+  changingFile,
+  type ConfiguredFiles,
+  configOf,
+  missingSetting,
+  notConfigured,
+} from "../files/configured-files.ts";
+import { parseUserList, secretsCsv } from "../files/user-csv.ts";
+import { pageOf, pageQuery } from "../schemas/page-schema.ts";
+import { Problem, wrongField } from "../problem.ts";
+
+const tenant = Type.Optional(
+  Type.String({
+    description:
+      "The user's tenant. Each tenant can have a user of the same name. Default: an existing user keeps its tenant.",
+  }),
+);
+const User = Type.Object(
+  {
+    userName: Type.String(),
+    generated: Type.Optional(Type.Boolean({ description: "True for a generated secret; absent for a password." })),
+    tenant: Type.Optional(Type.String()),
+  },
+  { $id: "User" },
+);
+
+const authenticator = Type.Optional(
+  Type.String({
+    description: "The authenticator whose password file to use. Default: the first with a password file.",
+  }),
+);
+const search = Type.Optional(Type.String({ description: "Only users whose name contains this text, in any case." }));
+const conditions = Type.Object({
+  "if-none-match": Type.Optional(Type.String({ description: "*: only add the user; 412 if the user exists." })),
+  "if-match": Type.Optional(Type.String({ description: "*: only change the user; 412 if the user does not exist." })),
+});
+const ofTenant = Type.Optional(
+  Type.String({ pattern: tenantNamePattern.source, description: "Only users in this tenant." }),
+);
+const removeQuery = Type.Object({ authenticator, tenant: ofTenant }, { additionalProperties: false });
+const listQuery = Type.Object(
+  { ...pageQuery, authenticator, search, tenant: ofTenant },
+  { additionalProperties: false },
+);
+const fileQuery = Type.Object({ authenticator }, { additionalProperties: false });
+const userParameter = Type.Object({ userName: Type.String({ description: "User name, URL-encoded." }) });
+
+/** Page size for downloads. Every page reads the whole password file, which can have a million users. */
+const downloadPageSize = 10_000;
+
+/** Fits the longest MQTT password at four bytes per character. */
+const passwordBytesMax = 512 * 1024;
+const credentials = Type.Object(
+  { password: Type.String({ minLength: 1, maxLength: 65_535 }), tenant },
+  { additionalProperties: false },
+);
+
+const usersMax = 100_000;
+const usersBytesMax = 16 * 1024 * 1024;
+const wantedUser = Type.Object({ userName: Type.String(), tenant }, { additionalProperties: false });
+const wantedUsers = Type.Object(
+  { users: Type.Array(wantedUser, { minItems: 1, maxItems: usersMax }) },
+  { additionalProperties: false },
+);
+const additionKeys = {
+  authenticator,
+  overwrite: Type.Optional(Type.Boolean({ description: "Replace the credentials of users that exist." })),
+  skipExisting: Type.Optional(Type.Boolean({ description: "Add only the users that do not exist." })),
+};
+const additionQuery = Type.Object(additionKeys, { additionalProperties: false });
+const passwordHash = Type.String({ description: "As in the password file, after the colon." });
+const hashedUser = Type.Object({ userName: Type.String(), passwordHash, tenant }, { additionalProperties: false });
+const hashedUsers = Type.Object(
+  { users: Type.Array(hashedUser, { minItems: 1, maxItems: usersMax }) },
+  { additionalProperties: false },
+);
+const generateQuery = Type.Object(
+  {
+    ...additionKeys,
+    format: Type.Optional(Type.Enum(["json", "csv"], { description: "Format of the response. Default: json." })),
+  },
+  { additionalProperties: false },
+);
+const generatedUser = Type.Object({
+  userName: Type.String(),
+  secret: Type.String(),
+  tenant: Type.Optional(Type.String()),
+});
+
+const setting = "auth.password_file, or the authenticator's password_file,";
+
+type OfUser = { Params: Static<typeof userParameter>; Querystring: Static<typeof fileQuery> };
+
+/** Registers the /users routes. */
+export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valuesMax: number): void {
+  const { broker, thread } = files;
+  const config = { role: "admin" } as const;
+  api.addSchema(User);
+  api.get<{ Querystring: Static<typeof listQuery> }>(
+    "/users",
+    {
+      config: { ...config, downloadPageSize },
+      schema: {
+        summary: "List the users in a password file",
+        querystring: listQuery,
+        response: { 200: pageOf(Type.Ref("User")) },
+      },
+    },
+    async ({ query: { after = null, limit = 100, authenticator: name, search: part = "", tenant: wanted } }) => {
+      const { items, next } = await thread.call("listUsers", {
+        path: passwordFileOf(files, name),
+        after,
+        limit,
+        search: part,
+        tenant: wanted,
+      });
+      return { items, next, incomplete: false };
+    },
+  );
+  void api.register(async (scope) => addGenerateRoute(scope, files, valuesMax));
+  addImportRoute(api, files);
+  api.put<OfUser & { Body: Static<typeof credentials> }>(
+    "/users/:userName",
+    {
+      config,
+      bodyLimit: passwordBytesMax,
+      schema: {
+        summary: "Add a user, or change a password",
+        description: "Connected clients stay connected, unless auth.disconnect_on_password_change is set.",
+        params: userParameter,
+        querystring: fileQuery,
+        headers: conditions,
+        body: credentials,
+        response: { 204: Type.Null({ description: "The user can connect with this password." }) },
+      },
+    },
+    async ({ params: { userName }, query, headers, body }, reply) => {
+      const problem = userNameProblem(userName);
+      if (problem !== null) throw wrongField("path.userName", `another name: ${problem}`);
+      if (body.tenant !== undefined && !isTenantName(body.tenant)) throw wrongField("body.tenant", tenantNameRule);
+      const path = passwordFileOf(files, query.authenticator);
+      const condition = conditionOf(headers);
+      if (!(await changingFile(setting, thread.call("putUser", { path, userName, ...body, ...condition })))) {
+        if (condition.mustExist === true) throw new Problem("changed", `user ${userName} does not exist`);
+        throw new Problem("already-exists", `user ${userName} already exists; nothing was changed`);
+      }
+      await broker.reload();
+      return reply.code(204).send();
+    },
+  );
+  api.delete<OfUser & { Querystring: Static<typeof removeQuery> }>(
+    "/users/:userName",
+    {
+      config,
+      schema: {
+        summary: "Remove a user",
+        description: "The user's connected clients are disconnected.",
+        params: userParameter,
+        querystring: removeQuery,
+        response: { 204: Type.Null({ description: "Removed." }) },
+      },
+    },
+    async ({ params: { userName }, query }, reply) => {
+      const path = passwordFileOf(files, query.authenticator);
+      const user = { userName, ...(query.tenant === undefined ? {} : { tenant: query.tenant }) };
+      if (!(await changingFile(setting, thread.call("removeUser", { path, ...user })))) {
+        throw new Problem("user-not-found", `${path} has no user ${userName}`);
+      }
+      await broker.reload();
+      return reply.code(204).send();
+    },
+  );
+}
+
+/** Users have no ETags, so only `*` is a condition. */
+function conditionOf(headers: FastifyRequest["headers"]): { readonly mustExist?: boolean } {
+  const [isNew, isKnown] = [headers["if-none-match"]?.trim() === "*", headers["if-match"]?.trim() === "*"];
+  if (isNew && isKnown) throw wrongField("headers.if-match", "no value, because If-None-Match is set");
+  return isNew || isKnown ? { mustExist: isKnown } : {};
+}
+
+/** @param scope a separate scope, because no other route reads CSV */
+function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, valuesMax: number): void {
+  const ignored = new WeakMap<FastifyRequest, readonly string[]>();
+  scope.addContentTypeParser("text/csv", { parseAs: "buffer" }, async (request: FastifyRequest, body: Buffer) => {
+    try {
+      const text = decodeText(body);
+      if (text.split(/\r\n?|[\n,;\t]/, valuesMax + 1).length > valuesMax) {
+        throw new Problem("too-large", `the body has more than ${valuesMax} cells (listeners.http.max_values)`);
+      }
+      return { users: parseUserList(text, "the body", { onIgnored: (columns) => void ignored.set(request, columns) }) };
+    } catch (error) {
+      throw error instanceof AkasaError ? new Problem("bad-request", error.message) : error;
+    }
+  });
+  scope.post<{ Querystring: Static<typeof generateQuery>; Body: Static<typeof wantedUsers> }>(
+    "/users",
+    {
+      config: { role: "admin" },
+      bodyLimit: usersBytesMax,
+      schema: {
+        summary: "Add users with generated secrets",
+        description:
+          "Adds all users or none. The secrets are returned only once. The body can also be `text/csv`, with one " +
+          "name per line or with the header `user_name,tenant`.",
+        querystring: generateQuery,
+        body: wantedUsers,
+        response: { 201: Type.Object({ items: Type.Array(generatedUser) }, { description: "The users can connect." }) },
+      },
+    },
+    async ({ query, body: { users } }, reply) => {
+      const items = await addUsers(files, query, users, (args) => files.thread.call("generateUsers", args));
+      void reply.code(201).header("cache-control", "no-store");
+      const columns = ignored.get(reply.request)?.join(",").slice(0, 200).toWellFormed();
+      if (columns !== undefined) void reply.header("akasa-ignored-columns", encodeURI(columns));
+      if (query.format !== "csv") return { items };
+      return reply.type("text/csv; charset=utf-8").send(secretsCsv(items));
+    },
+  );
+}
+
+function addImportRoute(api: FastifyInstance, files: ConfiguredFiles): void {
+  api.post<{ Querystring: Static<typeof additionQuery>; Body: Static<typeof hashedUsers> }>(
+    "/user-imports",
+    {
+      config: { role: "admin" },
+      bodyLimit: usersBytesMax,
+      schema: {
+        summary: "Add users with existing passwords",
+        description: "Adds all users or none. The caller hashes the passwords, as akasa users import does.",
+        querystring: additionQuery,
+        body: hashedUsers,
+        response: { 201: Type.Object({ items: Type.Array(Type.Ref("User")) }, { description: "The added users." }) },
+      },
+    },
+    async ({ query, body: { users } }, reply) => {
+      const items = await addUsers(files, query, users, (args) =>
+        files.thread.call("importUsers", args).catch((error: unknown) => {
+          const isInvalid = error instanceof AkasaError && error.code === "usage";
+          throw isInvalid ? wrongField("body.users", `valid users: ${error.message}`) : error;
+        }),
+      );
+      return reply.code(201).send({ items });
+    },
+  );
+}
+
+/** Validates the users, writes them with `write`, and returns the users that can now connect. */
+async function addUsers<Given extends WantedUser, Added extends WantedUser>(
+  files: ConfiguredFiles,
+  { authenticator: name, overwrite = false, skipExisting = false }: Static<typeof additionQuery>,
+  users: readonly Given[],
+  write: (args: Omit<UserAddition<Given>, "mode"> & { path: string }) => Promise<AdditionResult<Added>>,
+): Promise<readonly Added[]> {
+  const problem = wantedUsersProblem(users);
+  if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
+  if (overwrite && skipExisting) throw wrongField("query.skipExisting", "no value, because overwrite is set");
+  const path = passwordFileOf(files, name);
+  const result = await changingFile(setting, write({ path, users, overwrite, skipExisting }));
+  if (!result.ok) {
+    const advice =
+      users.length > 1 ? "--skip-existing (API: skipExisting) adds only the missing users" : "see overwrite";
+    throw new Problem("user-exists", `user ${result.existing} exists, so nothing was changed; ${advice}`);
+  }
+  await files.broker.reload();
+  return result.users;
+}
+
+/** @throws Problem if no password file is configured, or if the authenticator does not exist */
+function passwordFileOf(files: ConfiguredFiles, wanted: string | undefined): string {
+  const found = passwordFilesOf(configOf(files));
+  const [first] = found.keys();
+  if (first === undefined) throw notConfigured(missingSetting(files, "auth.password_file", "users"));
+  const path = found.get(wanted ?? first);
+  if (path === undefined) throw wrongField("query.authenticator", `one of ${[...found.keys()].join(", ")}`);
+  return path;
+}
+
+/** Returns the configured password files by authenticator name. */
+export function passwordFilesOf(config: Config): ReadonlyMap<string, string> {
+  const found = new Map<string, string>();
+  for (const { name, from } of namedAuthenticators(config)) {
+    const file =
+      from === "auth" ? config.auth.password_file : typeof from === "string" ? null : from.password_file?.file;
+    if (typeof file === "string") found.set(name, file);
+  }
+  return found;
+}

@@ -1,0 +1,125 @@
+import { isIntendedDrop } from "../../../foundation/base/mod.ts";
+import { dropReasonNames } from "../../../mqtt/session/mod.ts";
+import { faultsOf, type ProblemRows, when } from "./definition.ts";
+
+const lateMilliseconds = 100;
+/** Event loop delay is ignored during startup, when the broker is loading code. */
+const startSeconds = 120;
+
+type Name =
+  | "messagesDropped"
+  | "listenerDown"
+  | "crlUnusable"
+  | "connectionLimit"
+  | "authenticatorDown"
+  | "reloadFailed"
+  | "shardCrashed"
+  | "hookErrors"
+  | "ruleFailing"
+  | "pluginProblem"
+  | "eventLoopLate"
+  | "clientIdConflict"
+  | "connectionsRefused";
+
+/** Problems with clients, messages, hooks and configured files. */
+export const brokerProblems: ProblemRows<Name> = {
+  messagesDropped: {
+    severity: "critical",
+    summary: "Messages are being dropped.",
+    remedy: "Raise the limit behind the reason, or fix the subscriber. `akasa explain receive` checks one client.",
+    alert: { name: "AkasaLosesMessages" },
+    find: ({ statistics }) =>
+      dropReasonNames.flatMap((subject, index) =>
+        when(!isIntendedDrop(subject), { subject, total: statistics.messagesDropped[index] ?? 0 }),
+      ),
+  },
+  listenerDown: {
+    severity: "critical",
+    summary: "A listener failed to open.",
+    remedy: "The log has the error. Free the address or correct the listener, then run `akasa reload`.",
+    find: faultsOf("listenerDown", (name) => `listener ${name}: failed to open`),
+  },
+  crlUnusable: {
+    severity: "critical",
+    summary: "The CRL of a CA is missing or has expired, so its client certificates are rejected.",
+    remedy: "Put a current CRL for each CA of `ca_file` into `crl_file`. The broker reloads the file.",
+    find: faultsOf("crlUnusable", (name) => `listener ${name}: a CRL is missing or has expired`),
+  },
+  connectionLimit: {
+    severity: "critical",
+    summary: "A broker-wide limit refuses new connections.",
+    remedy: "Raise the limit that `akasa status` names, or reduce the load.",
+    find: ({ gauges: { refusals = [] } }) =>
+      refusals.map((subject) => ({ subject, warning: `connections: new connections are refused; ${subject}` })),
+  },
+  authenticatorDown: {
+    severity: "critical",
+    summary: "An authentication backend is unavailable.",
+    remedy: "Restore the server that the log names. Logins that depend on it are refused.",
+    alert: { forMinutes: 1 },
+    find: ({ authentication }) =>
+      Object.entries({
+        "a JWKS server": authentication.failingKeyServers,
+        "a user database": authentication.failingDatabases,
+        "an HTTP authenticator": authentication.failingServices,
+      }).flatMap(([subject, failing]) =>
+        when(failing > 0, { subject, warning: `authentication: ${subject} is unavailable` }),
+      ),
+  },
+  reloadFailed: {
+    severity: "warning",
+    summary: "A file failed to reload, so its changes are not in effect.",
+    remedy: "Correct the error that the log shows, then run `akasa reload`. The next start may fail until then.",
+    alert: { forMinutes: 1 },
+    find: faultsOf("reloadFailed", (name) => `${name}: reload failed; see the log`),
+  },
+  shardCrashed: {
+    severity: "warning",
+    summary: "A shard crashed and was replaced.",
+    remedy: "The log has the error. Look for a hook that blocks or throws, and otherwise report a bug.",
+    find: ({ shardCrashes }) => [{ total: shardCrashes }],
+  },
+  hookErrors: {
+    severity: "warning",
+    summary: "A hook is failing.",
+    remedy: "The log has the first error. Correct the hook, then run `akasa reload`.",
+    message: (point) => `a hook fails in ${point}`,
+    find: ({ hooks }) => Object.entries(hooks.errors).map(([subject, total]) => ({ subject, total })),
+  },
+  ruleFailing: {
+    severity: "warning",
+    summary: "A rule is failing.",
+    remedy: "By default, its messages are refused. `akasa rules` shows the latest error, and any limit to raise.",
+    find: faultsOf("ruleFailing", (subject) => `rule ${subject}`),
+  },
+  pluginProblem: {
+    severity: "warning",
+    summary: "A plugin reports a problem.",
+    remedy: "See the log and the plugin's documentation.",
+    // /health is unauthenticated, so it gets only the plugin's name.
+    find: faultsOf("pluginProblem", (subject) => `plugin ${subject.split(":")[0]}: reports a problem`),
+  },
+  eventLoopLate: {
+    severity: "warning",
+    summary: "The event loop is delayed by more than 100 ms.",
+    remedy: "Look for a flooding client with `akasa top` or for a slow hook, or add shards.",
+    alert: { forMinutes: 5 },
+    find: ({ shards, processStart }, time) =>
+      when(time / 1000 - processStart >= startSeconds && shards.some((shard) => shard.loopDelayMax > lateMilliseconds)),
+  },
+  clientIdConflict: {
+    severity: "warning",
+    summary: "Several devices share a client identifier.",
+    remedy: "They disconnect each other. Give each device its own identifier; `akasa clients --conflicts` lists them.",
+    message: (clientId) => `several devices use the client identifier ${clientId}`,
+    alert: { forMinutes: 10 },
+    find: ({ statistics }) => when(statistics.clientIdConflicts > 0),
+  },
+  connectionsRefused: {
+    severity: "warning",
+    summary: "Connections are being refused.",
+    remedy: "`akasa clients --refused` lists the clients and the reasons.",
+    alert: { forMinutes: 15 },
+    find: ({ statistics }) => [{ total: statistics.connectionsRefused }],
+  },
+};

@@ -1,0 +1,46 @@
+import type { Fault } from "../../../foundation/base/mod.ts";
+import type { Snapshot } from "../snapshot.ts";
+
+/** `critical`: data is lost or clients are not served, now or imminently. `warning`: an operator should look. */
+export const severities = ["critical", "warning"] as const;
+
+/** One occurrence of a problem in a snapshot. */
+export interface Finding {
+  /** The affected flow, node, listener or similar. Default: none. */
+  readonly subject?: string;
+  /** The tenant that owns the subject, and also sees the problem. */
+  readonly tenant?: string | undefined;
+  /** A line for `warnings` in /health. That is unauthenticated: quote no error, and no name that a tenant chose. */
+  readonly warning?: string | undefined;
+  /** Makes the finding a counter, which is a problem until a minute after it last grew. */
+  readonly total?: number;
+}
+
+/** A row in the table of problems. */
+export interface ProblemDefinition<Input = Snapshot> {
+  readonly severity: (typeof severities)[number];
+  /** One sentence that says what is wrong. */
+  readonly summary: string;
+  /** What the operator should do. Commands and keys are in backticks. */
+  readonly remedy: string;
+  /** The line in `akasa status`. Default: the summary and the subject. */
+  readonly message?: (subject: string) => string;
+  /** The Prometheus rule. By default it is named after the row, reads `akasa_problems`, and fires at once. */
+  readonly alert?: { readonly name?: string; readonly expression?: string; readonly forMinutes?: number };
+  /** @param time milliseconds since the Unix epoch */
+  readonly find: (snapshot: Input, time: number) => readonly Finding[];
+}
+
+/** Rows by name. */
+export type ProblemRows<Name extends string, Input = Snapshot> = Readonly<Record<Name, ProblemDefinition<Input>>>;
+
+/** Returns the finding if the condition holds. */
+export function when(condition: boolean | undefined, finding: Finding = {}): Finding[] {
+  return condition === true ? [finding] : [];
+}
+
+/** Finds the faults of one kind. */
+export function faultsOf(kind: Fault["kind"], warningOf: (subject: string) => string): ProblemDefinition["find"] {
+  return ({ gauges: { faults = [] } }) =>
+    faults.filter((fault) => fault.kind === kind).map(({ subject }) => ({ subject, warning: warningOf(subject) }));
+}

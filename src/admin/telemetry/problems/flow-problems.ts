@@ -1,0 +1,152 @@
+import type { FlowStatus } from "../../../server/broker/mod.ts";
+import type { ProblemDefinition, ProblemRows } from "./definition.ts";
+
+/** /health warns of a retrying flow once its oldest message is older than this. */
+const retrySecondsMax = 60;
+/** A running flow is slow beyond this age. Batching alone can delay a message by a minute. */
+const delaySecondsMax = 120;
+
+function flowsWhere(
+  applies: (flow: FlowStatus) => boolean,
+  warningOf: (flow: FlowStatus) => string | null,
+): ProblemDefinition["find"] {
+  return ({ flows }) =>
+    flows.filter(applies).map((flow) => {
+      const text = warningOf(flow);
+      return { subject: flow.name, warning: text === null ? undefined : `flow ${flow.name}: ${text}` };
+    });
+}
+
+const waits = (flow: FlowStatus): string => `its oldest message has waited for ${Math.round(flow.oldestSeconds)} s`;
+const contents = (flow: FlowStatus): string =>
+  `${flow.queuedMessages} queued messages, ${flow.deadLetters} dead letters`;
+
+type Name =
+  | "flowQueueFull"
+  | "flowDeadLettersFull"
+  | "flowPaused"
+  | "flowRetrying"
+  | "flowFailing"
+  | "flowDeadLetters"
+  | "flowSlow"
+  | "flowStreamUnreadable"
+  | "flowInvalid"
+  | "flowOrphaned"
+  | "flowMoving";
+
+/** Problems of flows. */
+export const flowProblems: ProblemRows<Name> = {
+  flowQueueFull: {
+    severity: "critical",
+    summary: "A flow's queue is almost full.",
+    remedy: "Restore or speed up the sink, or raise the flow's queue limits.",
+    message: (flow) => `the queue of the flow ${flow} is almost full`,
+    find: flowsWhere(
+      (flow) => flow.almostFull,
+      (flow) => `its queue is ${Math.floor(flow.queueFilled * 100)} % full`,
+    ),
+  },
+  flowDeadLettersFull: {
+    severity: "critical",
+    summary: "A flow's dead-letter queue is full, so rejected messages are dropped.",
+    remedy: "Inspect the dead letters with `akasa flows dead-letters`, then retry or delete them.",
+    find: flowsWhere(
+      (flow) => flow.deadLettersFull,
+      () => "its dead-letter queue is full; rejected messages are dropped",
+    ),
+  },
+  flowPaused: {
+    severity: "warning",
+    summary: "A flow was paused by an error.",
+    remedy: "Correct the error that `akasa flows` shows, then run `akasa flows resume`.",
+    find: flowsWhere(
+      ({ state, error }) => state === "paused" && error !== "",
+      () => "paused by an error",
+    ),
+  },
+  flowRetrying: {
+    severity: "warning",
+    summary: "A flow cannot write to its sink.",
+    remedy: "Correct the error that `akasa flows` shows. The messages stay queued.",
+    message: (flow) => `the flow ${flow} cannot write to its sink`,
+    alert: { forMinutes: 5 },
+    find: flowsWhere(
+      ({ state }) => state === "retrying",
+      (flow) => (flow.oldestSeconds > retrySecondsMax ? `cannot write; ${waits(flow)}` : null),
+    ),
+  },
+  flowFailing: {
+    severity: "warning",
+    summary: "Failed messages hold back their topics in a flow.",
+    remedy: "List them with `akasa flows failures`. Repair the sink, or use `akasa flows skip`.",
+    alert: { forMinutes: 5 },
+    find: flowsWhere(
+      ({ failing = 0 }) => failing > 0,
+      () => "messages are failing",
+    ),
+  },
+  flowDeadLetters: {
+    severity: "warning",
+    summary: "A flow has dead letters.",
+    remedy: "List them with `akasa flows failures`. Correct the flow and run `akasa flows retry`, or delete them.",
+    find: flowsWhere(
+      ({ state, deadLetters, deadLettersFull }) => state === "running" && deadLetters > 0 && !deadLettersFull,
+      () => "has dead letters",
+    ),
+  },
+  flowSlow: {
+    severity: "warning",
+    summary: "A flow is more than two minutes behind.",
+    remedy: "Speed up the sink, or write larger batches.",
+    alert: { forMinutes: 5 },
+    find: flowsWhere(
+      ({ state, oldestSeconds }) => state === "running" && oldestSeconds > delaySecondsMax,
+      (flow) => `too slow; ${waits(flow)}`,
+    ),
+  },
+  flowStreamUnreadable: {
+    severity: "warning",
+    summary: "A flow cannot read from a stream.",
+    remedy: "Create the stream, or correct the error that `akasa flows` shows.",
+    alert: { forMinutes: 5 },
+    find: flowsWhere(
+      ({ state, error, streamLag }) => state === "running" && error !== "" && streamLag !== undefined,
+      () => "cannot read from a stream",
+    ),
+  },
+  flowInvalid: {
+    severity: "warning",
+    summary: "A flow's file or its connection file has an error.",
+    remedy: "Correct the error that `akasa flows` shows.",
+    message: (flow) => `the flow ${flow} has an error in its file`,
+    alert: { name: "AkasaFlowFileInvalid", expression: "akasa_flow_file_invalid > 0", forMinutes: 5 },
+    find: flowsWhere(
+      ({ state, fileError }) => state === "invalid" || fileError !== undefined,
+      (flow) =>
+        flow.state === "invalid"
+          ? `not running because of an invalid file; ${contents(flow)}`
+          : "invalid file; the previous version is in use",
+    ),
+  },
+  flowOrphaned: {
+    severity: "warning",
+    summary: "A flow has an orphaned queue.",
+    remedy: "Restore the flow's file, or use `akasa flows move` or `akasa flows delete`.",
+    message: (flow) => `the flow ${flow} has an orphaned queue`,
+    alert: { name: "AkasaFlowQueueOrphaned", expression: "akasa_flow_orphaned_messages > 0", forMinutes: 15 },
+    find: flowsWhere(
+      ({ orphanedMessages = 0 }) => orphanedMessages > 0,
+      (flow) => `orphaned queue; ${contents(flow)}`,
+    ),
+  },
+  flowMoving: {
+    severity: "warning",
+    summary: "A flow is not writing while its queue moves.",
+    remedy: "Wait for the move. If the move does not end, look for errors in the log.",
+    alert: { forMinutes: 15 },
+    find: flowsWhere(
+      ({ state }) => state === "moving",
+      (flow) => `not writing during a queue move; ${contents(flow)}`,
+    ),
+  },
+};

@@ -1,0 +1,63 @@
+import { type Clock, type Logger, systemClock, type Timer } from "../../foundation/base/mod.ts";
+import type { Broker } from "../../server/broker/mod.ts";
+import { Metrics } from "./metrics.ts";
+import { otlpMetrics } from "./otlp.ts";
+import { OtlpSender } from "./otlp-sender.ts";
+import { BrokerReader } from "./broker-reader.ts";
+import type { Build, Reading } from "./snapshot.ts";
+
+/** Options of {@link Telemetry}. */
+export interface TelemetryOptions {
+  readonly broker: Broker;
+  readonly build: Build;
+  /** Lets the export report the same problems as the HTTP listener. Default: reads only the broker. */
+  readonly read?: () => Promise<Reading>;
+  /** The metrics endpoint of an OpenTelemetry Collector. */
+  readonly url: string;
+  /** Additional request headers. Default: none. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly intervalSeconds: number;
+  readonly logger: Logger;
+  /** Default: the system clock. */
+  readonly clock?: Clock;
+}
+
+/** Periodically exports all metrics to an OpenTelemetry Collector. Failed exports are not retried. */
+export class Telemetry {
+  readonly #options: TelemetryOptions;
+  readonly #clock: Clock;
+  readonly #metrics: Metrics;
+  readonly #startedAt: number;
+  readonly #sender: OtlpSender;
+  #timer: Timer | null = null;
+
+  constructor(options: TelemetryOptions) {
+    const { broker, build, url, headers = {}, logger, clock = systemClock } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#metrics = new Metrics({ read: options.read ?? new BrokerReader({ broker, build, clock }).read, clock });
+    this.#sender = new OtlpSender({ url, headers, key: "otlp_url", what: "metrics", logger, clock });
+    this.#startedAt = clock.wallTime();
+    this.#scheduleExport();
+  }
+
+  stop(): void {
+    this.#sender.stop();
+    this.#timer?.cancel();
+    this.#metrics.stop();
+  }
+
+  #scheduleExport(): void {
+    if (this.#sender.isStopped) return;
+    this.#timer = this.#clock.after(this.#options.intervalSeconds * 1000, () => void this.#send());
+  }
+
+  async #send(): Promise<void> {
+    // A stopping broker no longer responds.
+    const families = await this.#metrics.values().catch(() => null);
+    if (families === null || this.#sender.isStopped) return;
+    const times = { startedAt: this.#startedAt, now: this.#clock.wallTime() };
+    await this.#sender.send(otlpMetrics(families, this.#options.build, times));
+    this.#scheduleExport();
+  }
+}

@@ -1,0 +1,102 @@
+// A namespace import, because old Node.js versions lack the export and must reach the check in src/required-node.ts.
+import nodeModule, { createRequire } from "node:module";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+
+import { entryImporter, generationKey, type ImportedCode, ModuleGraph, realDirectoryFor } from "./module-graph.ts";
+
+/** The running package. The specifier "akasa" always resolves to it, wherever the importing module is. */
+const akasa = new URL(import.meta.url.endsWith(".ts") ? "../../mod.ts" : "../../mod.js", import.meta.url).href;
+
+/** Like the module cache that it describes, the graph stays for the life of the thread. So does its hook. */
+let graph: ModuleGraph | null = null;
+
+/** A module, and the files that it was loaded from. */
+export interface ImportedModule {
+  readonly exports: Readonly<Record<string, unknown>>;
+  readonly code: ImportedCode;
+}
+
+/**
+ * Imports a module, bypassing the module cache, as if from a file in the directory `from`. The files that it imports by
+ * a path are reloaded too. Packages are loaded once, because they may have native code, or state that others share.
+ *
+ * @param generation unique for each import on this thread
+ * @param check called before the module or one of its imports is resolved from a directory; throws to prevent that
+ * @throws Error if the module would run the old version of a file that has changed
+ */
+export async function importUncached(
+  module: string,
+  from: string,
+  generation: string,
+  check: (specifier: string, from: string) => void = () => {},
+): Promise<ImportedModule> {
+  const specifier = isAbsolute(module) ? pathToFileURL(module).href : module;
+  const entry = `${generationKey}:${generation}`;
+  const query = `?${generationKey}=${generation}`;
+  check(specifier, from);
+  const directory = /^(?:\.|file:)/.test(specifier) ? from : realDirectoryFor(specifier, resolve(from));
+  const parent = pathToFileURL(join(directory, entryImporter)).href;
+  const modules = graph ?? new ModuleGraph();
+  if (graph === null && registerIfSupported({ resolve: modules.resolve }) === null) {
+    // Only the module itself is reloaded; the files that it imports stay cached.
+    const url = pathToFileURL(createRequire(parent).resolve(module));
+    const exports = (await import(`${url.href}${query}`)) as ImportedModule["exports"];
+    return { exports, code: modules.codeOf(fileURLToPath(url)) };
+  }
+  graph = modules;
+  let path = "";
+  const loading = nodeModule.registerHooks({
+    resolve(wanted, context, next) {
+      if (wanted === entry) {
+        const resolved = next(specifier, { ...context, parentURL: `${parent}${query}` });
+        if (resolved.url.startsWith("file:")) path = fileURLToPath(resolved.url);
+        return resolved;
+      }
+      if (context.parentURL?.endsWith(query) !== true) return next(wanted, context);
+      if (wanted === "akasa") return { url: akasa, shortCircuit: true };
+      check(wanted, dirname(fileURLToPath(context.parentURL)));
+      return next(wanted, context);
+    },
+  });
+  const [result] = await Promise.allSettled([import(entry) as Promise<ImportedModule["exports"]>]);
+  loading.deregister();
+  // An outdated package also explains a failure, such as a missing export.
+  const outdated = modules.outdatedFile(path);
+  if (outdated !== null) throw new Error(`${outdated} has changed and cannot be reloaded; the broker needs a restart`);
+  if (result.status === "rejected") throw result.reason;
+  return { exports: result.value, code: modules.codeOf(path) };
+}
+
+/** Like the modules that need it, this hook stays for the life of the thread. */
+let packageHook: nodeModule.ModuleHooks | null = null;
+
+/**
+ * Imports a plugin's module, and returns the plugin. From then on, "akasa" resolves to the running package on this
+ * thread: also in `require`, in a later `import()` and in dependencies. Most installations have no local copy.
+ */
+export async function importPlugin(
+  module: string,
+  from: string,
+  generation: string,
+): Promise<{ readonly plugin: unknown; readonly code: ImportedCode }> {
+  packageHook ??= registerIfSupported({
+    resolve: (wanted, context, next) =>
+      wanted === "akasa" ? { url: akasa, shortCircuit: true } : next(wanted, context),
+  });
+  const { exports, code } = await importUncached(module, from, generation);
+  const { plugin, default: exported } = exports;
+  // The default export of a CommonJS module is its `exports` object.
+  const inner = exported as { readonly plugin?: unknown; readonly default?: unknown } | null | undefined;
+  return { plugin: plugin ?? inner?.plugin ?? inner?.default ?? exported, code };
+}
+
+/** Returns null where module resolution cannot be customized. */
+function registerIfSupported(hooks: nodeModule.RegisterHooksOptions): nodeModule.ModuleHooks | null {
+  try {
+    return nodeModule.registerHooks(hooks);
+  } catch {
+    // Bun lacks the function, and Jest replaces it with one that throws.
+    return null;
+  }
+}

@@ -1,0 +1,192 @@
+import { ackPacketSize, encodeAckPacket, trimProperties } from "../../foundation/codec/mod.ts";
+import { type AckPacket, PacketType, ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { Topic } from "../router/mod.ts";
+import {
+  AckTracker,
+  type DelayLimits,
+  DelayOutcome,
+  DropReason,
+  dropUnhandled,
+  PublishOutcome,
+  type Session,
+} from "../session/mod.ts";
+import type { Publication } from "../../storage/store/mod.ts";
+import type { Connection } from "./connection.ts";
+import { limitsOf } from "./close.ts";
+import { broadcastAck, trackedAck } from "./tracked-ack.ts";
+import { sendPacket } from "./send-packet.ts";
+import { pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
+
+/** The fields of a received PUBLISH that its acknowledgement depends on. */
+export interface PublishOrigin {
+  readonly qos: Qos;
+  readonly packetId: number;
+}
+
+const queueFull: PublishRefusal = {
+  reasonCode: ReasonCode.quotaExceeded,
+  reason: "the queue of a subscriber or flow, or a work queue, is full",
+  dropReason: DropReason.queueFull,
+};
+
+const delayedFull: PublishRefusal = { ...queueFull, reason: "delayed message limit reached" };
+
+/** Dispatches a publication and acknowledges or rejects its PUBLISH. */
+export function publishAndAcknowledge(
+  connection: Connection,
+  session: Session,
+  origin: PublishOrigin,
+  publication: Publication,
+  topic: Topic,
+): PublishOutcome {
+  const { dispatcher, journal } = connection.context.dependencies;
+  journal.begin();
+  if (
+    origin.qos === 2 &&
+    session.durable !== null &&
+    journal.admit("add") !== "admitted" &&
+    !dispatcher.storeAdmission.freesFullStore(publication)
+  ) {
+    refuseUnstored(connection, origin);
+    return PublishOutcome.storeRefused;
+  }
+  const receivers = origin.qos === 1 ? dispatcher.storeAdmission.unstoredReceiversOf(publication, topic) : null;
+  if (receivers !== null) return publishUnstored(connection, origin, publication, topic, receivers);
+  const log = origin.qos === 1 ? journal.log : null;
+  if (log !== null) log.resendable = publication;
+  const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
+  if (log !== null) log.resendable = null;
+  if (!isAccepted(outcome)) refuse(connection, origin, outcome);
+  else if (dispatcher.broadcasts.count === 0 || !awaitsBroadcast(connection, origin, publication))
+    acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
+  return outcome;
+}
+
+/** Returns true if the message has become a broadcast. Its PUBACK then follows the last delivery. */
+function awaitsBroadcast(connection: Connection, { qos, packetId }: PublishOrigin, message: Publication): boolean {
+  const delivered = connection.context.dependencies.dispatcher.broadcasts.pendingOf(message.publisherId);
+  if (delivered === null || qos !== 1) return false;
+  if (connection.leftover === null) connection.respond(broadcastAck(connection, packetId, delivered));
+  return true;
+}
+
+/** Dispatches a QoS 1 message that the store does not admit. Its PUBACK waits for the persistent subscribers. */
+function publishUnstored(
+  connection: Connection,
+  origin: PublishOrigin,
+  publication: Publication,
+  topic: Topic,
+  receivers: readonly Session[],
+): PublishOutcome {
+  const { dispatcher } = connection.context.dependencies;
+  const tracker = new AckTracker(({ state }) => {
+    if (state === "confirmed" || connection.version === 5) return connection.context.releaseAcksOf(connection);
+    dropUnhandled(connection.context.dependencies, connection.clientId, 1, DropReason.storeRefused);
+    return pausePublisher(connection, storeRefusal(connection));
+  });
+  let outcome: PublishOutcome = PublishOutcome.storeRefused;
+  dispatcher.storeAdmission.unstored.track(publication, receivers, tracker, () => {
+    outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
+  });
+  if (!isAccepted(outcome)) refuse(connection, origin, outcome);
+  else if (connection.leftover === null)
+    connection.respond(trackedAck(connection, origin.packetId, successCodeOf(outcome, origin), tracker));
+  return outcome;
+}
+
+function isAccepted(outcome: PublishOutcome): boolean {
+  return outcome === PublishOutcome.matched || outcome === PublishOutcome.unmatched;
+}
+
+/** 0x10 is sent only in PUBACK, as in mosquitto: some clients send no PUBREL unless PUBREC has the code 0. */
+function successCodeOf(outcome: PublishOutcome, { qos }: PublishOrigin): ReasonCode {
+  return outcome === PublishOutcome.unmatched && qos === 1 ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
+}
+
+function refuse(connection: Connection, origin: PublishOrigin, outcome: PublishOutcome): void {
+  if (outcome === PublishOutcome.retainRefused) {
+    refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
+  } else if (outcome === PublishOutcome.queueRefused) refuseForNow(connection, origin, queueFull);
+  else refuseUnstored(connection, origin);
+}
+
+/** Returns false if {@link refusePublish} would look like success to the publisher. */
+function learnsOfRefusal(connection: Connection, { qos }: PublishOrigin): boolean {
+  if (connection.version === 5) return qos > 0;
+  const { refusedPublishV3 } = connection.context.settings;
+  return refusedPublishV3 === "disconnect" || (refusedPublishV3 === "ignore" && qos > 0);
+}
+
+/** The delay that a hook has requested for a message. */
+interface Delay extends DelayLimits {
+  readonly seconds: number;
+}
+
+/** Schedules a delayed publication and acknowledges or rejects its PUBLISH. */
+export function delayAndAcknowledge(
+  connection: Connection,
+  session: Session,
+  origin: PublishOrigin,
+  { publication, topic, delay }: { publication: Publication; topic: Topic; delay: Delay },
+): void {
+  const { delayed, journal } = connection.context.dependencies;
+  journal.begin();
+  const cannotStore = origin.qos === 2 && session.durable !== null && journal.admit("add") !== "admitted";
+  const kept = publication.keep();
+  connection.context.rechecks?.delayedSenders.record(connection, kept);
+  const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);
+  if (outcome === DelayOutcome.full) refuseForNow(connection, origin, delayedFull);
+  else if (outcome === DelayOutcome.storeRefused) refuseUnstored(connection, origin);
+  else acknowledgePublish(connection, session, origin, ReasonCode.success);
+}
+
+/** Acknowledges a processed PUBLISH. */
+export function acknowledgePublish(
+  connection: Connection,
+  session: Session,
+  { qos, packetId }: PublishOrigin,
+  reasonCode: ReasonCode,
+): void {
+  if (qos === 0 || connection.leftover !== null) return;
+  if (qos === 2) session.receive(packetId);
+  connection.acknowledge(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId, reasonCode);
+}
+
+/** Rejects a message. An MQTT 5.0 publisher gets the reason; for older versions, the configuration decides. */
+export function refusePublish(
+  connection: Connection,
+  { qos, packetId }: PublishOrigin,
+  reasonCode: ReasonCode,
+  reason: string,
+): void {
+  const v5 = connection.version === 5;
+  // [MQTT-3.3.5-2 of 3.1.1] Older versions have no negative acknowledgement: either acknowledge or disconnect.
+  const { refusedPublishV3 } = connection.context.settings;
+  if (!v5 && refusedPublishV3 === "disconnect") throw new ProtocolError(reasonCode, "MQTT-3.3.5-2", reason);
+  if (qos === 0 || connection.leftover !== null || (!v5 && refusedPublishV3 === "ignore")) return;
+  const type = qos === 1 ? "puback" : "pubrec";
+  if (!v5 || connection.acksWait) {
+    connection.acknowledge(PacketType[type], packetId, v5 ? reasonCode : ReasonCode.success);
+    return;
+  }
+  const whole: AckPacket = { type, packetId, reasonCode, properties: { reasonString: reason } };
+  const packet = trimProperties(whole, limitsOf(connection));
+  const size = ackPacketSize(packet, 5);
+  sendPacket(connection, PacketType[type], size, (target, at) => encodeAckPacket(target, at, packet, 5));
+}
+
+/** Rejects a message because the store is failing or full. */
+function refuseUnstored(connection: Connection, origin: PublishOrigin): void {
+  refuseForNow(connection, origin, storeRefusal(connection));
+}
+
+function storeRefusal({ context }: Connection): PublishRefusal {
+  const reasonCode = context.dependencies.journal.refusal;
+  return { reasonCode, reason: "the message cannot be stored now", dropReason: DropReason.storeRefused };
+}
+
+/** Rejects a message temporarily. An MQTT 5.0 publisher gets the reason. An older one has to reconnect and resend. */
+export function refuseForNow(connection: Connection, origin: PublishOrigin, refusal: PublishRefusal): void {
+  if (connection.version === 5) refusePublish(connection, origin, refusal.reasonCode, refusal.reason);
+  else if (origin.qos > 0) pausePublisher(connection, refusal);
+}

@@ -1,0 +1,172 @@
+import { checkFlags, decodeAck, decodeAuth, decodeDisconnect } from "../../foundation/codec/mod.ts";
+import { PacketType, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { Limit, type Session, type SessionClaims } from "../session/mod.ts";
+import type { Connection } from "./connection.ts";
+import { handleAuth, handleHandshake } from "./handle-auth.ts";
+import { handleConnect } from "./handle-connect.ts";
+import { handleDisconnect } from "./handle-disconnect.ts";
+import { beginPublish, handlePublish } from "./handle-publish.ts";
+import { handleSubscribe } from "./handle-subscribe.ts";
+import { handleUnsubscribe } from "./handle-unsubscribe.ts";
+import { sendPingresp } from "./send-packet.ts";
+import { Hold } from "./state.ts";
+import { keepAliveWhileWaiting } from "./waiting-pings.ts";
+import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+
+/** `Router.effort` after which the clock is checked; takes less than a millisecond. */
+const effortPerClockCheck = 1024;
+
+/**
+ * Turn length in milliseconds after which packets that follow a costly message are postponed. With a smaller value, a
+ * burst to a thousand subscribers would be split over more turns, each of which needs a write per subscriber.
+ */
+const costlyMilliseconds = 25;
+
+/**
+ * Handles one packet: `first` is its first byte, and the body is `bytes[start..end)`.
+ * @throws ProtocolError if the packet is invalid or unexpected
+ */
+export function handleFrame(connection: Connection, first: number, bytes: Buffer, start: number, end: number): void {
+  const type = (first >> 4) as PacketType;
+  const received = connection.context.statistics.packetsReceived;
+  received[type] = (received[type] as number) + 1;
+  connection.context.dependencies.journal.begin();
+  const session = connection.session;
+  if (session === null) {
+    if (connection.enhanced !== null) {
+      handleHandshake(connection, first, bytes, start, end);
+      return;
+    }
+    // [MQTT-3.1.0-1]
+    if (type !== PacketType.connect) {
+      throw new ProtocolError(ReasonCode.protocolError, "MQTT-3.1.0-1", "the first packet is not CONNECT");
+    }
+    handleConnect(connection, first, bytes, start, end);
+    return;
+  }
+  if (type === PacketType.publish) {
+    const { claims, router } = connection.context.dependencies;
+    if (publishDelay(connection, session) !== null) {
+      const body = Buffer.from(bytes.subarray(start, end));
+      handleInSteps(connection, publishLater(connection, session, first, body), Hold.publish);
+      return;
+    }
+    handlePublish(connection, session, first, bytes, start, end);
+    if (claims !== null) waitForShards(connection, claims);
+    if (router.effort >= effortPerClockCheck) yieldIfTurnIsLong(connection);
+    if (connection.context.hookBudget.isSpent && connection.phase === "open") connection.rest();
+    return;
+  }
+  // The other packets concern the session, which now belongs to the new connection.
+  if (connection.leftover !== null && type !== PacketType.disconnect) return;
+  checkFlags(first, connection.version);
+  handleOther(connection, session, type, bytes, start, end);
+}
+
+/**
+ * Returns null if the client's PUBLISH can be handled now. It waits for the subscriptions that other nodes accepted
+ * while this shard was paused, and for the wills of the client's earlier connections.
+ */
+function publishDelay({ context }: Connection, session: Session): Promise<void> | null {
+  const { claims, sessions } = context.dependencies;
+  return claims?.caughtUp() ?? sessions.wills.beforePublish(session);
+}
+
+function* publishLater(connection: Connection, session: Session, first: number, body: Buffer): PacketSteps {
+  for (let wait = publishDelay(connection, session); wait !== null; wait = publishDelay(connection, session)) {
+    yield* awaitResult(wait);
+  }
+  const rest =
+    connection.session === null ? null : beginPublish(connection, connection.session, first, body, 0, body.length);
+  if (rest !== null) yield* rest;
+}
+
+/** Stops reading from the publisher while too much data is in transit to another shard. */
+function waitForShards(connection: Connection, claims: SessionClaims): void {
+  const drained = claims.drained(connection.clientId);
+  if (drained === null || connection.phase !== "open" || (connection.held & Hold.publish) !== 0) return;
+  connection.context.statistics.reached(Limit.shardWaiting);
+  keepAliveWhileWaiting(connection);
+  handleInSteps(connection, awaitResult(drained), Hold.shards);
+}
+
+/** Postpones the publisher's next packets if costly messages have made the turn long. */
+function yieldIfTurnIsLong(connection: Connection): void {
+  const { dependencies, turn } = connection.context;
+  dependencies.router.effort = 0;
+  if (turn.elapsed >= costlyMilliseconds && connection.phase === "open") connection.rest();
+}
+
+function handleOther(
+  connection: Connection,
+  session: Session,
+  type: PacketType,
+  bytes: Buffer,
+  start: number,
+  end: number,
+): void {
+  switch (type) {
+    case PacketType.puback:
+    case PacketType.pubrec:
+    case PacketType.pubrel:
+    case PacketType.pubcomp:
+      handleAck(connection, session, type, bytes, start, end);
+      return;
+    case PacketType.subscribe:
+      handleSubscribe(connection, session, bytes, start, end);
+      return;
+    case PacketType.unsubscribe:
+      handleUnsubscribe(connection, session, bytes, start, end);
+      return;
+    case PacketType.pingreq:
+      // [MQTT-3.12.4-1]
+      if (start !== end) throw new ProtocolError(ReasonCode.malformedPacket, "3.12.1", "PINGREQ with a body");
+      sendPingresp(connection);
+      return;
+    case PacketType.disconnect:
+      handleDisconnect(connection, session, decodeDisconnect(bytes, start, end, connection.version));
+      return;
+    case PacketType.connect:
+      // [MQTT-3.1.0-2]
+      throw new ProtocolError(ReasonCode.protocolError, "MQTT-3.1.0-2", "a second CONNECT");
+    default:
+      handleAuth(connection, session, decodeAuth(bytes, start, end));
+  }
+}
+
+function handleAck(
+  connection: Connection,
+  session: Session,
+  type: PacketType,
+  bytes: Buffer,
+  start: number,
+  end: number,
+): void {
+  const ack = connection.context.ackFrame;
+  decodeAck(ack, type, bytes, start, end, connection.version);
+  const packetId = ack.packetId;
+  switch (type) {
+    case PacketType.puback:
+      session.puback(packetId, ack.reasonCode);
+      if (connection.consumers !== null) connection.consumers.puback(packetId, ack.reasonCode);
+      break;
+    case PacketType.pubrec: {
+      const code = session.pubrec(packetId, ack.reasonCode);
+      // PUBREL lets the client forget the identifier, so the PUBREC must be committed first.
+      if (code !== null) connection.acknowledge(PacketType.pubrel, packetId, code);
+      break;
+    }
+    case PacketType.pubrel: {
+      // Section 3.7.2.1: an unknown identifier gets an error code, but does not close the connection.
+      if (session.release(packetId)) connection.acknowledge(PacketType.pubcomp, packetId, ReasonCode.success);
+      else connection.acknowledgeAgain(PacketType.pubcomp, packetId, ReasonCode.packetIdentifierNotFound);
+      return;
+    }
+    default:
+      session.pubcomp(packetId);
+  }
+  // [MQTT-3.3.4-9] The client can be sent more messages now.
+  if (session.queued > 0 || connection.pendingRetained !== null) connection.pump();
+  else if (connection.consumers !== null) connection.consumers.pump();
+  connection.context.dependencies.sessions.groups.backlogs.onRoom(session);
+}

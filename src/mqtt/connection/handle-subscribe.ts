@@ -1,0 +1,166 @@
+import { allowed, type Decision, type Permissions } from "../../security/authentication/mod.ts";
+import { decodeSubscribe, encodeSuback, subackSize, trimProperties } from "../../foundation/codec/mod.ts";
+import {
+  isFailure,
+  noProperties,
+  PacketType,
+  parseFilter,
+  ProtocolError,
+  qualified,
+  ReasonCode,
+  type SubackPacket,
+  type SubscribeEntry,
+  type SubscribePacket,
+} from "../../foundation/protocol/mod.ts";
+import { DeniedAction, type Session } from "../session/mod.ts";
+import { checkResponseSize } from "./check-response-size.ts";
+import { limitsOf } from "./close.ts";
+import type { Connection } from "./connection.ts";
+import { nothingDecided, subscribeThroughHooks, notifySubscribed } from "./hooked-subscribe.ts";
+import { sendPacket } from "./send-packet.ts";
+import { awaitResult, handleInSteps, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
+import { reasonOf, subscribe } from "./subscribe.ts";
+import { reportDenied } from "./report-denial.ts";
+
+/** Filters processed before yielding to other clients. */
+export const filtersPerStep = 512;
+
+/** Size of the largest packet that is handled without yielding first: a few hundred filters. */
+export const immediateBytesMax: number = 8 * 1024;
+
+/** Handles SUBSCRIBE (MQTT 5.0 section 3.8). Each filter is checked separately, and one SUBACK covers all. */
+export function handleSubscribe(
+  connection: Connection,
+  session: Session,
+  bytes: Buffer,
+  start: number,
+  end: number,
+): void {
+  // A burst of subscribing clients must not delay other clients more than one large packet does.
+  const isLate = end - start > immediateBytesMax || connection.context.turn.isLong;
+  const steps = isLate
+    ? subscribeLater(connection, session, Buffer.from(bytes.subarray(start, end)))
+    : subscribeToAll(connection, session, decodeSubscribe(bytes, start, end, connection.version));
+  handleInSteps(connection, steps);
+}
+
+function* subscribeLater(connection: Connection, session: Session, body: Buffer): PacketSteps {
+  yield yieldToOthers;
+  yield* subscribeToAll(connection, session, decodeSubscribe(body, 0, body.length, connection.version));
+}
+
+function* subscribeToAll(connection: Connection, session: Session, received: SubscribePacket): PacketSteps {
+  const { namespace } = connection;
+  const sent =
+    namespace === null
+      ? received
+      : {
+          ...received,
+          entries: received.entries.map((entry) => ({ ...entry, filter: namespace.mount(entry.filter) })),
+        };
+  const { hooks, claims } = connection.context.dependencies;
+  const hasHooks = hooks.beforeSubscribe !== null || hooks.authorizeSubscribe !== null;
+  const { packet, decided } = hasHooks
+    ? yield* subscribeThroughHooks(connection, session, sent)
+    : { packet: sent, decided: nothingDecided };
+  // A hook may have disconnected the client.
+  if (connection.isOver) return;
+  const { entries, packetId } = packet;
+  checkResponseSize(connection, entries.length);
+  const { permissions } = connection;
+  const decisions = permissions === null ? [] : yield* authorizeFilters(connection, permissions, entries);
+  const isAllowed = (index: number): boolean => decided[index] === undefined && (decisions[index] ?? allowed).allowed;
+  const preparing = connection.context.streams?.prepare(connection, packet, isAllowed) ?? null;
+  const prepared = preparing === null ? null : yield* awaitResult(preparing);
+  yield* awaitRetainedChanges(connection, entries);
+  const identifier = packet.properties.subscriptionIdentifiers?.[0] ?? 0;
+  const reasonCodes: ReasonCode[] = [];
+  const userProperties: [string, string][] = [];
+  // The reason for the first rejected filter.
+  let reason: string | null = null;
+  for (const [index, entry] of entries.entries()) {
+    if (index > 0 && index % filtersPerStep === 0) yield yieldToOthers;
+    const decision = decisions[index] ?? allowed;
+    let code = decided[index];
+    const consumer = prepared?.get(index);
+    if (code !== undefined) reason ??= "a hook refused a filter";
+    else if (consumer?.ok === false) {
+      ({ code } = consumer);
+      reason ??= consumer.reason;
+    } else if (decision.allowed) {
+      code = subscribe(connection, session, entry, identifier, consumer ?? null);
+      if (isFailure(code)) reason ??= reasonOf(code);
+      else if (consumer?.next !== undefined) userProperties.push(["akasa-next-offset", String(consumer.next)]);
+    } else {
+      code = deny(connection, entry.filter, decision.reason);
+      reason ??= decision.reason;
+    }
+    reasonCodes.push(code);
+  }
+  // Messages published on any shard after the SUBACK must reach the subscriber.
+  const needsProof = session.persistent && reasonCodes.some((code) => code !== ReasonCode.success && !isFailure(code));
+  const propagated = (needsProof ? claims?.confirmed() : claims?.propagated()) ?? null;
+  if (propagated !== null) yield propagated;
+  const ofReason = reason === null ? noProperties : { reasonString: reason };
+  const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };
+  const whole: SubackPacket = { type: "suback", packetId, reasonCodes, properties };
+  const suback = connection.version === 5 ? trimProperties(whole, limitsOf(connection)) : whole;
+  connection.answer(PacketType.suback, packetId, () => {
+    sendPacket(connection, PacketType.suback, subackSize(suback, connection.version), (target, at) =>
+      encodeSuback(target, at, suback, connection.version),
+    );
+    notifySubscribed(connection, session, entries, reasonCodes);
+    connection.consumers?.start();
+    if (connection.pendingRetained !== null) connection.pump();
+  });
+}
+
+/** A change that another shard has acknowledged must be the retained value, not a live message after an older value. */
+function* awaitRetainedChanges({ context, namespace }: Connection, entries: readonly SubscribeEntry[]): PacketSteps {
+  const { claims, retained } = context.dependencies;
+  if (claims === null || retained.undelivered.isEmpty) return;
+  const mayMatch = ({ filter, retainHandling }: SubscribeEntry): boolean => {
+    const target = retainHandling === 2 ? null : parseFilter(filter);
+    if (target?.shareName !== null) return false;
+    return retained.undelivered.mayMatch(
+      namespace === null ? target.filter : qualified(namespace.tenant, target.filter),
+    );
+  };
+  if (entries.length > filtersPerStep || entries.some(mayMatch)) yield claims.delivered();
+}
+
+/** Returns the access rules' decision for each filter. */
+function* authorizeFilters(
+  connection: Connection,
+  permissions: Permissions,
+  entries: readonly SubscribeEntry[],
+): PacketSteps<readonly Decision[]> {
+  const decisions: Decision[] = [];
+  const late: Promise<void>[] = [];
+  for (const [index, { filter }] of entries.entries()) {
+    if (index > 0 && index % filtersPerStep === 0) yield yieldToOthers;
+    const target = parseFilter(filter);
+    const decision =
+      target === null
+        ? allowed
+        : permissions.maySubscribe(connection.context.streams?.withoutPosition(connection, target) ?? target);
+    if (decision instanceof Promise) late.push(decision.then((answer) => void (decisions[index] = answer)));
+    else decisions[index] = decision;
+  }
+  if (late.length > 0) yield Promise.all(late);
+  for (const decision of decisions) {
+    // Clients repeat their subscriptions after a disconnect, but not after a refusal.
+    if (!decision.allowed && decision.isTemporary === true) {
+      throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
+    }
+  }
+  return decisions;
+}
+
+/** [MQTT-3.9.3-1] */
+function deny(connection: Connection, filter: string, reason: string): ReasonCode {
+  const { statistics } = connection.context;
+  statistics.denied[DeniedAction.subscribe] = (statistics.denied[DeniedAction.subscribe] as number) + 1;
+  reportDenied(connection, "subscribe", filter, ReasonCode.notAuthorized, reason);
+  return ReasonCode.notAuthorized;
+}

@@ -1,0 +1,95 @@
+import { decodeUnsubscribe, encodeUnsuback, unsubackSize } from "../../foundation/codec/mod.ts";
+import {
+  filterText,
+  noProperties,
+  PacketType,
+  parseFilter,
+  ProtocolError,
+  qualified,
+  ReasonCode,
+  type UnsubackPacket,
+  type UnsubscribePacket,
+} from "../../foundation/protocol/mod.ts";
+import type { Session } from "../session/mod.ts";
+import { checkResponseSize } from "./check-response-size.ts";
+import type { Connection } from "./connection.ts";
+import { immediateBytesMax, filtersPerStep } from "./handle-subscribe.ts";
+import { nothingDecided, notifyUnsubscribed, unsubscribeThroughHooks } from "./hooked-subscribe.ts";
+import { cancelPendingRetained } from "./pending-retained.ts";
+import { sendPacket } from "./send-packet.ts";
+import { handleInSteps, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
+
+/** Handles UNSUBSCRIBE (MQTT 5.0 section 3.10). Messages in flight are still delivered [MQTT-3.10.4-3]. */
+export function handleUnsubscribe(
+  connection: Connection,
+  session: Session,
+  bytes: Buffer,
+  start: number,
+  end: number,
+): void {
+  const steps =
+    end - start > immediateBytesMax
+      ? unsubscribeLater(connection, session, Buffer.from(bytes.subarray(start, end)))
+      : unsubscribeFromAll(connection, session, decodeUnsubscribe(bytes, start, end, connection.version));
+  handleInSteps(connection, steps);
+}
+
+function* unsubscribeLater(connection: Connection, session: Session, body: Buffer): PacketSteps {
+  yield yieldToOthers;
+  yield* unsubscribeFromAll(connection, session, decodeUnsubscribe(body, 0, body.length, connection.version));
+}
+
+function* unsubscribeFromAll(connection: Connection, session: Session, received: UnsubscribePacket): PacketSteps {
+  const { namespace } = connection;
+  const sent =
+    namespace === null ? received : { ...received, filters: received.filters.map((filter) => namespace.mount(filter)) };
+  const { beforeUnsubscribe } = connection.context.dependencies.hooks;
+  const { packet, decided } =
+    beforeUnsubscribe === null
+      ? { packet: sent, decided: nothingDecided }
+      : yield* unsubscribeThroughHooks(connection, session, sent, beforeUnsubscribe);
+  // A hook may have disconnected the client.
+  if (connection.isOver) return;
+  checkResponseSize(connection, packet.filters.length);
+  const reasonCodes: ReasonCode[] = [];
+  for (const [index, filter] of packet.filters.entries()) {
+    if (index > 0 && index % filtersPerStep === 0) yield yieldToOthers;
+    reasonCodes.push(decided[index] ?? unsubscribe(connection, session, filter));
+  }
+  // [MQTT-3.10.4-4] [MQTT-3.10.4-5]
+  const unsuback: UnsubackPacket = {
+    type: "unsuback",
+    packetId: packet.packetId,
+    reasonCodes,
+    properties: noProperties,
+  };
+  connection.answer(PacketType.unsuback, packet.packetId, () => {
+    sendPacket(connection, PacketType.unsuback, unsubackSize(unsuback, connection.version), (target, at) =>
+      encodeUnsuback(target, at, unsuback, connection.version),
+    );
+    notifyUnsubscribed(connection, session, packet.filters, reasonCodes);
+  });
+}
+
+/** Removes one subscription and returns its reason code. */
+export function unsubscribe(connection: Connection, session: Session, filter: string): ReasonCode {
+  const target = parseFilter(filter);
+  if (target === null) {
+    // [MQTT-4.7.3-1] [MQTT-4.8.0-1 of 3.1.1] Before 5.0, UNSUBACK cannot report an error.
+    if (connection.version !== 5) {
+      throw new ProtocolError(ReasonCode.topicFilterInvalid, "MQTT-4.7.3-1", "UNSUBSCRIBE with an invalid filter");
+    }
+    return ReasonCode.topicFilterInvalid;
+  }
+  const routed = { ...target, filter: qualified(connection.namespace?.tenant, target.filter) };
+  const subscription = session.subscriptions.get(routed);
+  if (subscription === null) return ReasonCode.noSubscriptionExisted;
+  connection.context.dependencies.router.unsubscribe(subscription);
+  session.subscriptions.delete(subscription);
+  connection.consumers?.unsubscribe(subscription);
+  session.recordUnsubscription(filterText(routed));
+  connection.context.dependencies.sessions.groups.returns.unsubscribed(session, subscription.group);
+  cancelPendingRetained(connection, subscription);
+  connection.context.events?.unsubscribed(connection, filter);
+  return ReasonCode.success;
+}

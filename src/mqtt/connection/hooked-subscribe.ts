@@ -1,0 +1,143 @@
+import type { HookPoint, Refused, SubscribeRequest, UnsubscribeRequest } from "../hooks/mod.ts";
+import {
+  PacketType,
+  type Properties,
+  type ReasonCode,
+  type SubscribeEntry,
+  type SubscribePacket,
+  type UnsubscribePacket,
+} from "../../foundation/protocol/mod.ts";
+import type { Session } from "../session/mod.ts";
+import { failureIn } from "./failure-code.ts";
+import { ConnectedClient } from "./connected-client.ts";
+import type { Connection } from "./connection.ts";
+import { awaitResult, type PacketSteps } from "./packet-steps.ts";
+
+/** The reason codes that hooks set for a packet's entries, by index; undefined if no hook decided. */
+export type Decided = readonly (ReasonCode | undefined)[];
+
+/** The result if there are no hooks. */
+export const nothingDecided: Decided = [];
+
+class Request<Entry> {
+  readonly client: ConnectedClient;
+  readonly entries: Entry[];
+  readonly properties: Readonly<Properties>;
+  readonly decided: (ReasonCode | undefined)[];
+  readonly #responseType: PacketType;
+
+  constructor(
+    client: ConnectedClient,
+    entries: readonly Entry[],
+    properties: Readonly<Properties>,
+    answer: PacketType,
+  ) {
+    this.client = client;
+    this.entries = [...entries];
+    this.properties = properties;
+    this.decided = entries.map(() => undefined);
+    this.#responseType = answer;
+  }
+
+  /** Alias of `entries` for UNSUBSCRIBE. */
+  get filters(): Entry[] {
+    return this.entries;
+  }
+
+  refuse(index: number, reasonCode: ReasonCode): void {
+    if (!Number.isInteger(index) || index < 0 || index >= this.decided.length) {
+      throw new RangeError(`there is no entry ${index} to refuse`);
+    }
+    this.decided[index] ??= failureIn(this.#responseType, reasonCode);
+  }
+
+  refuseAll({ reasonCode }: Refused): void {
+    for (const index of this.decided.keys()) this.refuse(index, reasonCode);
+  }
+}
+
+/** Runs the subscribe hooks. Returns the modified packet and the hooks' decisions. */
+export function* subscribeThroughHooks(
+  connection: Connection,
+  session: Session,
+  packet: SubscribePacket,
+): PacketSteps<{ packet: SubscribePacket; decided: Decided }> {
+  const { hooks } = connection.context.dependencies;
+  const client = new ConnectedClient(session.clientId, connection);
+  const request = new Request(client, packet.entries, packet.properties, PacketType.suback);
+  const event: SubscribeRequest = request;
+  const answer = hooks.beforeSubscribe === null ? null : hooks.decide(hooks.beforeSubscribe, event);
+  const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+  if (verdict !== null) request.refuseAll(verdict);
+  if (hooks.authorizeSubscribe !== null) yield* authorizeEach(connection, request, hooks.authorizeSubscribe);
+  return { packet: { ...packet, entries: entriesOf(packet, request) }, decided: request.decided };
+}
+
+function* authorizeEach(
+  connection: Connection,
+  request: Request<SubscribeEntry>,
+  point: HookPoint<"authorizeSubscribe">,
+): PacketSteps {
+  const { hooks } = connection.context.dependencies;
+  for (const [index, entry] of request.entries.entries()) {
+    if (request.decided[index] !== undefined) continue;
+    const answer = hooks.decide(point, { client: request.client, filter: entry.filter, qos: entry.qos });
+    const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+    if (verdict?.kind === "refused") request.refuse(index, verdict.reasonCode);
+  }
+}
+
+/** Returns the entries as modified by hooks. An invalid entry reverts to what the client sent. */
+function entriesOf(packet: SubscribePacket, request: Request<SubscribeEntry>): SubscribeEntry[] {
+  return packet.entries.map((sent, index) => {
+    const entry: { readonly filter?: unknown; readonly qos?: unknown } = request.entries[index] ?? sent;
+    const isValid = typeof entry.filter === "string" && [0, 1, 2].includes(entry.qos as number);
+    return isValid ? { ...sent, ...(entry as SubscribeEntry) } : sent;
+  });
+}
+
+/** Runs the unsubscribe hooks. Returns the modified packet and the hooks' decisions. */
+export function* unsubscribeThroughHooks(
+  connection: Connection,
+  session: Session,
+  packet: UnsubscribePacket,
+  point: HookPoint<"beforeUnsubscribe">,
+): PacketSteps<{ packet: UnsubscribePacket; decided: Decided }> {
+  const client = new ConnectedClient(session.clientId, connection);
+  const request = new Request(client, packet.filters, packet.properties, PacketType.unsuback);
+  const event: UnsubscribeRequest = request;
+  const answer = connection.context.dependencies.hooks.decide(point, event);
+  const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+  if (verdict !== null) request.refuseAll(verdict);
+  const filters = packet.filters.map((sent, index) => {
+    const filter: unknown = request.entries[index];
+    return typeof filter === "string" ? filter : sent;
+  });
+  return { packet: { ...packet, filters }, decided: request.decided };
+}
+
+/** Calls the `afterSubscribe` hooks. */
+export function notifySubscribed(
+  connection: Connection,
+  session: Session,
+  entries: readonly SubscribeEntry[],
+  reasonCodes: readonly ReasonCode[],
+): void {
+  const { hooks } = connection.context.dependencies;
+  if (hooks.afterSubscribe === null) return;
+  const client = new ConnectedClient(session.clientId, connection);
+  hooks.observe(hooks.afterSubscribe, { client, entries, reasonCodes });
+}
+
+/** Calls the `afterUnsubscribe` hooks. */
+export function notifyUnsubscribed(
+  connection: Connection,
+  session: Session,
+  filters: readonly string[],
+  reasonCodes: readonly ReasonCode[],
+): void {
+  const { hooks } = connection.context.dependencies;
+  if (hooks.afterUnsubscribe === null) return;
+  const client = new ConnectedClient(session.clientId, connection);
+  hooks.observe(hooks.afterUnsubscribe, { client, filters, reasonCodes });
+}

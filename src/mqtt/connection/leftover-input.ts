@@ -1,0 +1,115 @@
+// Publishes the messages that still wait when their connection is taken over. The session moves on at once. The old
+// connection stays open for the broker, so that rate limits, hooks, bans and revocations keep applying to it.
+import type { WheelEntry } from "../../foundation/base/mod.ts";
+import { PacketType } from "../../foundation/protocol/mod.ts";
+import { PublishFlag, type Session } from "../session/mod.ts";
+import { closeConnection, guarded, sendTakenOver } from "./close.ts";
+import type { Connection } from "./connection.ts";
+import { leftoverMillisecondsMax } from "./connection-order.ts";
+import { Hold } from "./state.ts";
+import { quietMilliseconds, readingMillisecondsMax } from "./unread-input.ts";
+
+/** The socket counts as empty after this many turns without input. */
+const probeTurns = 4;
+
+/** Large reads show that the socket has a backlog, which may be read for longer than the input of a live client. */
+const backlog = { readBytes: 16_000, millisecondsMax: 5000 } as const;
+
+/**
+ * The socket is emptied before anything is written to it, because a write makes a peer that has exited reset the
+ * connection and discard its unsent data.
+ *
+ * * `probing`: waits a few turns to see whether the socket has more input.
+ * * `reading`: moves input to the backlog, until DISCONNECT, the end of the stream or a pause.
+ * * `publishing`: the channel has ended, and only the backlog is left.
+ */
+type State = { readonly name: "probing"; turns: number } | { readonly name: "reading" | "publishing" };
+
+/** The state of a connection between its takeover and its last message. */
+export class LeftoverInput implements WheelEntry {
+  wheelNext: WheelEntry | null = null;
+  wheelPrevious: WheelEntry | null = null;
+  wheelSlot = -1;
+  wheelDue = -1;
+  /** Holds the will until the last message is published. Null if the input is only counted as dropped. */
+  standIn: Session | null = null;
+  readonly #connection: Connection;
+  readonly #takenOverAt: number;
+  readonly #isResumed: boolean;
+  #state: State = { name: "probing", turns: 0 };
+  /** After one dropped message, all later messages are dropped, because they may use its topic alias. */
+  #isFull = false;
+
+  /** @param takeover `isResumed`: the new connection continues the session */
+  constructor(connection: Connection, takeover: { readonly isResumed: boolean }) {
+    this.#connection = connection;
+    this.#takenOverAt = connection.context.turn.now;
+    this.#isResumed = takeover.isResumed;
+    if ((connection.held & (Hold.rate | Hold.store)) !== 0) this.onInput(0);
+  }
+
+  /** True once the client has been sent the end of the connection. */
+  get hasEnded(): boolean {
+    return this.#state.name === "publishing";
+  }
+
+  /**
+   * Returns true for a PUBLISH with this first byte that is left to the client's retransmission [MQTT-4.4.0-1]. Only
+   * the session can detect a duplicate at QoS 2, and repeated copies at QoS 1 would use up the client's rate limit.
+   */
+  skips(first: number): boolean {
+    const marks = first & (PublishFlag.qos2 | PublishFlag.dup);
+    return this.#isResumed ? marks !== 0 : marks === (PublishFlag.qos2 | PublishFlag.dup);
+  }
+
+  /** Returns true if a packet that was read after the takeover joins the backlog. */
+  keeps(type: number, bytes: number): boolean {
+    if (type !== PacketType.publish) return false;
+    this.#isFull ||= !this.#connection.context.departed.reserve(this.#connection, bytes);
+    return !this.#isFull;
+  }
+
+  /** Call for each read from the socket. */
+  onInput(bytes: number): void {
+    const { turn, dependencies } = this.#connection.context;
+    const latest = this.#takenOverAt + (bytes < backlog.readBytes ? readingMillisecondsMax : backlog.millisecondsMax);
+    if (this.#state.name === "publishing" || turn.now >= latest) return;
+    this.#state = { name: "reading" };
+    dependencies.loop.wheel.schedule(this, turn.now + quietMilliseconds);
+  }
+
+  /** Call after the client's DISCONNECT, which no valid packet follows. */
+  onDisconnect(): void {
+    this.#isFull = true;
+    this.endInput();
+  }
+
+  /** Reports the takeover to the client, and ends the channel. */
+  endInput(): void {
+    if (this.#state.name === "publishing") return;
+    const connection = this.#connection;
+    this.#state = { name: "publishing" };
+    sendTakenOver(connection);
+    connection.channel.end();
+    connection.context.dependencies.loop.wheel.schedule(this, this.#takenOverAt + leftoverMillisecondsMax);
+    connection.pumpLater();
+  }
+
+  /** Closes the connection once nothing waits. Call in each turn in which the connection continues. */
+  proceed(): void {
+    const connection = this.#connection;
+    const state = this.#state;
+    if (state.name === "publishing" && !connection.hasWaitingInput) closeConnection(connection, null);
+    if (state.name !== "probing") return;
+    if (++state.turns < probeTurns) connection.pumpLater();
+    else this.endInput();
+  }
+
+  onWheel(): void {
+    const connection = this.#connection;
+    if (this.#state.name === "publishing") return guarded(connection, () => closeConnection(connection, null));
+    // After a pause of this thread, timers run before sockets are read.
+    this.#state = { name: "probing", turns: 0 };
+    connection.pumpLater();
+  }
+}

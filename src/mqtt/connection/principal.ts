@@ -1,0 +1,60 @@
+import type { AuthenticationResult, Permissions, Principal } from "../../security/authentication/mod.ts";
+import type { Peer } from "../../foundation/base/mod.ts";
+import { localName } from "../../foundation/protocol/mod.ts";
+import type { Connection } from "./connection.ts";
+import { TenantPermissions } from "./namespace.ts";
+
+/**
+ * All instances share one getter. For a getter in an object literal, V8 allocates an accessor in the old generation,
+ * which keeps the connection alive until a full garbage collection. A getter on the prototype is lost in a spread.
+ */
+class LazyPeer {
+  static readonly #property: PropertyDescriptor = {
+    enumerable: true,
+    get(this: LazyPeer): Peer {
+      return this.#connection.channel.peer;
+    },
+  };
+
+  declare readonly peer: Peer;
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+    Object.defineProperty(this, "peer", LazyPeer.#property);
+  }
+}
+
+/** Returns the fields and `peer`, which is created on first use, because it would cost memory for every connection. */
+export function withPeer<Fields extends object>(
+  connection: Connection,
+  fields: Fields,
+): Fields & { readonly peer: Peer } {
+  return Object.assign(new LazyPeer(connection), fields);
+}
+
+/** Describes an authenticated client. Only code that runs before or during a login passes the other arguments. */
+export function principalOf(
+  connection: Connection,
+  clientId: string = connection.clientId,
+  identity: AuthenticationResult = connection.identity,
+): Principal {
+  return withPeer(connection, {
+    clientId: localName(clientId),
+    identity,
+    listener: connection.listener.name,
+    tenant: connection.namespace?.tenant,
+  });
+}
+
+/** Returns the permissions of a client with this identity; null if unrestricted. */
+export function permissionsOf(
+  connection: Connection,
+  clientId: string,
+  identity: AuthenticationResult,
+): Permissions | null {
+  const { namespace, context } = connection;
+  const permissions = context.dependencies.authorizer.permissionsOf(principalOf(connection, clientId, identity));
+  if (permissions === null || namespace?.tenant === undefined) return permissions;
+  return new TenantPermissions(permissions, context.namespaces);
+}

@@ -1,0 +1,201 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { Authenticator, Verdict } from "../../security/authentication/mod.ts";
+import { type LogFields, silentLogger } from "../../foundation/base/mod.ts";
+import { type Hooks, refuse } from "../hooks/mod.ts";
+import { ReasonCode } from "../../foundation/protocol/mod.ts";
+import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
+import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
+import { waitingConnectsMax } from "./temporary-refusals.ts";
+
+type Change = Parameters<MemoryClient["connect"]>[1];
+
+const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
+const accepted: Verdict = { kind: "accepted", userName: null };
+const down: Verdict = { kind: "refused", reasonCode: ReasonCode.serverUnavailable, reason: "the service is down" };
+
+async function connect(broker: MemoryBroker, clientId: string, change: Change = {}): Promise<MemoryClient> {
+  const client = broker.stream();
+  client.connect(clientId, change);
+  await broker.settled();
+  return client;
+}
+
+async function passSeconds(broker: MemoryBroker, seconds: number): Promise<void> {
+  for (let passed = 0; passed < seconds; passed++) await broker.advance(1);
+}
+
+class SwitchedAuthenticator implements Authenticator {
+  verdict = down;
+  calls = 0;
+
+  authenticate(): Verdict {
+    this.calls++;
+    return this.verdict;
+  }
+
+  close(): void {}
+}
+
+/** A broker whose authenticator is down, with the reasons that it logs. */
+function outage(settings = {}): { broker: MemoryBroker; authenticator: SwitchedAuthenticator; reasons: unknown[] } {
+  const reasons: unknown[] = [];
+  const info = (message: string, fields: LogFields = {}): void => {
+    if (message === "client refused") reasons.push(fields["reason"]);
+  };
+  const authenticator = new SwitchedAuthenticator();
+  const broker = new MemoryBroker(settings, { authenticator, logger: { ...silentLogger, info } });
+  return { broker, authenticator, reasons };
+}
+
+describe("a CONNECT in a temporary condition", () => {
+  for (const version of [3, 4, 5] as const) {
+    it(`waits, and is then logged and closed without a CONNACK (protocol level ${version})`, async () => {
+      const { broker, reasons } = outage();
+      await using _broker = broker;
+      const client = await connect(broker, "c", { version });
+      await passSeconds(broker, 2);
+      assert.equal(client.closed, false);
+      await passSeconds(broker, 1);
+      assert.deepEqual([client.words(), client.closed, reasons], [[], true, ["the service is down"]]);
+    });
+  }
+
+  it("is accepted if the condition ends during the wait", async () => {
+    const { broker, authenticator, reasons } = outage();
+    await using _broker = broker;
+    const client = await connect(broker, "c");
+    authenticator.verdict = accepted;
+    await passSeconds(broker, 1);
+    client.subscribe("t");
+    await broker.settled();
+    assert.deepEqual([client.words(), reasons], [["connack", "suback 2"], []]);
+  });
+
+  it("is logged, but not retried, if its client has given up", async () => {
+    const { broker, authenticator, reasons } = outage();
+    await using _broker = broker;
+    const first = await connect(broker, "c");
+    await passSeconds(broker, 1);
+    first.peer.end();
+    authenticator.verdict = accepted;
+    const second = await connect(broker, "c");
+    await passSeconds(broker, 3);
+    assert.deepEqual([second.words(), second.closed, reasons], [["connack"], false, ["the service is down"]]);
+  });
+
+  it("is closed immediately while too many others wait", async () => {
+    const { broker } = outage();
+    await using _broker = broker;
+    for (let index = 0; index < waitingConnectsMax; index++) broker.stream().connect(`c${index}`);
+    while (broker.shard.context.waitingConnects < waitingConnectsMax) await broker.settled();
+    const extra = await connect(broker, "extra");
+    assert.deepEqual([extra.words(), extra.closed], [[], true]);
+    await passSeconds(broker, 3);
+    assert.equal((await connect(broker, "later")).closed, false);
+  });
+
+  it("gets its reason code immediately with temporary_refusals: reason_code", async () => {
+    await using broker = outage({ temporary_refusals: "reason_code" }).broker;
+    assert.deepEqual((await connect(broker, "c")).words(), ["refused 136"]);
+  });
+
+  it("is authenticated only once, and not banned for flapping, while it waits at a limit", async () => {
+    const { broker, authenticator } = outage({ max_sessions: 1, max_connects_per_client: 2 });
+    await using _broker = broker;
+    authenticator.verdict = accepted;
+    const other = await connect(broker, "other");
+    const client = await connect(broker, "c");
+    await passSeconds(broker, 2);
+    other.disconnect();
+    await broker.settled();
+    await passSeconds(broker, 1);
+    assert.deepEqual([client.words(), authenticator.calls], [["connack"], 2]);
+  });
+
+  for (const [ban_seconds, words] of [
+    [60, []],
+    [600, ["refused 138"]],
+  ] as const) {
+    it(`gets ${words.length} CONNACK during an automatic ban of ${ban_seconds} seconds`, async () => {
+      await using broker = new MemoryBroker({ max_connects_per_client: 2, ban_seconds });
+      await connect(broker, "c");
+      const client = await connect(broker, "c");
+      await passSeconds(broker, 3);
+      assert.deepEqual([client.words(), client.closed], [words, true]);
+    });
+  }
+
+  for (const point of ["beforeConnect", "authenticate"] as const) {
+    it(`gets the refusal of a ${point} hook`, async () => {
+      await using broker = new MemoryBroker({}, { hooks: { [point]: () => refuse(ReasonCode.serverBusy) } });
+      assert.deepEqual((await connect(broker, "c")).words(), ["refused 137"]);
+    });
+
+    it(`gets no CONNACK while a ${point} hook fails`, async () => {
+      await using broker = new MemoryBroker({}, { hooks: { [point]: () => Promise.reject(new Error("down")) } });
+      const client = await connect(broker, "c");
+      await passSeconds(broker, 3);
+      assert.deepEqual([client.words(), client.closed], [[], true]);
+    });
+  }
+});
+
+describe("a 3.1.1 PUBLISH that cannot be accepted for now", () => {
+  const oneMessage = { max_in_mem_pending_messages: 1, when_queue_full: "refuse" } as const;
+
+  for (const qos of [1, 2] as const) {
+    it(`closes only its connection, and no later message overtakes it (QoS ${qos})`, async () => {
+      await using broker = new MemoryBroker(oneMessage);
+      const away = await connect(broker, "away", persistent);
+      away.subscribe("full");
+      away.disconnect();
+      const watcher = await connect(broker, "watcher");
+      watcher.subscribe("other", { qos: 0 });
+      const client = await connect(broker, "c", { version: 4 });
+      client.publish("full", "first", { qos: 1 });
+      client.publish("full", "refused", { qos });
+      for (const later of [0, 1, 2] as const) client.publish("other", "later", { qos: later, retain: true });
+      await broker.settled();
+      assert.equal(client.closed, false);
+      await passSeconds(broker, 1);
+      assert.deepEqual([client.words(), client.closed], [["connack", "puback #1"], true]);
+      assert.deepEqual([watcher.words(), watcher.closed], [["connack", "suback 0"], false]);
+      assert.equal(broker.shard.retained.count, 0);
+    });
+  }
+
+  it("does not keep its client from emptying the queue that is full", async () => {
+    await using broker = new MemoryBroker(oneMessage);
+    const session = { version: 4, cleanStart: false } as const;
+    const client = await connect(broker, "c", session);
+    client.subscribe("own");
+    client.disconnect();
+    (await connect(broker, "other")).publish("own", "first", { qos: 1 });
+    await broker.settled();
+    const back = broker.stream();
+    back.connect("c", session);
+    for (let count = 0; count < 200; count++) back.publish("own", "more", { qos: 1 });
+    await broker.settled();
+    const delivered = back.take().filter((packet) => packet.type === "publish");
+    for (const { packetId } of delivered) back.answer("puback", packetId);
+    await broker.settled();
+    await passSeconds(broker, 1);
+    assert.equal(back.closed, true);
+    const words = (await connect(broker, "c", session)).words();
+    assert.deepEqual(
+      words.filter((word) => word.startsWith("first")),
+      [],
+    );
+  });
+
+  it("is not acknowledged when a hook times out", async () => {
+    const hooks: Hooks = { beforePublish: () => new Promise(() => {}) };
+    await using broker = new MemoryBroker({}, { hooks });
+    const client = await connect(broker, "c", { version: 4 });
+    client.publish("t", "x", { qos: 1 });
+    await broker.settled();
+    await passSeconds(broker, 12);
+    assert.deepEqual([client.words(), client.closed], [["connack"], true]);
+  });
+});

@@ -1,0 +1,75 @@
+// Many clients never reconnect after a refusing CONNACK, and MQTT 3.x cannot refuse a PUBLISH. But clients reconnect
+// and resend after a close. So a request that cannot be served for now waits briefly, and then its connection closes.
+import type { ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { DropReason } from "../session/mod.ts";
+import { closeConnection, ConnectRefused, guarded } from "./close.ts";
+import type { Connection } from "./connection.ts";
+import { awaitLogin, type PacketSteps } from "./packet-steps.ts";
+import { reportRefused } from "./report-denial.ts";
+
+/** The default reconnect delay of common clients, so that waiting causes no more attempts than closing would. */
+const pauseMilliseconds = 1000;
+
+/** No retry is scheduled later than this after CONNECT. Some clients wait only four seconds for CONNACK. */
+const retryMillisecondsMax = 2500;
+
+/** Maximum number of waiting CONNECTs per shard. Further connections are closed at once. */
+export const waitingConnectsMax = 1000;
+
+/** Runs a part of a CONNECT, and repeats it for a short time while it throws a temporary refusal. */
+export function* withRetries<Result>(
+  connection: Connection,
+  attempt: (isRetry: boolean) => PacketSteps<Result>,
+): PacketSteps<Result> {
+  const { context, enhanced, limits, lastReceived } = connection;
+  const lastRetry = Math.min(retryMillisecondsMax, limits.connectTimeoutMilliseconds - 2 * pauseMilliseconds);
+  for (let isRetry = false; ; isRetry = true) {
+    try {
+      return yield* attempt(isRetry);
+    } catch (error) {
+      if (!(error instanceof ConnectRefused) || error.kind !== "temporary") throw error;
+      if (context.settings.reportsTemporaryRefusals || context.waitingConnects >= waitingConnectsMax) throw error;
+      // An AUTH exchange that this attempt has begun cannot be repeated.
+      if (connection.enhanced !== enhanced || context.turn.now - lastReceived > lastRetry) throw error;
+      yield* awaitLogin(connection, pauseConnect(connection, error));
+      // A client that has not waited for CONNACK may have left, and must not take over its own next connection.
+      if (connection.partial !== null) throw error;
+    }
+  }
+}
+
+function pauseConnect(connection: Connection, refusal: ConnectRefused): Promise<void> {
+  const { context } = connection;
+  context.waitingConnects++;
+  return new Promise((resolve) => {
+    context.dependencies.loop.after(pauseMilliseconds, () => {
+      context.dependencies.loop.wake();
+      context.waitingConnects--;
+      // The reason is also logged for a client that has given up.
+      if (connection.isOver) reportRefused(connection, refusal.reasonCode, refusal.message);
+      resolve();
+    });
+  });
+}
+
+/** Why a PUBLISH cannot be accepted for now. */
+export interface PublishRefusal {
+  readonly reasonCode: ReasonCode;
+  readonly reason: string;
+  /** How the later messages of a paused publisher are counted. */
+  readonly dropReason: DropReason;
+}
+
+/**
+ * Accepts no further message from a 3.x client, and closes its connection after a pause, so that it resends in order.
+ * Its other packets are still handled, because its own acknowledgements may be what a full queue is waiting for.
+ */
+export function pausePublisher(connection: Connection, refusal: PublishRefusal): void {
+  if (connection.publishRefusal !== null) return;
+  connection.publishRefusal = refusal;
+  const { loop } = connection.context.dependencies;
+  loop.after(pauseMilliseconds, () => {
+    loop.wake();
+    guarded(connection, () => closeConnection(connection, refusal.reasonCode, refusal.reason));
+  });
+}

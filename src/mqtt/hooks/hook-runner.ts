@@ -1,0 +1,458 @@
+import {
+  afterDeadline,
+  type Clock,
+  errorDetail,
+  errorSummaryWithStack,
+  type Logger,
+  withSummary,
+} from "../../foundation/base/mod.ts";
+import { ReasonCode } from "../../foundation/protocol/mod.ts";
+import { builtIn } from "./event-data.ts";
+import { brokerInTenant, type HookBroker } from "./hook-broker.ts";
+import { hookPoint } from "./hook-calls.ts";
+import type { Delivery } from "./hook-events.ts";
+import type { HookMessage } from "./hook-message.ts";
+import {
+  type DecidingPoint,
+  type EventOf,
+  Generation,
+  type HookModule,
+  type HookPoint,
+  type HookPointName,
+  type ObservingPoint,
+  type VerdictOf,
+} from "./hook-point.ts";
+import { isRuleHooks, type CountingHooks, HookStatistics, noRuleCounts } from "./hook-statistics.ts";
+import {
+  type Accepted,
+  type Allowed,
+  type Delayed,
+  type Dropped,
+  isPromise,
+  refuse,
+  type Refused,
+} from "./hook-verdict.ts";
+import { checkingDelayed, messageChecks } from "./message-checks.ts";
+
+/** Hooks that receive a payload or a password. Their error messages may quote it, as `JSON.parse` errors do. */
+const confidentialPoints: ReadonlySet<HookPointName> = new Set([
+  "beforeConnect",
+  "authenticate",
+  "beforePublish",
+  "afterPublish",
+  "deliver",
+  "acknowledged",
+  "dropped",
+  "willPublished",
+]);
+
+/** Limits for asynchronous hooks, from the configuration. */
+export interface HookLimits {
+  /** How long a packet waits for its hooks. */
+  readonly timeoutMilliseconds: number;
+  /** The verdict after a timeout. */
+  readonly timeoutVerdict: "refuse" | "accept";
+  /** Maximum number of concurrently waiting packets; further packets are refused. */
+  readonly parkedMax: number;
+}
+
+/** Dependencies of a {@link HookRunner}. */
+export interface HookDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Default: {@link defaultHookLimits}. */
+  readonly limits?: HookLimits;
+  /** Points whose hooks are not called. Default: none. */
+  readonly disabled?: ReadonlySet<HookPointName>;
+}
+
+/** Refuse after five seconds; at most 10,000 waiting packets. */
+export const defaultHookLimits: HookLimits = { timeoutMilliseconds: 5000, timeoutVerdict: "refuse", parkedMax: 10_000 };
+
+/** The fields from which an event's tenant is read. */
+interface TenantEvent {
+  readonly tenant?: string;
+  readonly client?: TenantEvent | null;
+  readonly message?: TenantEvent | null;
+}
+
+/** The hooks that have a timeout are done, and the packet now waits for a rule. */
+interface InRule<Verdict> {
+  readonly rest: Promise<Verdict | Refused | null>;
+}
+
+/** Size of the cache of broker views, one per tenant. */
+const tenantBrokersMax = 10_000;
+
+/** The points that a PUBLISH passes. */
+const publishPoints = ["authorizePublish", "beforePublish", "afterPublish"] as const;
+
+const failed = refuse(ReasonCode.implementationSpecificError, "a hook has failed");
+const timedOut = refuse(ReasonCode.implementationSpecificError, "a hook timed out");
+const tooManyPending = refuse(ReasonCode.quotaExceeded, "too many packets are waiting for hooks");
+
+/** Returns why the hooks gave no verdict, or null if the refusal is a hook's own. */
+export function hookFailureOf(verdict: Refused): "error" | "overload" | null {
+  if (verdict === failed) return "error";
+  return verdict === timedOut || verdict === tooManyPending ? "overload" : null;
+}
+
+/**
+ * Runs the hooks of one shard. A point without hooks is null, so it costs the caller one comparison. A reload replaces
+ * all points between two packets.
+ */
+export class HookRunner {
+  readonly statistics: HookStatistics = new HookStatistics();
+  beforeConnect: HookPoint<"beforeConnect"> | null = null;
+  authenticate: HookPoint<"authenticate"> | null = null;
+  afterConnect: HookPoint<"afterConnect"> | null = null;
+  disconnected: HookPoint<"disconnected"> | null = null;
+  authorizePublish: HookPoint<"authorizePublish"> | null = null;
+  authorizeSubscribe: HookPoint<"authorizeSubscribe"> | null = null;
+  beforePublish: HookPoint<"beforePublish"> | null = null;
+  /** The `beforePublish` hooks that wills pass too: rules and built-in validators. */
+  messageChecks: HookPoint<"beforePublish"> | null = null;
+  afterPublish: HookPoint<"afterPublish"> | null = null;
+  /** True if any of the three points that a PUBLISH passes has hooks. */
+  publishes = false;
+  /** Incremented when the results of {@link wants} may have changed. */
+  filtersVersion = 0;
+  beforeSubscribe: HookPoint<"beforeSubscribe"> | null = null;
+  afterSubscribe: HookPoint<"afterSubscribe"> | null = null;
+  beforeUnsubscribe: HookPoint<"beforeUnsubscribe"> | null = null;
+  afterUnsubscribe: HookPoint<"afterUnsubscribe"> | null = null;
+  deliver: HookPoint<"deliver"> | null = null;
+  acknowledged: HookPoint<"acknowledged"> | null = null;
+  dropped: HookPoint<"dropped"> | null = null;
+  denied: HookPoint<"denied"> | null = null;
+  sessionCreated: HookPoint<"sessionCreated"> | null = null;
+  sessionResumed: HookPoint<"sessionResumed"> | null = null;
+  sessionDiscarded: HookPoint<"sessionDiscarded"> | null = null;
+  sessionTakenOver: HookPoint<"sessionTakenOver"> | null = null;
+  sessionExpired: HookPoint<"sessionExpired"> | null = null;
+  willPublished: HookPoint<"willPublished"> | null = null;
+  readonly #services: HookDependencies;
+  readonly #reported = new Set<string>();
+  #broker: HookBroker | null = null;
+  readonly #tenantBrokers = new Map<string, HookBroker>();
+  readonly #listeners = new Set<HookModule>();
+  #generation = new Generation([]);
+  /** The publish hooks, if all of them are rules. Null if there are other hooks, which must see every message. */
+  #publishRules: readonly CountingHooks[] | null = null;
+  #observing = 0;
+
+  constructor(services: HookDependencies) {
+    this.#services = services;
+  }
+
+  /** The broker API for hooks. Set once, before the first hook runs. */
+  get broker(): HookBroker {
+    if (this.#broker === null) throw new Error("hook called before the broker was set");
+    return this.#broker;
+  }
+
+  set broker(broker: HookBroker) {
+    this.#broker = broker;
+  }
+
+  /** Hooks that know nothing of tenants must not act on the client of the same name in another tenant. */
+  #brokerFor(event: object): HookBroker {
+    const fields = event as TenantEvent;
+    const tenant = fields.client ? fields.client.tenant : (fields.tenant ?? fields.message?.tenant);
+    if (tenant === undefined) return this.broker;
+    const known = this.#tenantBrokers.get(tenant);
+    if (known !== undefined) return known;
+    if (this.#tenantBrokers.size >= tenantBrokersMax) this.#tenantBrokers.clear();
+    const broker = brokerInTenant(this.broker, tenant);
+    this.#tenantBrokers.set(tenant, broker);
+    return broker;
+  }
+
+  /** True while observers run. Their broker actions are deferred until the observed operation is complete. */
+  get observing(): boolean {
+    return this.#observing > 0;
+  }
+
+  get logger(): Logger {
+    return this.#services.logger;
+  }
+
+  /** Points whose hooks are not called. */
+  get disabled(): ReadonlySet<HookPointName> {
+    return this.#services.disabled ?? new Set();
+  }
+
+  /** The modules in use. */
+  get modules(): readonly HookModule[] {
+    return this.#generation.modules;
+  }
+
+  /** Activates these hooks for the next packet. Returns the previous generation, which may still have pending calls. */
+  use(modules: readonly HookModule[]): Generation {
+    const before = this.#generation;
+    this.#generation = new Generation(modules);
+    const { rules } = this.statistics;
+    for (const { hooks } of modules) {
+      if (!isRuleHooks(hooks)) continue;
+      hooks.countIn((rules[hooks.ruleName] ??= noRuleCounts()));
+      hooks.onFilters = () => void this.filtersVersion++;
+    }
+    this.#fillPoints();
+    return before;
+  }
+
+  /**
+   * Adds a listener to an observing point, independent of reloads. The listener must keep no part of the event.
+   * @returns a function that removes the listener
+   */
+  listen<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): () => void {
+    const module: HookModule = { name: `listener of ${point}`, hooks: builtIn({ [point]: listener }) };
+    this.#listeners.add(module);
+    this.#fillPoints();
+    return () => {
+      this.#listeners.delete(module);
+      this.#fillPoints();
+    };
+  }
+
+  /** True if a hook must see messages on this topic. Rules apply to their filters, other hooks to all topics. */
+  wants(topic: string): boolean {
+    if (this.#publishRules === null) return true;
+    for (const rule of this.#publishRules) if (rule.matchesTopic(topic)) return true;
+    return false;
+  }
+
+  #fillPoints(): void {
+    const { disabled } = this.#services;
+    const generation = this.#generation;
+    const modules = [...generation.modules, ...this.#listeners];
+    const point = <Name extends HookPointName>(name: Name): HookPoint<Name> | null =>
+      disabled?.has(name) === true ? null : hookPoint(name, generation, modules);
+    this.beforeConnect = point("beforeConnect");
+    this.authenticate = point("authenticate");
+    this.afterConnect = point("afterConnect");
+    this.disconnected = point("disconnected");
+    this.authorizePublish = point("authorizePublish");
+    this.authorizeSubscribe = point("authorizeSubscribe");
+    const beforePublish = point("beforePublish");
+    this.messageChecks = beforePublish === null ? null : messageChecks(generation);
+    this.beforePublish =
+      beforePublish === null || this.messageChecks === null ? beforePublish : checkingDelayed(beforePublish);
+    this.afterPublish = point("afterPublish");
+    this.publishes = this.authorizePublish !== null || this.beforePublish !== null || this.afterPublish !== null;
+    const publishing = modules.filter(({ hooks }) => publishPoints.some((name) => hooks[name] !== undefined));
+    const rules = publishing.map(({ hooks }) => hooks).filter(isRuleHooks);
+    this.#publishRules = rules.length === publishing.length ? rules : null;
+    this.filtersVersion++;
+    this.beforeSubscribe = point("beforeSubscribe");
+    this.afterSubscribe = point("afterSubscribe");
+    this.beforeUnsubscribe = point("beforeUnsubscribe");
+    this.afterUnsubscribe = point("afterUnsubscribe");
+    this.deliver = point("deliver");
+    this.acknowledged = point("acknowledged");
+    this.dropped = point("dropped");
+    this.denied = point("denied");
+    this.sessionCreated = point("sessionCreated");
+    this.sessionResumed = point("sessionResumed");
+    this.sessionDiscarded = point("sessionDiscarded");
+    this.sessionTakenOver = point("sessionTakenOver");
+    this.sessionExpired = point("sessionExpired");
+    this.willPublished = point("willPublished");
+  }
+
+  /**
+   * Calls the hooks of a point in order until one returns a verdict. Returns a promise only if a hook did; that promise
+   * never rejects and, unless it waits for a rule, settles within the timeout.
+   */
+  decide<Name extends DecidingPoint>(
+    point: HookPoint<Name>,
+    event: EventOf<Name>,
+    first = 0,
+  ): VerdictOf<Name> | Refused | null | Promise<VerdictOf<Name> | Refused | null> {
+    const { calls } = point;
+    for (let index = first; index < calls.length; index++) {
+      const call = calls[index] as (typeof calls)[number];
+      try {
+        const result: unknown = call.run(event, this.#brokerFor(event));
+        if (result === undefined || result === null) continue;
+        if (isPromise(result) && call.isRule === true) return this.#awaitRule(point, event, index, result);
+        if (isPromise(result))
+          return this.#park<VerdictOf<Name>>(point, this.#continueChain(point, event, index, result));
+        return validateVerdict(result) as VerdictOf<Name>;
+      } catch (error) {
+        this.report(point.name, call.module, error);
+        return failed;
+      }
+    }
+    return null;
+  }
+
+  /** Notifies the observers of a point. `message` is the message in the event, if any. */
+  observe<Name extends ObservingPoint>(
+    point: HookPoint<Name>,
+    event: EventOf<Name>,
+    message: HookMessage | null = null,
+  ): void {
+    this.#observing++;
+    let kept = false;
+    for (const call of point.calls) {
+      try {
+        const result: unknown = call.run(event, this.#brokerFor(event));
+        if (!isPromise(result)) continue;
+        if (!kept) message?.keep();
+        kept = true;
+        void this.#watch(point, call.module, result);
+      } catch (error) {
+        this.report(point.name, call.module, error);
+      }
+    }
+    this.#observing--;
+    if (!kept) message?.seal();
+  }
+
+  /** Runs the `deliver` hooks. Returns false if a hook drops the message or fails. */
+  admits(point: HookPoint<"deliver">, delivery: Delivery): boolean {
+    this.#observing++;
+    try {
+      for (const call of point.calls) {
+        try {
+          const result: unknown = call.run(delivery, this.#brokerFor(delivery));
+          if (result === undefined || result === null) continue;
+          if (isPromise(result)) {
+            result.then(undefined, () => {});
+            throw withSummary(new TypeError("a deliver hook must be synchronous, but it returned a promise"));
+          }
+          if (validateVerdict(result).kind === "dropped") return false;
+        } catch (error) {
+          this.report(point.name, call.module, error);
+          return false;
+        }
+      }
+      return true;
+    } finally {
+      this.#observing--;
+    }
+  }
+
+  /** Counts a hook error, and logs the first error per module and point. */
+  report(point: HookPointName, module: string, error: unknown): void {
+    this.statistics.errors[point]++;
+    this.warn(`${point} hook`, module, error, confidentialPoints.has(point) ? "summary" : "message");
+  }
+
+  /** Logs an error in a module, once per module and hook. */
+  warn(what: string, module: string, error: unknown, shown: "message" | "summary" = "message"): void {
+    const kind = `${module} ${what}`;
+    if (this.#reported.has(kind)) return;
+    this.#reported.add(kind);
+    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    // No role may read the password of a client.
+    const detail = /^(?:beforeConnect|authenticate) /.test(what) ? {} : { restrictedDetail: errorDetail(error) };
+    this.#services.logger.error(`${what} failed; further failures are counted but not logged`, {
+      module,
+      ...(shown === "message" ? { error: text } : { error: errorSummaryWithStack(error), ...detail }),
+    });
+  }
+
+  /** Runs the rest of the chain after a hook has returned a promise. */
+  async #continueChain<Name extends DecidingPoint>(
+    point: HookPoint<Name>,
+    event: EventOf<Name>,
+    first: number,
+    waiting: Promise<unknown>,
+  ): Promise<VerdictOf<Name> | Refused | null | InRule<VerdictOf<Name>>> {
+    let result: unknown = waiting;
+    for (const [index, call] of point.calls.entries()) {
+      if (index < first) continue;
+      try {
+        if (index > first) result = call.run(event, this.#brokerFor(event));
+        if (isPromise(result) && call.isRule === true) return { rest: this.#awaitRule(point, event, index, result) };
+        result = await result;
+        if (result !== undefined && result !== null) return validateVerdict(result) as VerdictOf<Name>;
+      } catch (error) {
+        this.report(point.name, call.module, error);
+        return failed;
+      }
+    }
+    return null;
+  }
+
+  /** Waits for a rule's module, then continues the chain. A timeout would turn backpressure into loss. */
+  async #awaitRule<Name extends DecidingPoint>(
+    point: HookPoint<Name>,
+    event: EventOf<Name>,
+    index: number,
+    waiting: Promise<unknown>,
+  ): Promise<VerdictOf<Name> | Refused | null> {
+    point.generation.enter();
+    try {
+      return ((await waiting) as VerdictOf<Name> | null) ?? (await this.decide(point, event, index + 1));
+    } catch (error) {
+      this.report(point.name, "akasa:rule", error);
+      return failed;
+    } finally {
+      point.generation.leave();
+    }
+  }
+
+  async #park<Verdict>(
+    point: HookPoint<DecidingPoint>,
+    result: Promise<Verdict | Refused | null | InRule<Verdict>>,
+  ): Promise<Verdict | Refused | null> {
+    const { statistics } = this;
+    const { limits = defaultHookLimits, clock } = this.#services;
+    point.generation.enter();
+    void result.finally(() => point.generation.leave());
+    if (statistics.parked >= limits.parkedMax) {
+      statistics.refused++;
+      return tooManyPending;
+    }
+    statistics.parked++;
+    const { promise, resolve } = Promise.withResolvers<Verdict | Refused | null | InRule<Verdict>>();
+    const deadline = afterDeadline(clock, limits.timeoutMilliseconds, () => {
+      statistics.timeouts++;
+      resolve(limits.timeoutVerdict === "refuse" ? timedOut : null);
+    });
+    void result.then(resolve);
+    const verdict = await promise;
+    deadline.cancel();
+    statistics.parked--;
+    return verdict instanceof Object && "rest" in verdict ? verdict.rest : verdict;
+  }
+
+  async #watch(point: HookPoint<ObservingPoint>, module: string, result: Promise<unknown>): Promise<void> {
+    point.generation.enter();
+    try {
+      await result;
+    } catch (error) {
+      this.report(point.name, module, error);
+    } finally {
+      point.generation.leave();
+    }
+  }
+}
+
+/** Keeps the due time within the range that the store can hold. */
+const delaySecondsMax = 0xffff_ffff;
+
+const kinds: ReadonlySet<unknown> = new Set(["refused", "dropped", "delayed", "accepted", "allowed"]);
+
+/** @throws TypeError if the value is not a valid verdict, which is possible in plain JavaScript */
+function validateVerdict(result: unknown): Refused | Dropped | Delayed | Accepted | Allowed {
+  const verdict = result as { kind?: unknown; reasonCode?: unknown; seconds?: unknown };
+  if (typeof result !== "object" || !kinds.has(verdict.kind)) {
+    throw withSummary(
+      new TypeError("a hook returned an invalid verdict: use refuse(), drop, delay(), accept() or allow"),
+    );
+  }
+  if (verdict.kind === "refused" && !(Number(verdict.reasonCode) >= 0x80 && Number(verdict.reasonCode) <= 0xff)) {
+    throw withSummary(new TypeError("a hook refused with an invalid reason code: expected 0x80 to 0xff"));
+  }
+  if (verdict.kind === "delayed" && !(Number(verdict.seconds) >= 0 && Number(verdict.seconds) <= delaySecondsMax)) {
+    throw withSummary(
+      new TypeError(`a hook delayed a message by ${String(verdict.seconds)} seconds: expected 0 to ${delaySecondsMax}`),
+      `a hook delayed a message by an invalid time: expected 0 to ${delaySecondsMax} seconds`,
+    );
+  }
+  return result as Refused | Dropped | Delayed | Accepted | Allowed;
+}

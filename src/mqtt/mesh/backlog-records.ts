@@ -1,0 +1,63 @@
+// The records with which shards drain each other's backlogs of shared groups.
+import type { TopicFilter } from "../../foundation/protocol/mod.ts";
+import { GroupName } from "../router/mod.ts";
+import type { BacklogPeers, Backlogs, BacklogStatus } from "../session/mod.ts";
+import type { BatchReader } from "./link/batch-reader.ts";
+import type { BatchWriter } from "./link/batch-writer.ts";
+import type { Link } from "./link/link.ts";
+import { Record } from "./link/record.ts";
+
+/** Writes and reads the records. A shard gets them only after it has sent {@link Record.backlogSupport}. */
+export class BacklogRecords implements BacklogPeers {
+  readonly shards: Set<number> = new Set();
+  readonly #links: ReadonlyMap<number, Link>;
+  readonly #backlogs: Backlogs;
+
+  constructor(links: ReadonlyMap<number, Link>, backlogs: Backlogs) {
+    this.#links = links;
+    this.#backlogs = backlogs;
+  }
+
+  /** Call before the groups are announced to the new shard. */
+  joined(link: Link): void {
+    const writer = link.begin(Record.backlogSupport);
+    writer.text("\0");
+    writer.number(0);
+  }
+
+  gone(shard: number): void {
+    this.shards.delete(shard);
+    this.#backlogs.peerChanged(shard);
+  }
+
+  report(shard: number, group: GroupName, status: BacklogStatus): void {
+    const writer = this.#begin(shard, Record.backlogStatus, group);
+    writer?.word(status.group);
+    writer?.byte(status.isAvailable ? 1 : 0);
+    writer?.word(status.moved);
+  }
+
+  request(shard: number, group: GroupName, count: number): void {
+    this.#begin(shard, Record.backlogRequest, group)?.word(count);
+  }
+
+  receive(record: Record, from: number, reader: BatchReader): void {
+    if (record === Record.backlogSupport) {
+      reader.text();
+      reader.number();
+      this.shards.add(from);
+      return this.#backlogs.peerChanged(from);
+    }
+    const name = new GroupName(reader.text(), reader.text() as TopicFilter);
+    if (record === Record.backlogRequest) return this.#backlogs.requested(from, name, reader.word());
+    const status = { group: reader.word(), isAvailable: reader.byte() === 1, moved: reader.word() };
+    return this.#backlogs.reported(from, name, status);
+  }
+
+  #begin(shard: number, record: Record, { shareName, filter }: GroupName): BatchWriter | undefined {
+    const writer = this.#links.get(shard)?.begin(record);
+    writer?.text(shareName);
+    writer?.text(filter);
+    return writer;
+  }
+}

@@ -1,0 +1,48 @@
+import type { Subscription } from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+
+/** A message that waits for its session. */
+export interface HeldMessage {
+  readonly publication: Publication;
+  readonly subscription: Subscription;
+  readonly retain: boolean;
+}
+
+/**
+ * The messages for a session that is being handed off. The mesh switches to the new shard earlier than the inbox does,
+ * so a durable message that still belongs to the old shard takes its publisher's earlier mesh messages with it.
+ */
+export class HeldMessages {
+  readonly #all = new Set<HeldMessage>();
+  /** The messages that both shards hold, by publisher. */
+  readonly #onBoth = new Map<string, HeldMessage[]>();
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  add(message: HeldMessage, holders: "one shard" | "both shards"): void {
+    this.#all.add(message);
+    if (holders === "one shard") return;
+    const { publisherId } = message.publication;
+    const earlier = this.#onBoth.get(publisherId);
+    if (earlier === undefined) this.#onBoth.set(publisherId, [message]);
+    else earlier.push(message);
+  }
+
+  /** Removes and returns the messages that a message of the old shard must not overtake. */
+  takeBefore({ publisherId }: Publication): readonly HeldMessage[] {
+    const earlier = this.#onBoth.get(publisherId) ?? [];
+    this.#onBoth.delete(publisherId);
+    for (const message of earlier) this.#all.delete(message);
+    return earlier;
+  }
+
+  /** Removes and returns all messages, in the order of their arrival. */
+  takeAll(): readonly HeldMessage[] {
+    const all = [...this.#all];
+    this.#all.clear();
+    this.#onBoth.clear();
+    return all;
+  }
+}

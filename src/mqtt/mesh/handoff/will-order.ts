@@ -1,0 +1,244 @@
+// Orders a will before the messages of its client's later connections on all shards. The protocol is described in
+// docs/internals/session-handoff.md.
+import type { Loop } from "../../../foundation/base/mod.ts";
+import type { DueWill, SessionRegistry, WillPeers } from "../../session/mod.ts";
+import type { Journal, Publication } from "../../../storage/store/mod.ts";
+import type { Link } from "../link/link.ts";
+import { Record } from "../link/record.ts";
+import type { RetainedReplication } from "../retained/retained-replication.ts";
+import type { Announcements } from "../routing/announcements.ts";
+import type { Reachability } from "../routing/reachability.ts";
+import { type DurableForwarding, ForwardedKind } from "../routing/durable-forwarding.ts";
+import type { Receipts } from "../routing/receipts.ts";
+import { beginEntry } from "./handoff-entry.ts";
+import type { PauseGuard } from "./pause-guard.ts";
+import type { ClaimName, Peers } from "./peers.ts";
+import { UnansweredClaims } from "./unanswered-claims.ts";
+
+/** Dependencies of {@link WillOrder}. */
+export interface WillOrderDependencies {
+  readonly shard: number;
+  readonly links: ReadonlyMap<number, Link>;
+  readonly peers: Peers;
+  readonly sessions: SessionRegistry;
+  readonly journal: Journal;
+  readonly forwarding: DurableForwarding | null;
+  readonly announcements: Announcements;
+  readonly reachability: Reachability;
+  readonly receipts: Receipts;
+  readonly retained: RetainedReplication;
+  readonly pauses: PauseGuard;
+  readonly loop: Loop;
+}
+
+/** The unsettled wills that one other shard has announced for one client. */
+interface RemoteWills {
+  count: number;
+  /** The latest timestamp of their connections. */
+  timestamp: number;
+  /** `outdated`: a later connection has published. `overtaken`: that connection is here, and has not waited. */
+  state: "awaited" | "outdated" | "overtaken";
+}
+
+function nameOf({ clientId, claimedAt }: DueWill): ClaimName {
+  return { clientId, timestamp: claimedAt };
+}
+
+/** Both sides of the protocol. All wills of one turn share their round trips and their commit. */
+export class WillOrder implements WillPeers {
+  readonly #dependencies: WillOrderDependencies;
+  readonly unanswered: UnansweredClaims = new UnansweredClaims();
+  /** This shard's unsettled wills. */
+  readonly #own = new Set<DueWill>();
+  /** By shard and client. */
+  readonly #remote = new Map<number, Map<string, RemoteWills>>();
+  /** Callbacks for the next round of objections. */
+  readonly #objecting: (() => void)[] = [];
+  /** Callbacks for the next round of settling. */
+  readonly #settling: (() => void)[] = [];
+
+  constructor(dependencies: WillOrderDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  announce(will: DueWill): boolean {
+    if (this.#dependencies.links.size === 0) return false;
+    this.#own.add(will);
+    this.#broadcast(Record.willDue, nameOf(will));
+    return true;
+  }
+
+  afterObjections(then: () => void): void {
+    this.#objecting.push(then);
+    this.#dependencies.loop.wake();
+  }
+
+  isOutdated(will: DueWill): boolean {
+    const { clientId, publication } = will;
+    const claim = this.unanswered.get(clientId);
+    if (claim?.hasPublished === true && claim.timestamp > will.claimedAt) return true;
+    // A shard whose link is down cannot object, but its retained messages still arrive through the store.
+    return publication.retain && this.#dependencies.retained.unheardPublisherOf(publication.topic.name) === clientId;
+  }
+
+  settle(will: DueWill, then: () => void): void {
+    this.afterSettling(() => {
+      this.#own.delete(will);
+      this.#broadcast(Record.willSettled, nameOf(will));
+      then();
+    });
+  }
+
+  afterSettling(then: () => void): void {
+    this.#settling.push(then);
+    this.#dependencies.loop.wake();
+  }
+
+  beginsPublishing(clientId: string): void {
+    const claim = this.unanswered.get(clientId);
+    if (claim?.shard !== this.#dependencies.shard || claim.hasPublished) return;
+    claim.hasPublished = true;
+    this.#broadcast(Record.published, claim);
+  }
+
+  endsPublishing(clientId: string): void {
+    this.#dependencies.receipts.left(clientId);
+  }
+
+  /**
+   * Call when a client has changed a durable retained message. Writes a will fence to the slots that have not responded
+   * to its claim, in the same commit. Unlike an objection, the fence needs no link and survives this shard.
+   */
+  fence(clientId: string): void {
+    const claim = this.unanswered.get(clientId);
+    if (claim === undefined || !claim.hasPublished || claim.unfenced.length === 0) return;
+    const { forwarding, journal } = this.#dependencies;
+    const entry = beginEntry(claim);
+    // Older nodes do not read this far.
+    if (typeof claim.claimant === "string") entry.text(claim.claimant);
+    if (journal.isReplicated === true) forwarding?.control(ForwardedKind.willFence, claim.unfenced, entry);
+    claim.unfenced = [];
+  }
+
+  /** Handles a {@link Record.published}. Objects on behalf of its sender, which may not reach the will's shard. */
+  published(from: number, claim: ClaimName): void {
+    const { clientId } = claim;
+    this.unanswered.add({ ...claim, shard: from, hasPublished: true, unfenced: [] });
+    for (const [shard, clients] of this.#remote) {
+      const wills = clients.get(clientId);
+      if (shard === from || wills?.state !== "awaited" || wills.timestamp >= claim.timestamp) continue;
+      wills.state = "outdated";
+      this.#dependencies.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
+    }
+  }
+
+  overtake(clientId: string): void {
+    for (const [shard, clients] of this.#remote) {
+      const wills = clients.get(clientId);
+      if (wills === undefined || wills.state === "overtaken") continue;
+      wills.state = "overtaken";
+      this.#dependencies.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
+    }
+  }
+
+  /** Starts the rounds for the wills of this turn. Call before the turn's batches are sent. */
+  endTurn(): void {
+    if (this.#objecting.length > 0) void this.#awaitObjections(this.#objecting.splice(0));
+    if (this.#settling.length > 0) void this.#settle(this.#settling.splice(0));
+  }
+
+  async #awaitObjections(callbacks: readonly (() => void)[]): Promise<void> {
+    const { announcements, reachability, pauses } = this.#dependencies;
+    await announcements.roundTrip();
+    // The client may have reconnected behind a stalled link.
+    for (let wait = reachability.nextRecovery(); wait !== null; wait = reachability.nextRecovery()) {
+      await wait;
+      await announcements.roundTrip();
+    }
+    // After a pause, the round trip may have timed out while the objections were waiting to be read.
+    for (let wait = pauses.caughtUp(); wait !== null; wait = pauses.caughtUp()) await wait;
+    for (const callback of callbacks) callback();
+  }
+
+  async #settle(callbacks: readonly (() => void)[]): Promise<void> {
+    const { receipts, journal, loop } = this.#dependencies;
+    await receipts.ofShards();
+    // No timeout: retained messages are ordered by their commits.
+    await journal.settled();
+    loop.wake();
+    for (const callback of callbacks) callback();
+  }
+
+  /** Resolves when the client's announced wills are published or discarded; null if none waits for objections. */
+  decided(clientId: string): Promise<void> | null {
+    if (!this.#dependencies.sessions.wills.isAnnounced(clientId)) return null;
+    return new Promise((resolve) => this.afterObjections(resolve));
+  }
+
+  /** Handles a {@link Record.willDue}. */
+  due(from: number, will: ClaimName): void {
+    const { sessions, peers } = this.#dependencies;
+    const { clientId, timestamp } = will;
+    const clients = this.#remote.get(from) ?? new Map<string, RemoteWills>();
+    const wills = clients.get(clientId) ?? { count: 0, timestamp, state: "awaited" };
+    this.#remote.set(from, clients.set(clientId, wills));
+    if (wills.count++ === 0) sessions.wills.gate.close(clientId);
+    wills.timestamp = Math.max(wills.timestamp, timestamp);
+    const isOutdated = this.hasPublishedSince(will);
+    wills.state = isOutdated ? "outdated" : "awaited";
+    if (isOutdated) peers.send(from, Record.online, will);
+  }
+
+  /** Returns true if a connection of the client with a later claim is known to have published. */
+  hasPublishedSince(will: ClaimName): boolean {
+    const claim = this.unanswered.get(will.clientId);
+    return (claim?.hasPublished === true && claim.timestamp > will.timestamp) || this.#isPublishingHere(will);
+  }
+
+  #isPublishingHere({ clientId, timestamp }: ClaimName): boolean {
+    const session = this.#dependencies.sessions.get(clientId);
+    return session?.online === true && session.hasPublished && session.claimedAt > timestamp;
+  }
+
+  /** Handles a {@link Record.willSettled}. */
+  settled(from: number, { clientId }: ClaimName): void {
+    const clients = this.#remote.get(from);
+    const wills = clients?.get(clientId);
+    if (clients === undefined || wills === undefined || --wills.count > 0) return;
+    clients.delete(clientId);
+    if (clients.size === 0) this.#remote.delete(from);
+    this.#dependencies.sessions.wills.gate.open(clientId);
+  }
+
+  /**
+   * Returns true if a mesh message is a will that its shard published before an objection reached it. The connection's
+   * other messages precede the announcement.
+   */
+  isOutdatedMessage(from: number, publication: Publication): boolean {
+    return this.#remote.size > 0 && this.#remote.get(from)?.get(publication.publisherId)?.state === "outdated";
+  }
+
+  /** Repeats the announcements for a shard that has joined. */
+  joined(shard: number): void {
+    for (const will of this.#own) this.#dependencies.peers.send(shard, Record.willDue, nameOf(will));
+  }
+
+  /** Stops waiting for the wills of a shard that has ended. Its successor announces the stored wills again. */
+  gone(shard: number): void {
+    const { sessions, peers, shard: own } = this.#dependencies;
+    const unfenced = [peers.slotOf(shard)];
+    for (const [clientId, { timestamp }] of this.#remote.get(shard) ?? []) {
+      // The will may still be stored, so the client's next connection is treated as if its claim had no response.
+      const hasPublished = this.#isPublishingHere({ clientId, timestamp });
+      this.unanswered.add({ clientId, timestamp: timestamp + 1, shard: own, hasPublished, unfenced });
+      sessions.wills.gate.open(clientId);
+    }
+    this.#remote.delete(shard);
+    this.unanswered.gone(shard);
+  }
+
+  #broadcast(record: Record, name: ClaimName): void {
+    const { links, peers } = this.#dependencies;
+    for (const shard of links.keys()) peers.send(shard, record, name);
+  }
+}

@@ -1,0 +1,106 @@
+import { dropMessage, DropReason, type DropReports } from "../../session/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import type { Carrier } from "./carrier.ts";
+import type { Link } from "./link.ts";
+
+/** Dependencies of {@link BackPressure}. */
+export interface BackPressureDependencies extends DropReports {
+  readonly carrier: Carrier;
+  readonly links: ReadonlyMap<number, Link>;
+  /** Bytes that may be in transit to one other shard. */
+  readonly waitingBytesMax: number;
+  /** Monotonic milliseconds of this turn. */
+  readonly now: () => number;
+}
+
+/** A congested shard that accepts nothing for this many milliseconds counts as stuck. */
+const stuckMilliseconds = 1000;
+
+/** The state of a congested shard: one with more bytes in transit to it than allowed. */
+interface CongestedShard {
+  /** Bytes that were in transit when it became congested, plus those sent since. */
+  given: number;
+  /** How many of these it had accepted at the last check. */
+  taken: number;
+  /** `Carrier.progress` at the last check. */
+  progress: number | undefined;
+  /** When it last accepted something, as far as is known. */
+  movedAt: number;
+}
+
+/**
+ * Limits the data in transit to other shards. While a shard is congested, publishers on this one have to wait. A shard
+ * that accepts nothing delays them for one second at most; after that it counts as stuck, and gets no more messages
+ * until it recovers.
+ */
+export class BackPressure {
+  readonly #dependencies: BackPressureDependencies;
+  readonly #congested = new Map<number, CongestedShard>();
+  #drained: { readonly promise: Promise<void>; readonly resolve: () => void } | null = null;
+
+  constructor(dependencies: BackPressureDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** True if no shard is congested. */
+  get isIdle(): boolean {
+    return this.#congested.size === 0;
+  }
+
+  /** See `SessionClaims.drained`. */
+  drained(): Promise<void> | null {
+    return this.#drained === null ? null : this.#drained.promise;
+  }
+
+  /** True if the shard is stuck, so that the message must be dropped. Also counts the drop. */
+  refuses(link: Link, publication: Publication): boolean {
+    if (this.#congested.size === 0 || !this.isStuck(link.shard)) return false;
+    dropMessage(this.#dependencies, DropReason.shardStuck, null, publication);
+    return true;
+  }
+
+  /** True if a shard is congested and accepts nothing. */
+  isStuck(shard: number): boolean {
+    const congested = this.#congested.get(shard);
+    return congested !== undefined && this.#isStuck(congested);
+  }
+
+  /** Accounts for a sent batch. */
+  sent({ shard }: Link, bytes: number): void {
+    const { carrier, waitingBytesMax, now } = this.#dependencies;
+    const congested = this.#congested.get(shard);
+    if (congested !== undefined) {
+      congested.given += bytes;
+      return;
+    }
+    const given = carrier.waiting(shard);
+    if (given <= waitingBytesMax) return;
+    this.#congested.set(shard, { given, taken: 0, progress: carrier.progress?.(shard), movedAt: now() });
+    this.#drained ??= Promise.withResolvers();
+  }
+
+  /** Updates the state of congested shards. Has to be called at the end of each turn and at each tick. */
+  update(): void {
+    if (this.#congested.size === 0) return;
+    const { carrier, links, waitingBytesMax, now } = this.#dependencies;
+    let wait = false;
+    for (const [shard, congested] of this.#congested) {
+      const bytes = carrier.waiting(shard);
+      const taken = congested.given - bytes;
+      const progress = carrier.progress?.(shard);
+      if (taken > congested.taken || progress !== congested.progress) congested.movedAt = now();
+      congested.progress = progress;
+      congested.taken = taken;
+      // Resume at half the limit, so that publishers are not paused again immediately.
+      if (!links.has(shard) || bytes <= waitingBytesMax / 2) this.#congested.delete(shard);
+      else if (!this.#isStuck(congested)) wait = true;
+    }
+    if (wait || this.#drained === null) return;
+    this.#drained.resolve();
+    this.#drained = null;
+  }
+
+  #isStuck({ movedAt }: CongestedShard): boolean {
+    return this.#dependencies.now() - movedAt >= stuckMilliseconds;
+  }
+}

@@ -1,0 +1,159 @@
+import type { TopicName } from "../../../foundation/protocol/mod.ts";
+import type { CommittedChange, Publication, RetainedListener, RetainedStore } from "../../../storage/store/mod.ts";
+import { shardsMax } from "../mesh-clock.ts";
+
+/** Dependencies of {@link CommitOrder}. */
+export interface CommitOrderDependencies {
+  readonly retained: RetainedStore;
+  /** Returns true if the topic's retained message is stored. */
+  readonly isDurable: (topic: TopicName) => boolean;
+}
+
+/** A topic whose message in memory is a change that this shard has not seen committed. */
+interface Preview {
+  /** Mesh clock timestamp of the change, which also identifies the shard that made it. */
+  timestamp: number;
+  /** The latest committed message, which returns if the change is never committed. */
+  committed: Publication | null;
+  /** The tick at which the preview is withdrawn. */
+  deadline: number;
+}
+
+/** Ticks for which another shard's change is shown without a commit. A slow disk or an election takes less time. */
+const previewTicks = 100;
+
+/** The same limit after that shard has ended. A change that it did commit arrives within milliseconds. */
+const orphanTicks = 5;
+
+const ticksPerCheck = 5;
+
+/**
+ * Keeps a shard's durable retained messages in the order in which the store commits them. A change is acknowledged
+ * after its commit, so a change that is sent after that acknowledgement wins on every shard, whatever the clocks say.
+ *
+ * A change also arrives over the mesh, together with its live delivery and usually before its commit. That copy is
+ * shown as a preview, so that a client which subscribes in between does not miss the message. The mesh clock only
+ * chooses between previews. Once no change of a topic is in flight, the shard holds what the store holds.
+ */
+export class CommitOrder implements RetainedListener {
+  readonly #dependencies: CommitOrderDependencies;
+  readonly #previews = new Map<TopicName, Preview>();
+  /** By shard: the timestamp of its latest committed change. Previews up to that timestamp are late. */
+  readonly #committedUpTo = new Map<number, number>();
+  /** The topics that the running snapshot has reported; null if no snapshot is running. */
+  #reported: Set<TopicName> | null = null;
+  /** The timestamps of messages whose commit arrived before their preview. */
+  readonly #unpreviewed = new WeakMap<Publication, number>();
+  #ticks = 0;
+
+  constructor(dependencies: CommitOrderDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Notes a local change, which has already replaced `previous` in memory. */
+  changed(topic: TopicName, timestamp: number, previous: Publication | null): void {
+    // A local change is either committed, or ends with this shard.
+    this.#show(topic, { timestamp, committed: previous, deadline: Infinity });
+  }
+
+  /** True while an uncommitted change is shown. */
+  get hasPreviews(): boolean {
+    return this.#previews.size > 0;
+  }
+
+  /** Shows another shard's change, unless it is already committed or a later change is shown. */
+  preview(change: Publication, timestamp: number): void {
+    const { retained } = this.#dependencies;
+    const topic = change.topic.name;
+    if (timestamp <= (this.#committedUpTo.get(timestamp % shardsMax) ?? 0)) return;
+    if (timestamp <= (this.#previews.get(topic)?.timestamp ?? 0)) return;
+    this.#show(topic, { timestamp, committed: retained.get(topic), deadline: this.#ticks + previewTicks });
+    if (change.isEmpty) retained.delete(topic);
+    else retained.adoptCopy(change);
+  }
+
+  #show(topic: TopicName, preview: Preview): void {
+    const shown = this.#previews.get(topic);
+    if (shown !== undefined) preview.committed = shown.committed;
+    this.#previews.set(topic, preview);
+  }
+
+  committed({ topic, preview: timestamp, read }: CommittedChange): void {
+    if (!this.#dependencies.isDurable(topic)) return;
+    if (timestamp > 0) this.#committedUpTo.set(timestamp % shardsMax, timestamp);
+    this.#reported?.add(topic);
+    const shown = this.#previews.get(topic);
+    if (shown !== undefined && timestamp < shown.timestamp) {
+      shown.committed = read();
+      return;
+    }
+    // A preview that is dropped here returns with its commit.
+    this.#previews.delete(topic);
+    if (timestamp === shown?.timestamp) return;
+    const message = read();
+    if (message !== null && timestamp > 0) this.#unpreviewed.set(message, timestamp);
+    this.#put(topic, message);
+  }
+
+  rejected(topic: TopicName, timestamp: number): void {
+    this.#committedUpTo.set(timestamp % shardsMax, timestamp);
+    const shown = this.#previews.get(topic);
+    if (shown?.timestamp !== timestamp) return;
+    this.#previews.delete(topic);
+    this.#put(topic, shown.committed);
+  }
+
+  /** Returns the timestamp of a message whose commit arrived before its preview; 0 for any other message. */
+  unpreviewedAt(message: Publication): number {
+    return this.#unpreviewed.get(message) ?? 0;
+  }
+
+  snapshotBegan(): void {
+    // The commits of these previews may be among the missed changes.
+    this.#previews.clear();
+    this.#reported = new Set();
+  }
+
+  snapshotEnded(): void {
+    const { retained, isDurable } = this.#dependencies;
+    const reported = this.#reported;
+    this.#reported = null;
+    if (reported === null) return;
+    for (const [topic, preview] of this.#previews) {
+      if (!reported.has(topic)) preview.committed = null;
+      reported.add(topic);
+    }
+    for (const cursor = retained.all(); !cursor.done;) {
+      const topic = cursor.next(1)?.topic.name;
+      if (topic !== undefined && !reported.has(topic) && isDurable(topic)) retained.delete(topic);
+    }
+  }
+
+  /** Forgets an earlier shard with the same number, whose clock may have been further ahead. */
+  joined(shard: number): void {
+    this.#committedUpTo.delete(shard);
+  }
+
+  /** Schedules the withdrawal of the changes that a shard did not commit before it ended. */
+  gone(shard: number): void {
+    for (const preview of this.#previews.values()) {
+      if (preview.timestamp % shardsMax === shard) preview.deadline = this.#ticks + orphanTicks;
+    }
+  }
+
+  /** Withdraws overdue previews. Call ten times per second while the store accepts writes. */
+  onTick(): void {
+    if (++this.#ticks % ticksPerCheck > 0) return;
+    for (const [topic, { deadline, committed }] of this.#previews) {
+      if (deadline > this.#ticks) continue;
+      this.#previews.delete(topic);
+      this.#put(topic, committed);
+    }
+  }
+
+  #put(topic: TopicName, message: Publication | null): void {
+    const { retained } = this.#dependencies;
+    if (message === null) retained.delete(topic);
+    else retained.adopt(message, false);
+  }
+}

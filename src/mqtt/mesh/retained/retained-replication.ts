@@ -1,0 +1,190 @@
+import type { Clock, Loop } from "../../../foundation/base/mod.ts";
+import type { TopicName } from "../../../foundation/protocol/mod.ts";
+import type { DueWill, DurabilityLevels } from "../../session/mod.ts";
+import { Publication, type RetainedStore, type SharedJournal } from "../../../storage/store/mod.ts";
+import type { BatchReader } from "../link/batch-reader.ts";
+import type { BatchWriter } from "../link/batch-writer.ts";
+import type { Link } from "../link/link.ts";
+import { Record } from "../link/record.ts";
+import { type MeshClock, shardsMax } from "../mesh-clock.ts";
+import type { Announcements } from "../routing/announcements.ts";
+import { writeMessage } from "../routing/message-record.ts";
+import { ClockOrder } from "./clock-order.ts";
+import { CommitOrder } from "./commit-order.ts";
+
+/** Dependencies of {@link RetainedReplication}. */
+export interface RetainedReplicationDependencies {
+  readonly retained: RetainedStore;
+  /** Null if the shards share no store. */
+  readonly journal: SharedJournal | null;
+  readonly levels: DurabilityLevels;
+  readonly links: ReadonlyMap<number, Link>;
+  readonly announcements: Pick<Announcements, "askWithoutTimeout">;
+  readonly meshClock: MeshClock;
+  /** The monotonic clock within a process, and the wall clock in a cluster. */
+  readonly time: Clock["now"];
+  readonly loop: Loop;
+  /** Sends the link's batch now if it has grown large. */
+  readonly sendIfLarge: (link: Link) => void;
+}
+
+/** Messages sent per step to a shard that needs all of them. */
+const messagesPerStep = 512;
+
+/** Ticks between two attempts to drop tombstones. */
+const ticksPerCleanup = 10;
+
+/**
+ * Keeps the retained messages of all shards equal. Durable topics follow {@link CommitOrder}, and all other topics
+ * follow {@link ClockOrder}.
+ */
+export class RetainedReplication {
+  readonly #dependencies: RetainedReplicationDependencies;
+  readonly #byClock: ClockOrder;
+  readonly #byCommit: CommitOrder;
+  /** True once the stored messages are in memory. Earlier previews are ignored; their commits follow. */
+  #isFollowing = false;
+  #isCleaning = false;
+  #ticks = 0;
+
+  constructor(dependencies: RetainedReplicationDependencies) {
+    const { retained, time } = dependencies;
+    this.#dependencies = dependencies;
+    this.#byClock = new ClockOrder(retained, time);
+    this.#byCommit = new CommitOrder({ retained, isDurable: (topic) => this.#isDurable(topic) });
+  }
+
+  #isDurable(topic: TopicName): boolean {
+    return this.#dependencies.journal !== null && this.#dependencies.levels.keeps(topic);
+  }
+
+  /** Starts applying committed changes. Call directly after the restore. Resolves when this shard is up to date. */
+  async follow(): Promise<void> {
+    this.#isFollowing = true;
+    await this.#dependencies.journal?.retainedChanges.follow(this.#byCommit);
+  }
+
+  /**
+   * Notes a local change, directly after its event was recorded.
+   * @param previous the message that it has replaced
+   * @param will null unless the change is a will
+   * @returns the timestamp or version for {@link writeOrder}
+   */
+  changed(change: Publication, previous: Publication | null, will: DueWill | null): number {
+    const { journal, meshClock } = this.#dependencies;
+    if (journal === null || !change.durable) return this.#byClock.changed(change);
+    const timestamp = meshClock.tick();
+    if (will === null || !journal.isReplicated) journal.log.previewed(timestamp);
+    else journal.log.willPreviewed(timestamp, { ...will, topic: change.topic.name });
+    this.#byCommit.changed(change.topic.name, timestamp, previous);
+    return timestamp;
+  }
+
+  /** Writes the fields that follow the message in a {@link Record.retained}. */
+  writeOrder(writer: BatchWriter, change: Publication, timestamp: number): void {
+    writer.byte(this.#dependencies.journal !== null && change.durable ? 1 : 0);
+    writer.number(timestamp);
+  }
+
+  /** Applies another shard's change. The reader is at the fields from {@link writeOrder}. */
+  receive(change: Publication, reader: BatchReader): void {
+    const isStored = reader.byte() === 1;
+    const timestamp = reader.number();
+    if (!isStored) this.#byClock.apply(change, timestamp, "live");
+    // A node that is configured not to store the topic never sees the commit.
+    else if (!this.#isDurable(change.topic.name)) this.#byClock.apply(change, this.#byClock.latest + 1, "live");
+    else if (this.#isFollowing) this.#byCommit.preview(change, timestamp);
+  }
+
+  /** Returns the publisher of the topic's message if its shard has not been heard from since; otherwise null. */
+  unheardPublisherOf(topic: TopicName): string | null {
+    const { retained, links } = this.#dependencies;
+    const message = retained.get(topic);
+    if (message === null) return null;
+    const timestamp = this.#byCommit.unpreviewedAt(message);
+    return timestamp > (links.get(timestamp % shardsMax)?.heardUpTo ?? Infinity) ? message.publisherId : null;
+  }
+
+  /** Handles a {@link Record.held}. */
+  held(change: Publication, version: number): void {
+    this.#byClock.apply(change, version, "replayed");
+  }
+
+  /** Handles a {@link Record.retainedVersion}. */
+  saw(version: number): void {
+    this.#byClock.saw(version);
+  }
+
+  joined(link: Link): void {
+    this.#byCommit.joined(link.shard);
+    this.sendAll(link);
+  }
+
+  gone(shard: number): void {
+    this.#byCommit.gone(shard);
+  }
+
+  /**
+   * Sends the tombstones and the messages that are not stored, incrementally. Every shard does this for a new shard,
+   * because each may have changes that the others have not received yet.
+   */
+  sendAll(link: Link): void {
+    const { retained, links, loop, sendIfLarge } = this.#dependencies;
+    const send = (change: Publication, version: number): void => {
+      const writer = link.begin(Record.held);
+      writer.number(version);
+      writeMessage(writer, change, loop.now());
+    };
+    if (this.#byClock.latest === 0) return;
+    link.begin(Record.retainedVersion).number(this.#byClock.latest);
+    for (const [topic, version] of this.#byClock.tombstones) send(deletionOf(topic), version);
+    const cursor = retained.all();
+    loop.workLater(() => {
+      // The shard may have left again.
+      if (links.get(link.shard) !== link) return true;
+      for (let left = messagesPerStep; left > 0 && !cursor.done; left--) {
+        const message = cursor.next(1);
+        const version = message === null ? 0 : this.#byClock.versionOf(message);
+        if (message !== null && version > 0) send(message, version);
+      }
+      sendIfLarge(link);
+      return cursor.done;
+    });
+  }
+
+  /** True if {@link onTick} has nothing to clean up. */
+  get isIdle(): boolean {
+    return this.#byClock.tombstones.size === 0 && !this.#byCommit.hasPreviews;
+  }
+
+  /** Call about ten times per second. */
+  onTick(): void {
+    if (this.#dependencies.journal?.admit("add") === "admitted") this.#byCommit.onTick();
+    if (++this.#ticks % ticksPerCleanup > 0 || this.#isCleaning) return;
+    if (this.#byClock.tombstones.size > 0) void this.#dropTombstones();
+  }
+
+  /** A shard's echo follows all its earlier changes, and its later changes are newer than `version`. */
+  async #dropTombstones(): Promise<void> {
+    const { links, announcements } = this.#dependencies;
+    const version = this.#byClock.latest;
+    this.#isCleaning = true;
+    for (const link of links.values()) link.begin(Record.retainedVersion).number(version);
+    await announcements.askWithoutTimeout();
+    this.#byClock.forget(version);
+    this.#isCleaning = false;
+  }
+}
+
+function deletionOf(topic: TopicName): Publication {
+  return new Publication({
+    topic: { name: topic, bytes: Buffer.from(topic) },
+    payload: Buffer.alloc(0),
+    properties: Buffer.alloc(0),
+    qos: 0,
+    retain: true,
+    messageExpiryInterval: -1,
+    receivedAt: 0,
+    publisherId: "",
+  });
+}

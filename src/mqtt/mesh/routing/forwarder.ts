@@ -1,0 +1,217 @@
+import type { Loop } from "../../../foundation/base/mod.ts";
+import type { CrossShardGroup, RemoteRoute, Route, Router } from "../../router/mod.ts";
+import type { AckTracker, GroupProgress } from "../../session/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import type { UnstoredForwarding } from "./unstored-forwarding.ts";
+import type { BackPressure } from "../link/back-pressure.ts";
+import { FanOut } from "../link/fan-out.ts";
+import type { Link } from "../link/link.ts";
+import { Record } from "../link/record.ts";
+import type { RetainedReplication } from "../retained/retained-replication.ts";
+import type { DurableForwarding } from "./durable-forwarding.ts";
+import { writeGroupProgress } from "./group-progress-record.ts";
+import { writeMessage } from "./message-record.ts";
+import type { Pacing, StagedPayload } from "./pacing.ts";
+import { type Receipts, writeAfter } from "./receipts.ts";
+
+/** Dependencies of a {@link Forwarder}. */
+export interface ForwarderDependencies {
+  readonly shard: number;
+  readonly links: ReadonlyMap<number, Link>;
+  /** Null if the shards share no store. */
+  readonly forwarding: DurableForwarding | null;
+  readonly receipts: Receipts;
+  readonly unstored: UnstoredForwarding;
+  readonly retained: RetainedReplication;
+  readonly backPressure: BackPressure;
+  readonly pacing: Pacing;
+  readonly router: Router;
+  readonly loop: Loop;
+  /** Sends the link's batch now if it has grown large. */
+  readonly sendIfLarge: (link: Link) => void;
+  /** Called for a shard that is stuck, and misses a change of a retained message. */
+  readonly onLagging: (shard: number) => void;
+}
+
+/** After this many bytes that may have to wait at one receiver, their publishers are paused until its receipt. */
+const followingBytesMax = 8 * 1024 * 1024;
+
+/**
+ * Sends every message that leaves this shard. A message that must survive a crash goes through the receiver's inbox,
+ * and any other over the mesh, where it names the inbox entry that it follows. See docs/internals/delivery.md.
+ */
+export class Forwarder {
+  readonly #dependencies: ForwarderDependencies;
+  readonly #fanOut = new FanOut();
+  /** The staged payload to which the latest record refers; 0 if none. */
+  #stagedId = 0;
+  /** The receipts that publishers wait for because of {@link followingBytesMax}. */
+  readonly #awaited = new Map<Link, Promise<void>>();
+  /** The publisher that last exceeded that limit, and the link. */
+  #paused: { readonly publisherId: string; readonly link: Link } | null = null;
+
+  constructor(dependencies: ForwarderDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** See `RemoteShards.forward`. */
+  forward(publication: Publication, { shards, persistent, passing }: RemoteRoute): void {
+    const { forwarding, unstored } = this.#dependencies;
+    const tracker = unstored.trackerOf(publication);
+    if (tracker !== null) {
+      for (const shard of persistent) this.#sendUnstored(publication, shard, tracker);
+      this.#sendOverMesh(publication, persistent.length === 0 ? shards : passing);
+      return;
+    }
+    if (forwarding === null || persistent.length === 0 || !forwarding.takesNew(publication)) {
+      this.#sendOverMesh(publication, shards);
+      return;
+    }
+    forwarding.forward(publication, persistent);
+    if (passing.length > 0) this.#sendOverMesh(publication, passing);
+  }
+
+  /** See `RemoteShards.forwardEvent`. */
+  forwardEvent(event: Publication, { direct, remote }: Route): boolean {
+    const { forwarding, receipts, shard } = this.#dependencies;
+    const isStored = forwarding?.takesNew(event) === true;
+    // This shard's own events pass through the store too. They would otherwise overtake a crashed shard's events.
+    if (isStored) forwarding.forward(event, [...(remote?.persistent ?? []), ...(direct.length > 0 ? [shard] : [])]);
+    const overMesh = (isStored ? remote?.passing : remote?.shards) ?? [];
+    if (overMesh.length > 0) receipts.left(event.publisherId);
+    this.#sendOverMesh(event, overMesh);
+    return isStored;
+  }
+
+  /** See `RemoteShards.handOn`. */
+  handOn(publication: Publication, shard: number, group: CrossShardGroup, progress: GroupProgress): void {
+    const { forwarding, links, backPressure, loop, sendIfLarge } = this.#dependencies;
+    const isTaken = progress.isNew === true ? forwarding?.takesNew(publication) : forwarding?.takes(publication);
+    if (forwarding !== null && isTaken === true) {
+      forwarding.handOn(publication, shard, group, progress);
+      return;
+    }
+    const link = links.get(shard);
+    if (link === undefined || backPressure.refuses(link, publication)) return;
+    const writer = link.begin(null);
+    this.#followInbox(link, publication);
+    writer.byte(Record.handOn);
+    writer.word(group.idAt(shard));
+    writeGroupProgress(writer, progress);
+    writeMessage(writer, publication, loop.now(), this.#stagedAt(link, publication) ?? "complete");
+    sendIfLarge(link);
+  }
+
+  /**
+   * Sends a change of a retained message to all shards.
+   * @param timestamp from `RetainedReplication.changed`
+   */
+  retained(publication: Publication, timestamp: number): void {
+    const { forwarding, links, backPressure, retained, loop, sendIfLarge, onLagging } = this.#dependencies;
+    const persistent = this.#inboxReceiversOf(publication);
+    // First, so that the mesh copy follows the message's own entry.
+    forwarding?.forward(publication, persistent);
+    this.#fanOut.reset();
+    for (const link of links.values()) {
+      if (backPressure.refuses(link, publication)) {
+        onLagging(link.shard);
+        continue;
+      }
+      link.begin(null);
+      this.#followInbox(link, publication);
+      const staged = this.#stagedAt(link, publication);
+      if (this.#fanOut.repeat(link)) continue;
+      const writer = this.#fanOut.begin(link);
+      writer.byte(Record.retained);
+      writer.short(persistent.length);
+      for (const shard of persistent) writer.short(shard);
+      writeMessage(writer, publication, loop.now(), staged ?? "complete");
+      retained.writeOrder(writer, publication, timestamp);
+      this.#fanOut.end(link);
+    }
+    for (const link of links.values()) sendIfLarge(link);
+  }
+
+  /** Resolves when a client that has just published may continue; null if it need not wait. */
+  drained(publisherId: string): Promise<void> | null {
+    const paused = this.#paused;
+    if (paused === null || paused.publisherId !== publisherId) return null;
+    const { link } = paused;
+    this.#paused = null;
+    if (link.followingBytes <= followingBytesMax || this.#dependencies.links.get(link.shard) !== link) return null;
+    const receipt = this.#awaited.get(link) ?? this.#awaitReceipt(link);
+    this.#awaited.set(link, receipt);
+    return receipt;
+  }
+
+  async #awaitReceipt(link: Link): Promise<void> {
+    await this.#dependencies.receipts.ofShards([link]);
+    link.followingBytes = 0;
+    this.#awaited.delete(link);
+  }
+
+  #inboxReceiversOf(publication: Publication): readonly number[] {
+    const { forwarding, router } = this.#dependencies;
+    if (forwarding === null || !forwarding.takesNew(publication)) return [];
+    return router.route(router.topics.findName(publication.topic.name)).remote?.persistent ?? [];
+  }
+
+  #sendUnstored(publication: Publication, shard: number, tracker: AckTracker): void {
+    const { backPressure, unstored, loop, sendIfLarge } = this.#dependencies;
+    const link = unstored.linkTo(shard);
+    if (link === undefined || backPressure.refuses(link, publication)) return tracker.settle("failed");
+    const writer = link.begin(null);
+    this.#followInbox(link, publication);
+    writer.byte(Record.unstored);
+    writer.number(unstored.request(shard, tracker, "message"));
+    writeMessage(writer, publication, loop.now());
+    return sendIfLarge(link);
+  }
+
+  #sendOverMesh(publication: Publication, shards: readonly number[]): void {
+    const { links, backPressure, loop, sendIfLarge } = this.#dependencies;
+    const now = loop.now();
+    const fanOut = this.#fanOut;
+    fanOut.reset();
+    for (let index = 0; index < shards.length; index++) {
+      const link = links.get(shards[index] as number);
+      if (link === undefined || backPressure.refuses(link, publication)) continue;
+      const own = link.message(publication, now);
+      this.#followInbox(link, publication);
+      const staged = this.#stagedAt(link, publication);
+      if (shards.length === 1) {
+        own.byte(Record.forward);
+        writeMessage(own, publication, now, staged ?? "compact");
+      } else if (!fanOut.repeat(link)) {
+        const writer = fanOut.begin(link);
+        writer.byte(Record.forward);
+        writeMessage(writer, publication, now, staged ?? "complete");
+        fanOut.end(link);
+      }
+    }
+    for (let index = 0; index < shards.length; index++) {
+      const link = links.get(shards[index] as number);
+      if (link !== undefined) sendIfLarge(link);
+    }
+  }
+
+  /** Returns the payload that the link's shard already has. Links that differ in this cannot share a record. */
+  #stagedAt(link: Link, publication: Publication): StagedPayload | null {
+    const staged = this.#dependencies.pacing.stagedAt(link, publication);
+    const id = staged === null ? 0 : staged.id;
+    if (id !== this.#stagedId) this.#fanOut.reset();
+    this.#stagedId = id;
+    return staged;
+  }
+
+  /** Makes the link's next record wait for the publisher's last inbox entry. Every mesh message passes through here. */
+  #followInbox(link: Link, publication: Publication): void {
+    if (publication.qos > 0) link.acknowledgedMessages++;
+    const { publisherId } = publication;
+    const sequence = this.#dependencies.receipts.unconfirmed(link, publisherId);
+    if (sequence === 0) return;
+    writeAfter(link.writer, sequence);
+    link.followingBytes += publication.keptBytes;
+    if (link.followingBytes > followingBytesMax) this.#paused = { publisherId, link };
+  }
+}

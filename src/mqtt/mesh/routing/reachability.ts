@@ -1,0 +1,169 @@
+import type { Loop } from "../../../foundation/base/mod.ts";
+import type { Router, Topic } from "../../router/mod.ts";
+import type { Dispatcher, Statistics } from "../../session/mod.ts";
+import type { Journal } from "../../../storage/store/mod.ts";
+import type { Carrier } from "../link/carrier.ts";
+import type { Link } from "../link/link.ts";
+
+/** Dependencies of {@link Reachability}. */
+export interface ReachabilityDependencies {
+  readonly carrier: Carrier;
+  readonly links: ReadonlyMap<number, Link>;
+  readonly router: Router;
+  readonly dispatcher: Dispatcher;
+  readonly journal: Journal;
+  readonly statistics: Statistics;
+  readonly loop: Loop;
+}
+
+/** A link without progress for this long is stalled. Each tick sends a heartbeat, so no link is idle. */
+const stallMilliseconds = 300;
+
+/** How long a node accepts QoS 1 and 2 messages after its membership was confirmed; see `LinkState.confirm`. */
+export const confirmationMilliseconds = 950;
+
+/** The progress of the link to a shard on another machine. */
+interface Watched {
+  progress: number;
+  movedAt: number;
+  /** For each tick, its QoS 1 and 2 messages and the link's byte count after them, until those bytes have arrived. */
+  readonly inFlight: { readonly messages: number; readonly end: number }[];
+}
+
+/**
+ * Keeps this shard from acknowledging messages for subscribers that it knows it cannot reach. A message on the mesh
+ * exists only in the sender's memory, and is lost if the sender's node is evicted before its link recovers.
+ * A node that may have been evicted accepts no message at all, because it would not learn of new subscriptions.
+ */
+export class Reachability {
+  readonly #dependencies: ReachabilityDependencies;
+  readonly #watched = new Map<number, Watched>();
+  readonly #stalled = new Set<number>();
+  /** Resolves when a message that waits may be able to continue. */
+  #change: PromiseWithResolvers<void> | null = null;
+  /** Resolves at the next tick, for messages that wait for a confirmation. */
+  #tick: PromiseWithResolvers<void> | null = null;
+  /** A lower bound for the time at which the first link's confirmation expires. */
+  #confirmedUntil = Infinity;
+
+  constructor(dependencies: ReachabilityDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** See `SessionClaims.reachable`. */
+  reachable(topic: Topic): Promise<void> | null {
+    // A publisher without a connection can have several messages here, which must stay in order.
+    if (this.#tick !== null) return this.#wait(topic, this.#dependencies.loop.now());
+    if (this.#confirmedUntil === Infinity && this.#stalled.size === 0) return null;
+    const now = this.#dependencies.loop.now();
+    return this.#mustWait(topic, now) ? this.#wait(topic, now) : null;
+  }
+
+  /** Call for each new link. */
+  joined(): void {
+    this.#confirmedUntil = -Infinity;
+  }
+
+  /** Resolves when a stalled link has recovered or ended. Returns null if there is none, or this node is cut off. */
+  nextRecovery(): Promise<void> | null {
+    if (this.#stalled.size === 0 || this.#dependencies.journal.state === "cut_off") return null;
+    return (this.#change ??= Promise.withResolvers()).promise;
+  }
+
+  /** Returns a function that is true while the link's data so far is on its way to another machine, and moving. */
+  transferOf(link: Link): () => boolean {
+    const { shard } = link;
+    const end = link.sentBytes + link.size;
+    return () => this.#watched.has(shard) && !this.#stalled.has(shard) && this.#arrivedBytes(link) < end;
+  }
+
+  #arrivedBytes({ shard, sentBytes }: Link): number {
+    return sentBytes - this.#dependencies.carrier.waiting(shard);
+  }
+
+  isStalled(shard: number): boolean {
+    return this.#stalled.has(shard);
+  }
+
+  /** The time since the link to the shard last made progress. */
+  idleMilliseconds(shard: number): number {
+    const now = this.#dependencies.loop.now();
+    return now - (this.#watched.get(shard)?.movedAt ?? now);
+  }
+
+  onTick(): void {
+    const { carrier, links, journal } = this.#dependencies;
+    for (const link of links.values()) {
+      if (carrier.progress !== undefined && carrier.isRemote(link.shard))
+        this.#check(link, carrier.progress(link.shard));
+    }
+    if (journal.state === "cut_off") this.#wake();
+    this.#tick?.resolve();
+    this.#tick = null;
+  }
+
+  gone(shard: number): void {
+    this.#watched.delete(shard);
+    if (this.#stalled.delete(shard)) this.#wake();
+  }
+
+  #check(link: Link, progress: number): void {
+    const { statistics, loop } = this.#dependencies;
+    const watched = this.#watched.get(link.shard) ?? { progress, movedAt: loop.now(), inFlight: [] };
+    this.#watched.set(link.shard, watched);
+    const { inFlight } = watched;
+    if (link.acknowledgedMessages > 0)
+      inFlight.push({ messages: link.acknowledgedMessages, end: link.sentBytes + link.size });
+    link.acknowledgedMessages = 0;
+    const arrivedBytes = this.#arrivedBytes(link);
+    while ((inFlight[0]?.end ?? Infinity) <= arrivedBytes) inFlight.shift();
+    if (progress !== watched.progress) {
+      watched.progress = progress;
+      watched.movedAt = loop.now();
+      if (this.#stalled.delete(link.shard)) this.#wake();
+    } else if (loop.now() - watched.movedAt >= stallMilliseconds) {
+      this.#stalled.add(link.shard);
+      for (const { messages } of inFlight.splice(0)) statistics.messagesAtRisk += messages;
+    }
+  }
+
+  /** True if no other node can have confirmed a subscription without this node by that time. */
+  #isConfirmedAt(time: number): boolean {
+    if (time < this.#confirmedUntil) return true;
+    this.#confirmedUntil = Infinity;
+    for (const { state } of this.#dependencies.links.values()) {
+      const left = state === null ? Infinity : confirmationMilliseconds - state.confirmationAge(time);
+      this.#confirmedUntil = Math.min(this.#confirmedUntil, time + left);
+    }
+    return time < this.#confirmedUntil;
+  }
+
+  #mustWait(topic: Topic, receivedAt: number): boolean {
+    const isSafe = this.#isConfirmedAt(receivedAt) && (this.#stalled.size === 0 || !this.#needsStalledLink(topic));
+    // A node that is cut off refuses the message.
+    return !isSafe && this.#dependencies.journal.state !== "cut_off";
+  }
+
+  #needsStalledLink({ name }: Topic): boolean {
+    const { router, dispatcher } = this.#dependencies;
+    const topic = router.topics.findName(name);
+    const { remote } = router.route(topic);
+    if (remote === null) return false;
+    const isDurable = dispatcher.levels.isDurable(topic);
+    if (!isDurable && remote.groups.length > 0) return true;
+    // The inbox needs no link.
+    return remote.shards.some((shard) => this.#stalled.has(shard) && !(isDurable && remote.persistent.includes(shard)));
+  }
+
+  async #wait(topic: Topic, receivedAt: number): Promise<void> {
+    do {
+      if (!this.#isConfirmedAt(receivedAt)) this.#tick ??= Promise.withResolvers();
+      await (this.#tick?.promise ?? this.nextRecovery());
+    } while (this.#mustWait(topic, receivedAt));
+  }
+
+  #wake(): void {
+    this.#change?.resolve();
+    this.#change = null;
+  }
+}

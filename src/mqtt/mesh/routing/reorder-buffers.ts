@@ -1,0 +1,98 @@
+import type { Logger, Loop } from "../../../foundation/base/mod.ts";
+import type { Journal } from "../../../storage/store/mod.ts";
+import type { Link } from "../link/link.ts";
+import { ReorderBuffer, type WaitingRecord } from "./reorder-buffer.ts";
+
+/** Dependencies of {@link ReorderBuffers}. */
+export interface ReorderBuffersDependencies {
+  readonly links: ReadonlyMap<number, Link>;
+  readonly journal: Journal;
+  readonly logger: Logger;
+  readonly loop: Loop;
+}
+
+/**
+ * Ticks of 100 ms for which records wait while no entry of their sender arrives. A slow disk or an election takes less
+ * time than `running`. The committed entries of a sender that has `ended` arrive within milliseconds. `slow` applies
+ * while this shard has not read all of its inbox, and in a cluster, where a node without commits loses its lease.
+ */
+const waitTicks = { running: 50, ended: 5, slow: 300 } as const;
+
+/** Limit for one sender. Its clients are paused long before, so only hooks and embedding programs can reach it. */
+const waitingBytesMax = 128 * 1024 * 1024;
+
+/** The {@link ReorderBuffer} of each other shard, and the conditions under which a buffer stops waiting. */
+export class ReorderBuffers {
+  readonly #dependencies: ReorderBuffersDependencies;
+  readonly #buffers = new Map<number, ReorderBuffer>();
+  /** Nothing waits before this shard reads its inbox. It has no clients until then. */
+  #isStarted = false;
+
+  constructor(dependencies: ReorderBuffersDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** True if no record waits. */
+  get isIdle(): boolean {
+    for (const buffer of this.#buffers.values()) if (!buffer.isEmpty) return false;
+    return true;
+  }
+
+  /** Returns undefined for a shard that has not joined, or that has ended and has no waiting records. */
+  of(shard: number): ReorderBuffer | undefined {
+    return this.#buffers.get(shard);
+  }
+
+  /** Call when this shard begins to read its inbox. */
+  start(): void {
+    this.#isStarted = true;
+    for (const buffer of this.#buffers.values()) buffer.deliveredUpTo(0);
+  }
+
+  joined(shard: number): void {
+    // An earlier shard with this number had sequence numbers of its own.
+    this.#buffers.get(shard)?.giveUp();
+    const buffer = new ReorderBuffer();
+    if (!this.#isStarted) buffer.giveUp();
+    this.#buffers.set(shard, buffer);
+  }
+
+  /** Adds a record to the buffer of a running shard. */
+  add(shard: number, record: WaitingRecord): void {
+    const buffer = this.#buffers.get(shard) as ReorderBuffer;
+    const isFull = buffer.bytes > waitingBytesMax;
+    buffer.add(record);
+    if (isFull || this.#dependencies.journal.admit("replace") !== "admitted") this.#giveUp(shard, buffer);
+  }
+
+  /** Calls `run` after the messages of all shards that are waiting now. */
+  afterWaiting(run: () => void): void {
+    let missing = this.#buffers.size + 1;
+    const done = (): void => (--missing === 0 ? run() : undefined);
+    for (const buffer of this.#buffers.values()) buffer.afterWaiting(done);
+    done();
+  }
+
+  /** Call about ten times per second, unless {@link isIdle} is true. */
+  onTick(): void {
+    const { links, journal } = this.#dependencies;
+    for (const [shard, buffer] of this.#buffers) {
+      const sender = links.has(shard) ? "running" : "ended";
+      if (!buffer.isEmpty) {
+        const mayBeSlow = journal.arriving > 0 || (journal.isReplicated === true && sender === "running");
+        const isLate = ++buffer.idleTicks >= waitTicks[mayBeSlow ? "slow" : sender];
+        if (isLate || journal.admit("replace") !== "admitted") this.#giveUp(shard, buffer);
+      }
+      if (buffer.isEmpty && sender === "ended") this.#buffers.delete(shard);
+    }
+  }
+
+  #giveUp(shard: number, buffer: ReorderBuffer): void {
+    const { links, logger, loop } = this.#dependencies;
+    if (buffer.bytes > 0 && links.has(shard)) {
+      logger.warn("the store delays messages of another shard; delivering later messages first", { from: shard });
+    }
+    loop.wake();
+    buffer.giveUp();
+  }
+}

@@ -1,0 +1,379 @@
+import type { Loop, Random } from "../../foundation/base/mod.ts";
+import type { HookRunner } from "../hooks/mod.ts";
+import {
+  type RemoteRoute,
+  type Router,
+  type SharedChoice,
+  type SharedGroup,
+  type CrossShardGroup,
+  type Subscriber,
+  type Subscription,
+  type Topic,
+  withoutNoLocal,
+} from "../router/mod.ts";
+import type { Journal, Publication, RetainedStore } from "../../storage/store/mod.ts";
+import { isQualified, isReservedTopic, isStateTopic, localName } from "../../foundation/protocol/mod.ts";
+import { broadcastAbove, Broadcasts } from "./broadcasts.ts";
+import type { DurabilityLevels } from "./durability-levels.ts";
+import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
+import { dropMessage } from "./drop-message.ts";
+import { FullQueues } from "./full-queues.ts";
+import { type ExpiryRule, limitExpiry } from "./message-expiry.ts";
+import type { MessageTap } from "./message-tap.ts";
+import type { Receiver } from "./receiver.ts";
+import { Session } from "./session.ts";
+import { hasQueueRoom } from "./session-context.ts";
+import type { SessionSettings } from "./settings.ts";
+import type { GroupDelivery } from "./groups/group-delivery.ts";
+import { DropReason, type Statistics } from "./statistics.ts";
+import { StoreAdmission, type WhenFull } from "./store-admission.ts";
+import { isAtFlowQuota, quotasOf, type Tenant } from "./tenants.ts";
+
+/** The result of publishing a message, which determines the reason code of its acknowledgement. */
+export const PublishOutcome = {
+  /** At least one subscription matched. */
+  matched: 0,
+  /** No subscription matched (MQTT 5.0 section 3.4.2.1: 0x10). */
+  unmatched: 1,
+  /** Rejected and not delivered: retaining the message would exceed a limit. */
+  retainRefused: 2,
+  /** Rejected and not delivered: the queue of a client that must not lose messages is full. */
+  queueRefused: 4,
+  /** Rejected and not delivered: the message is durable, and the store is failing or full. */
+  storeRefused: 3,
+} as const;
+
+/** One of {@link PublishOutcome}'s values. */
+export type PublishOutcome = (typeof PublishOutcome)[keyof typeof PublishOutcome];
+
+/** Appends messages to streams and queues. The other methods are valid only after {@link wants} has returned true. */
+export interface Appender {
+  wants(topic: Topic): boolean;
+  /** Returns why the publisher must be rejected, or null. */
+  refusalOf(publication: Publication, topic: Topic): PublishOutcome | null;
+  /** @param mustTake true for a message that cannot be resent, which may exceed the limits of a lossless queue */
+  append(publication: Publication, topic: Topic, mustTake: boolean): void;
+}
+
+/** Dependencies of {@link Dispatcher}. */
+export interface DispatcherDependencies {
+  readonly router: Router;
+  readonly retained: RetainedStore;
+  readonly statistics: Statistics;
+  readonly hooks: HookRunner;
+  readonly settings: SessionSettings;
+  readonly random: Random;
+  readonly journal: Journal;
+  readonly levels: DurabilityLevels;
+  /** Monotonic milliseconds. */
+  readonly now: () => number;
+  readonly workLater: Loop["workLater"];
+}
+
+/** Delivers publications to the sessions that subscribe to them. */
+export class Dispatcher {
+  readonly #router: Router;
+  readonly #retained: RetainedStore;
+  readonly #statistics: Statistics;
+  readonly #dependencies: DispatcherDependencies;
+  /** How shared groups choose a member. */
+  readonly choice: SharedChoice;
+  /** Null with a single shard. */
+  #otherShards: RemoteShards | null = null;
+  /** Null until the session registry exists. */
+  groups: GroupDelivery | null = null;
+  readonly #journal: Journal;
+  /** Determines which topics are durable. */
+  readonly levels: DurabilityLevels;
+  readonly #now: () => number;
+  readonly #expiryRules: readonly ExpiryRule[] | null;
+  readonly storeAdmission: StoreAdmission;
+  readonly broadcasts: Broadcasts;
+  readonly fullQueues: FullQueues = new FullQueues();
+  /** Null unless a trace is active. */
+  tap: MessageTap | null = null;
+  /** Null unless there is a stream or queue. */
+  appender: Appender | null = null;
+  /**
+   * True if messages carry their publisher's user name, which only flows read. This does not depend on what the flows
+   * use today: an edited flow also gets the messages and dead letters that were queued before the edit.
+   */
+  recordsUserNames = false;
+
+  constructor(dependencies: DispatcherDependencies) {
+    this.#router = dependencies.router;
+    this.#retained = dependencies.retained;
+    this.#statistics = dependencies.statistics;
+    this.#journal = dependencies.journal;
+    this.storeAdmission = new StoreAdmission(dependencies, (group) => this.groups?.hasBacklog(group) === true);
+    this.broadcasts = new Broadcasts({
+      ...dependencies,
+      deliver: (message, entry) => void this.#deliverOne(message, entry),
+    });
+    this.levels = dependencies.levels;
+    this.#now = dependencies.now;
+    this.#expiryRules = dependencies.settings.expiryRules ?? null;
+    this.#dependencies = dependencies;
+    const { sharedStrategy: strategy, queuesQos0 = false } = dependencies.settings;
+    this.choice = { strategy, random: dependencies.random, queuesQos0 };
+  }
+
+  /** Enables delivery to other shards. */
+  extend(otherShards: RemoteShards): void {
+    this.#otherShards = otherShards;
+  }
+
+  /** Publishes a message synchronously, except for {@link broadcasts}. `topic` must be a topic table entry. */
+  publish(publication: Publication, topic: Topic, whenFull: WhenFull = "refuse"): PublishOutcome {
+    if (this.broadcasts.count > 0) this.broadcasts.finishBefore(publication, topic);
+    const { tap } = this;
+    if (tap !== null) return this.#publishTapped(publication, topic, whenFull, tap);
+    return this.#publish(publication, topic, whenFull);
+  }
+
+  #publishTapped(publication: Publication, topic: Topic, whenFull: WhenFull, tap: MessageTap): PublishOutcome {
+    let outcome: PublishOutcome | null = null;
+    tap.published(publication);
+    try {
+      outcome = this.#publish(publication, topic, whenFull);
+      return outcome;
+    } finally {
+      tap.routed(publication, outcome);
+    }
+  }
+
+  #publish(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
+    this.#statistics.messagesPublished++;
+    this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
+    publication.durable = this.levels.isDurable(topic);
+    if (this.#expiryRules !== null) limitExpiry(this.#expiryRules, publication, topic, this.#now());
+    const mode = publication.retain && this.storeAdmission.freesFullStore(publication) ? "take" : whenFull;
+    const { appender } = this;
+    if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, mode, appender);
+    return this.#route(publication, topic, mode);
+  }
+
+  #routeAndAppend(publication: Publication, topic: Topic, whenFull: WhenFull, appender: Appender): PublishOutcome {
+    const refusal = publication.qos > 0 && whenFull !== "take" ? appender.refusalOf(publication, topic) : null;
+    if (refusal !== null) {
+      const reason = refusal === PublishOutcome.storeRefused ? DropReason.storeRefused : DropReason.queueFull;
+      this.#drop(reason, null, publication);
+      return refusal;
+    }
+    const outcome = this.#route(publication, topic, whenFull);
+    if (outcome !== PublishOutcome.matched && outcome !== PublishOutcome.unmatched) return outcome;
+    appender.append(publication, topic, whenFull === "take");
+    return PublishOutcome.matched;
+  }
+
+  #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
+    let retains = publication.retain;
+    if ((publication.qos > 0 || retains) && this.storeAdmission.refuses(publication, topic, whenFull)) {
+      this.#drop(DropReason.storeRefused, null, publication);
+      // Every publisher learns that a QoS 1 or 2 message was not stored, if only by the missing acknowledgement.
+      if (publication.qos > 0 || whenFull === "refuse") return PublishOutcome.storeRefused;
+      retains = false;
+    }
+    const mayRefuse = publication.qos > 0 && whenFull !== "take";
+    if (mayRefuse && this.#mayBeFull(publication) && this.#isFullFor(topic, publication)) {
+      this.#drop(DropReason.queueFull, null, publication);
+      return PublishOutcome.queueRefused;
+    }
+    if (retains && !this.#retain(publication, topic)) {
+      if (whenFull === "refuse") return PublishOutcome.retainRefused;
+      retains = false;
+    }
+    if (publication === this.storeAdmission.unstored.publication) publication.durable = false;
+    const route = this.#router.route(topic);
+    const { only } = topic;
+    if (only !== null) {
+      return this.#deliverOne(publication, only) ? PublishOutcome.matched : PublishOutcome.unmatched;
+    }
+    const { direct } = route;
+    const isBroadcast = direct.length > broadcastAbove && this.#startsBroadcast(publication, direct);
+    let matched = isBroadcast ? direct.length : this.#deliver(publication, direct);
+    const shared = route.shared;
+    for (let index = 0; index < shared.length; index++) {
+      if ((this.groups as GroupDelivery).publishLocal(shared[index] as SharedGroup, publication)) matched++;
+      this.storeAdmission.unstored.routedTo(shared[index] as SharedGroup);
+    }
+    if (route.remote !== null) matched += this.#forward(publication, route.remote, retains ? "retained" : "live");
+    return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;
+  }
+
+  /**
+   * A crash can leave a broadcast incomplete, so its publisher must be able to send it again. A handoff between shards
+   * expects all deliveries within the publish call.
+   */
+  #startsBroadcast(publication: Publication, direct: readonly Subscription[]): boolean {
+    const { log } = this.#journal;
+    if (log === null || this.#otherShards !== null) return false;
+    if (publication !== log.resendable && publication !== this.broadcasts.awaited) return false;
+    return this.broadcasts.start(publication, direct);
+  }
+
+  /** Sets or deletes a retained message on all shards, without counting or delivering it. */
+  retainOnly(publication: Publication, topic: Topic): void {
+    publication.durable = this.levels.isDurable(topic);
+    this.#retain(publication, topic);
+  }
+
+  /** Queues a client event for the flows that want it. The event does not count as a published message. */
+  publishEvent(event: Publication, topic: Topic): void {
+    const route = this.#router.route(topic);
+    if (this.storeAdmission.refuses(event, topic, "take")) this.#drop(DropReason.storeRefused, null, event);
+    else if (this.#otherShards?.forwardEvent(event, route) !== true) this.#deliver(event, route.direct);
+  }
+
+  /** Delivers a message from another shard to local subscribers. Its `durable` flag is already set. */
+  deliverForwarded(publication: Publication, topic: Topic): void {
+    this.#deliver(publication, this.#router.route(topic).direct);
+  }
+
+  /** After a restart, delivers a message that was in transit between shards to its receivers on this shard. */
+  deliverLate(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
+    publication.durable = this.levels.isDurable(topic);
+    this.deliverTo(publication, topic, isReceiver);
+  }
+
+  /** Like {@link deliverForwarded}, for some of the local subscribers. */
+  deliverTo(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
+    const { direct } = this.#router.route(topic);
+    this.#deliver(
+      publication,
+      direct.filter(({ subscriber }) => isReceiver(subscriber)),
+    );
+  }
+
+  /** After a restart, delivers a message that was in transit to a shared group to one member on this shard. */
+  deliverLateShared(publication: Publication, group: SharedGroup | null): void {
+    if (group === null || this.groups?.publishLocal(group, publication) !== true)
+      this.#drop(DropReason.sessionEnded, null, publication);
+  }
+
+  /** Delivers a message from another shard to a shared group member. Drops the message if no member is available. */
+  deliverHandedOn(publication: Publication, group: CrossShardGroup | null, progress: GroupProgress): void {
+    if (group === null) this.#drop(DropReason.sessionEnded, null, publication);
+    else this.groups?.take(group, publication, progress);
+  }
+
+  /** Returns the number of receivers. */
+  #deliver(publication: Publication, direct: readonly Subscription[]): number {
+    let matched = 0;
+    this.#router.effort += direct.length;
+    for (let index = 0; index < direct.length; index++) {
+      if (this.#deliverOne(publication, direct[index] as Subscription)) matched++;
+    }
+    return matched;
+  }
+
+  /** Returns false if No Local excludes the subscriber because it is the publisher [MQTT-3.8.3-3]. */
+  #deliverOne(publication: Publication, subscription: Subscription): boolean {
+    let entry: Subscription | null = subscription;
+    if (entry.noLocal && entry.subscriber.clientId === publication.publisherId) entry = withoutNoLocal(entry);
+    if (entry === null) return false;
+    // [MQTT-3.3.1-12] [MQTT-3.3.1-13]
+    (entry.subscriber as Receiver).deliver(publication, entry, publication.retain && entry.retainAsPublished);
+    return true;
+  }
+
+  /** Returns the number of shards and groups that receive the message, as far as this shard knows. */
+  #forward(publication: Publication, remote: RemoteRoute, kind: "retained" | "live"): number {
+    const { shards, groups } = remote;
+    let matched = shards.length;
+    // A retained message has already been sent to all shards, which deliver it when they retain it.
+    if (shards.length > 0 && kind === "live") (this.#otherShards as RemoteShards).forward(publication, remote);
+    for (let index = 0; index < groups.length; index++) {
+      const group = groups[index] as CrossShardGroup;
+      if ((this.groups as GroupDelivery).publish(group, publication)) matched++;
+    }
+    return matched;
+  }
+
+  /** Returns false if no queue can refuse the message, which saves the route lookup. */
+  #mayBeFull(publication: Publication): boolean {
+    if (this.#dependencies.settings.whenQueueFull === "refuse") return true;
+    return this.fullQueues.any || this.#isMemoryFull(publication) || this.#mayExceedFlowQuota(publication);
+  }
+
+  #mayExceedFlowQuota({ topic }: Publication): boolean {
+    return this.#dependencies.settings.tenants?.limitsFlows === true && isQualified(topic.name);
+  }
+
+  /** Without a store all queues are in memory, so a message that does not fit would be lost. */
+  #isMemoryFull(publication: Publication): boolean {
+    return this.#journal.log === null && !hasQueueRoom(this.#dependencies, publication.keptBytes);
+  }
+
+  #isFullFor(topic: Topic, publication: Publication): boolean {
+    if (this.groups?.refuses(this.#router.route(topic), publication) === true) return true;
+    if (this.fullQueues.isFullElsewhere(topic.name)) return true;
+    const { direct } = this.#router.route(topic);
+    for (let index = 0; index < direct.length; index++) {
+      const subscription = direct[index] as Subscription;
+      const { subscriber } = subscription;
+      if (subscriber instanceof Session && subscriber.refuses(publication, subscription)) return true;
+    }
+    return false;
+  }
+
+  /** Returns true if a message was refused because of a quota, a session or a work queue of its own tenant. */
+  isTenantLimit(outcome: PublishOutcome, publication: Publication, topic: Topic): boolean {
+    const tenant = this.#statistics.tenants.of(topic.name);
+    if (tenant === null) return false;
+    if (outcome === PublishOutcome.retainRefused) return !this.#hasRetainedRoom(tenant, publication);
+    if (outcome !== PublishOutcome.queueRefused) return false;
+    if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
+    if (this.groups?.refuses(this.#router.route(topic), publication) === true) return true;
+    if (this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
+    for (const entry of this.#router.route(topic).direct) {
+      const { subscriber } = entry;
+      if (subscriber instanceof Session && subscriber.tenant === tenant && subscriber.refuses(publication, entry))
+        return true;
+    }
+    return this.appender?.wants(topic) === true && this.appender.refusalOf(publication, topic) === outcome;
+  }
+
+  /** Returns false if retaining the message would exceed a limit. */
+  #retain(publication: Publication, topic: Topic): boolean {
+    topic.wasRetained = true;
+    const otherShards = this.#otherShards;
+    const previous = otherShards === null ? null : this.#retained.get(publication.topic.name);
+    // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
+    if (publication.isEmpty) {
+      // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced. Another
+      // shard may also have stored a message that has not arrived here yet.
+      const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
+      if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
+    } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication) !== null) {
+      this.#drop(DropReason.retainedLimit, null, publication);
+      return false;
+    } else if (publication.durable) {
+      this.#journal.log?.retained(publication);
+    }
+    otherShards?.retained(publication, previous);
+    return true;
+  }
+
+  #fitsRetainedQuota(publication: Publication): boolean {
+    const tenant = this.#statistics.tenants.of(publication.topic.name);
+    if (tenant === null || this.#hasRetainedRoom(tenant, publication)) return true;
+    tenant.quotaRejections++;
+    return false;
+  }
+
+  /** A message that is not larger than the message that it replaces always fits, even after a quota was lowered. */
+  #hasRetainedRoom({ name }: Tenant, { topic, keptBytes }: Publication): boolean {
+    if (isReservedTopic(localName(topic.name)) || isStateTopic(topic.name)) return true;
+    const { retainedBytesMax, retainedMessagesMax } = quotasOf(this.#dependencies.settings, name);
+    const old = this.#retained.get(topic.name);
+    const used = this.#retained.tenants.get(name);
+    if (old === null && (used?.messages ?? 0) >= retainedMessagesMax) return false;
+    const more = keptBytes - (old?.storedBytes ?? 0);
+    return more <= 0 || (used?.bytes ?? 0) + more <= retainedBytesMax;
+  }
+
+  #drop(reason: DropReason, clientId: string | null, publication: Publication): void {
+    dropMessage(this.#dependencies, reason, clientId, publication);
+  }
+}

@@ -1,0 +1,92 @@
+import { isIntendedDrop } from "../../foundation/base/mod.ts";
+import { HookMessage, type HookRunner } from "../hooks/mod.ts";
+import type { Publication } from "../../storage/store/mod.ts";
+import { clientFields } from "../../foundation/protocol/mod.ts";
+import { DropReason, dropReasonNames, type Statistics } from "./statistics.ts";
+
+/** Where dropped messages are counted and reported. */
+export interface DropReports {
+  readonly statistics: Statistics;
+  readonly hooks: HookRunner;
+}
+
+/**
+ * Counts a dropped message, logs it and calls the `dropped` hooks. Every message that the broker drops passes through
+ * this function or {@link dropQueued}.
+ * @param clientId the subscriber; null if the message was dropped before routing
+ */
+export function dropMessage(
+  { statistics, hooks }: DropReports,
+  reason: DropReason,
+  clientId: string | null,
+  publication: Publication,
+): void {
+  statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + 1;
+  // The queue of a flow has no tenant, but its messages do.
+  const tenant = statistics.tenants.of(clientId ?? "") ?? statistics.tenants.of(publication.topic.name);
+  if (tenant !== null) tenant.messagesDropped++;
+  if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost++;
+  if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
+  const { logger, dropped } = hooks;
+  if (logger.debugEnabled !== false) {
+    logger.debug("message dropped", { reason: dropReasonNames[reason], clientId, topic: publication.topic.name });
+  }
+  if (dropped === null) return;
+  const message = new HookMessage(publication, null);
+  const client = clientId === null ? { clientId } : clientFields(clientId);
+  hooks.observe(dropped, { ...client, reason: dropReasonNames[reason] as string, count: 1, message }, message);
+}
+
+/** Reports the queued messages of a session that has ended as dropped. */
+export function dropQueued({ statistics, hooks }: DropReports, clientId: string, count: number): void {
+  if (count === 0) return;
+  const { logger } = hooks;
+  const reason = dropReasonNames[DropReason.sessionEnded] as string;
+  if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, clientId, count });
+  countUnread({ statistics, hooks }, DropReason.sessionEnded, clientId, count);
+}
+
+/** Reports a client's own messages as dropped. By default, they were throttled when the connection ended. */
+export function dropUnhandled(
+  { statistics, hooks }: DropReports,
+  publisherId: string,
+  count: number,
+  cause: DropReason = DropReason.rateLimited,
+): void {
+  if (count === 0) return;
+  const { logger, dropped } = hooks;
+  const reason = dropReasonNames[cause] as string;
+  if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, publisherId, count });
+  countDropped(statistics, cause, publisherId, count);
+  if (dropped !== null) hooks.observe(dropped, { clientId: null, reason, count, message: null }, null);
+}
+
+/** Reports queued messages that are missing or corrupt in the store as dropped. */
+export function dropDamaged({ statistics, hooks }: DropReports, clientId: string, count: number): void {
+  if (count === 0) return;
+  hooks.logger.error("queued messages are missing or corrupt in the store; dropping them", {
+    clientId,
+    count,
+  });
+  countUnread({ statistics, hooks }, DropReason.damaged, clientId, count);
+}
+
+/** Reports dropped messages that are not loaded in memory. */
+export function countUnread(
+  { statistics, hooks }: DropReports,
+  reason: DropReason,
+  clientId: string,
+  count: number,
+): void {
+  countDropped(statistics, reason, clientId, count);
+  const { dropped } = hooks;
+  const name = dropReasonNames[reason] as string;
+  if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
+}
+
+function countDropped(statistics: Statistics, reason: DropReason, clientId: string, count: number): void {
+  statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + count;
+  const tenant = statistics.tenants.of(clientId);
+  if (tenant !== null) tenant.messagesDropped += count;
+  if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost += count;
+}

@@ -1,0 +1,520 @@
+import type { Qos } from "../../foundation/protocol/mod.ts";
+import type { DeliveryOptions, Subscription } from "../router/mod.ts";
+import type {
+  EventLog,
+  Journal,
+  KeptMessage,
+  Publication,
+  StoredMessage,
+  StoredPage,
+  WriteAdmission,
+  WriteKind,
+} from "../../storage/store/mod.ts";
+import type { AwaitedAcks } from "./ack-tracker.ts";
+import type { BacklogEntry } from "./backlog.ts";
+import { type Outbox, OutState } from "./outbox.ts";
+import type { StoredPart } from "./session-state.ts";
+import type { Reader, ReadAhead } from "./read-ahead.ts";
+
+/** Maximum number of messages per read from the store. */
+const pageMessages = 256;
+
+/** Sequence numbers per reservation. At 50,000 messages per second, the first half lasts ten seconds. */
+const reservedSequences = 0x10_0000;
+
+/** Replacements within about this many bytes of the queue's head are kept in memory during a read. */
+const substitutedBytesMax = 256 * 1024;
+
+/** A message on its way to the outbox. It has a handle if it may be uncommitted. */
+export type LoadedMessage = StoredMessage & { readonly handle?: number };
+
+/** What became of a message since it was read. An `outdated` message must be read again. */
+type Change = LoadedMessage | "removed" | "outdated";
+
+/** An entry of a stored queue without its message. */
+export type RecordedEntry = Pick<StoredMessage, "sequence" | "storedBytes" | "shared" | "body">;
+
+/** Receives messages read from the store. */
+export interface MessageConsumer {
+  /** @param messages empty if the queued messages are not committed yet; null if the read must be retried */
+  take(messages: readonly StoredMessage[] | null): void;
+  failed(error: unknown): void;
+}
+
+/**
+ * The stored part of a session: its number in the store, and the tail of its queue, for which only totals are kept in
+ * memory.
+ *
+ *     sequence    |  in the outbox  |  in the store only  |
+ *                                   ^ loadedTo            ^ lastSequence
+ */
+export class DurableQueue {
+  /** The session's number in the store. */
+  readonly session: number;
+  /** Sequence of the last message that was queued or sent. */
+  lastSequence = 0;
+  /** Sequence of the last message that is or was in the outbox. */
+  loadedTo = 0;
+  /** Sequence of the last message that was sent. */
+  sentTo = 0;
+  /** Highest sequence number reserved in advance; 0 if none. See {@link reserve}. */
+  reservedTo = 0;
+  /** After a crash: the number of messages at the head of the queue that may have been sent. */
+  unsureCount = 0;
+  /** After a crash: messages up to this sequence number may have been sent, so they get the DUP flag. */
+  unsureTo = 0;
+  /** Number of messages that are only in the store. */
+  messages = 0;
+  /** Total bytes of the messages that are only in the store. */
+  bytes = 0;
+  /** The part of {@link messages} and {@link bytes} that has been sent, as far as is known; null if there is none. */
+  sent: { messages: number; bytes: number } | null = null;
+  /** Handle of the event that created the session on this shard; 0 if the session was already stored. */
+  begunAt = 0;
+  /** The recorded Session Expiry Interval. */
+  expirySeconds: number;
+  /** True while a will is recorded. */
+  hasWill = false;
+  /** Incremented whenever the client disconnects or the session leaves this shard. */
+  absences = 0;
+  /** The number of running tasks that read the queue and call {@link handedOver}. Sweeps wait for these tasks. */
+  redeliveries = 0;
+  /** Null unless publishers wait for this session instead of the store. */
+  awaitedAcks: AwaitedAcks | null = null;
+  readonly log: EventLog;
+  readonly #journal: Journal;
+  /** Created by the first read, and released when the client leaves. */
+  #reader: QueueReader | null = null;
+  /** True while deletions from the store-only part of the queue may be uncommitted. */
+  #unsettled = false;
+  /** By sequence, the changes that the current read may miss; null if there are none. */
+  #changes: Map<number, Change> | null = null;
+  /** Incremented when the store-only part changes other than through the session's backlog. */
+  revision = 0;
+
+  constructor(session: number, journal: Journal, log: EventLog, expirySeconds: number) {
+    this.session = session;
+    this.#journal = journal;
+    this.log = log;
+    this.expirySeconds = expirySeconds;
+  }
+
+  /** Takes over a queue from another shard, or takes it back after a cancelled handoff. */
+  static from(part: StoredPart, journal: Journal, log: EventLog): DurableQueue {
+    const queue = new DurableQueue(part.session, journal, log, part.expirySeconds);
+    queue.lastSequence = part.lastSequence;
+    queue.loadedTo = part.loadedTo;
+    queue.sentTo = part.sentTo;
+    queue.unsureCount = part.unsureCount;
+    queue.unsureTo = part.unsureTo;
+    queue.messages = part.messages;
+    queue.bytes = part.bytes;
+    queue.hasWill = part.hasWill;
+    queue.#unsettled = part.isUnsettled === true;
+    return queue;
+  }
+
+  /** Returns the state that another shard needs to take over the queue. */
+  save(): StoredPart {
+    const { session, lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes } = this;
+    const { expirySeconds, hasWill } = this;
+    const sums = { lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes };
+    return { session, ...sums, expirySeconds, hasWill, isUnsettled: this.#unsettled };
+  }
+
+  /** The sequence number after which a restarted process may continue. */
+  get usedTo(): number {
+    return Math.max(this.sentTo, this.reservedTo);
+  }
+
+  /**
+   * Reserves sequence numbers before they are used. A message that is acknowledged before it is written leaves no trace
+   * in the store, so its number could be reused after a crash. Callers that keep sequence numbers externally, for
+   * example as a table key, call this before each message.
+   */
+  reserve(): void {
+    if (this.lastSequence + reservedSequences / 2 < this.reservedTo) return;
+    this.reservedTo = Math.max(this.reservedTo, this.lastSequence) + reservedSequences;
+    this.log.presence(this.session, 0, this.reservedTo, 0);
+    this.log.isUrgent = true;
+  }
+
+  /** See {@link Journal.admit}. */
+  admit(kind: WriteKind): WriteAdmission {
+    return this.#journal.admit(kind);
+  }
+
+  /** True while a read from the store is pending. */
+  get loading(): boolean {
+    return this.#reader?.loading === true;
+  }
+
+  /**
+   * Sets the flags of the next message to record.
+   * @param live true if the message is also sent immediately
+   */
+  describe(qos: Qos, retain: boolean, live: boolean): void {
+    const { entry } = this.log;
+    entry.qos = qos;
+    entry.retain = retain;
+    entry.live = live;
+  }
+
+  /**
+   * Assigns the next sequence number in `outbox.name`, and records the message with the flags from {@link describe} if
+   * its topic is durable. With `storeOnly`, the message is not kept in memory and is always recorded.
+   */
+  record(outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions, storeOnly: boolean): void {
+    const { entry } = this.log;
+    // QoS 2 is always recorded: after a crash, a packet identifier that the client holds must not be reused.
+    entry.awaited = publication.durable || entry.qos === 2;
+    this.pass(outbox);
+    if (entry.awaited || storeOnly) this.#record(outbox, publication, options, null);
+  }
+
+  /** Like {@link record}, for a QoS 1 message that is sent immediately and stays in the outbox as `kept`. */
+  recordSent(outbox: Outbox, publication: Publication, options: DeliveryOptions, kept: KeptMessage): void {
+    this.log.entry.awaited = publication.durable;
+    this.pass(outbox);
+    if (publication.durable) this.#record(outbox, publication, options, kept);
+  }
+
+  /** Assigns the next sequence number without recording the message, which will not be needed again. */
+  pass(outbox: Pick<Outbox, "name">): void {
+    outbox.name.sequence = ++this.lastSequence;
+    outbox.name.handle = 0;
+    outbox.name.body = 0;
+    this.awaitedAcks?.added(this.lastSequence);
+  }
+
+  #record(
+    outbox: Pick<Outbox, "name">,
+    publication: Publication,
+    options: DeliveryOptions,
+    kept: KeptMessage | null,
+  ): void {
+    const { log } = this;
+    const { entry } = log;
+    entry.session = this.session;
+    entry.sequence = outbox.name.sequence;
+    entry.retainAsPublished = options.retainAsPublished;
+    entry.identifiers = options.identifiers;
+    entry.shared = options.group === null ? "" : `$share/${options.group.shareName}/${options.group.filter}`;
+    entry.storedBytes = publication.queuedBytes(options.identifiers);
+    outbox.name.handle = log.queued(publication, kept);
+    outbox.name.body = log.lastBody;
+  }
+
+  /** Records a new or updated subscription. */
+  subscribed(subscription: Subscription, retainHandling: number): void {
+    const { qos, noLocal, retainAsPublished, identifiers, group, node } = subscription;
+    const options = qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4);
+    const filter = group === null ? node.filter : `$share/${group.shareName}/${node.filter}`;
+    this.log.subscribed(this.session, filter, options, identifiers?.[0] ?? 0);
+  }
+
+  /** Counts a message that is queued only in the store. */
+  waits(bytes: number): void {
+    this.messages++;
+    this.bytes += bytes;
+  }
+
+  /** Records that the message at `position` is no longer needed. */
+  finished(outbox: Outbox, position: number): void {
+    // A dropped message is counted. A message of a shared group may move to a member that is not tracked.
+    this.awaitedAcks?.settle(
+      outbox.sequence(position),
+      outbox.subscription(position).group === null ? "confirmed" : "failed",
+    );
+    const handle = outbox.handle(position);
+    if (handle === 0 || this.log.takeBack(handle)) return;
+    this.log.finished(this.session, outbox.sequence(position), outbox.body(position));
+  }
+
+  /** Records the PUBREC for the message at `position`. */
+  acknowledged(outbox: Outbox, position: number): void {
+    if (outbox.handle(position) === 0) return;
+    this.log.acknowledged(this.session, outbox.sequence(position), outbox.body(position));
+  }
+
+  isSafe(handle: number): boolean {
+    return this.#journal.isSafe(handle);
+  }
+
+  /** Evicts stored messages from the end of the outbox until `kept` remain. */
+  evict(outbox: Outbox, kept: number): void {
+    this.stopReading();
+    this.revision++;
+    const { sentBytes } = outbox;
+    const sentMessages = sentCountOf(outbox);
+    const { count, bytes } = outbox.evict(kept);
+    this.#countSent(sentMessages - sentCountOf(outbox), sentBytes - outbox.sentBytes);
+    if (count === 0) return;
+    this.messages += count;
+    this.bytes += bytes;
+    this.loadedTo = outbox.lastSequence;
+    this.#unsettled = true;
+  }
+
+  #countSent(moreMessages: number, moreBytes: number): void {
+    const messages = (this.sent?.messages ?? 0) + moreMessages;
+    this.sent = messages > 0 ? { messages, bytes: Math.max(0, (this.sent?.bytes ?? 0) + moreBytes) } : null;
+  }
+
+  /** Passes the next messages to the consumer, immediately or after reading them. */
+  load(readAhead: ReadAhead, consumer: MessageConsumer): void {
+    (this.#reader ??= new QueueReader(this, this.#journal)).load(readAhead, consumer);
+  }
+
+  /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
+  readPage(bytesMax: number): Promise<StoredPage> {
+    this.#changes = null;
+    // Estimate how many messages fit from their average size.
+    const messagesMax = Math.min(pageMessages, Math.ceil((bytesMax * this.messages) / Math.max(1, this.bytes)));
+    const request = { session: this.session, after: this.loadedTo, messagesMax, bytesMax };
+    if (!this.#unsettled) return this.#journal.readPage(request);
+    this.#unsettled = false;
+    return this.#journal.settled().then(() => this.#journal.readPage(request));
+  }
+
+  /** Reads the stored entries after a sequence number, without their messages. */
+  async readAfter(sequence: number): Promise<RecordedEntry[]> {
+    const found: RecordedEntry[] = [];
+    for (;;) {
+      const after = found.at(-1)?.sequence ?? sequence;
+      const request = { session: this.session, after, messagesMax: pageMessages, bytesMax: 1024 * 1024 };
+      const messages = await this.#journal.readQueue(request);
+      if (messages.length === 0) return found;
+      for (const each of messages) {
+        found.push({ sequence: each.sequence, storedBytes: each.storedBytes, shared: each.shared, body: each.body });
+      }
+    }
+  }
+
+  /** Reads a page of stored messages after a sequence number, once everything recorded so far is committed. */
+  async readMessages(
+    after: number,
+    messagesMax: number = 4 * pageMessages,
+    bytesMax: number = 1024 * 1024,
+  ): Promise<readonly StoredMessage[]> {
+    await this.#journal.settled();
+    return this.#journal.readQueue({ session: this.session, after, messagesMax, bytesMax });
+  }
+
+  /** Returns true if the number of messages in memory, including those in flight, is low enough to read more. */
+  wantsMore(held: number): boolean {
+    return this.messages > 0 && !this.loading && held <= (this.#reader?.lastBatchSize ?? 0) / 2;
+  }
+
+  /** Stops reading, because the client has disconnected or the queue is empty. */
+  stopReading(): void {
+    this.#reader?.stop();
+  }
+
+  /** Marks the client or session as gone. Returns the new {@link absences} count, used to cancel stale work. */
+  leave(): number {
+    this.stopReading();
+    // A client that returns during a read has to wait for the end of that read.
+    if (!this.loading) this.#reader = null;
+    this.#changes = null;
+    return ++this.absences;
+  }
+
+  /** Deletes a store-only message that was redelivered to another session or is a duplicate. */
+  handedOver(message: RecordedEntry): void {
+    if (message.sequence <= Math.max(this.sentTo, this.unsureTo)) this.#countSent(-1, -message.storedBytes);
+    this.revision++;
+    this.messages--;
+    this.bytes -= message.storedBytes;
+    this.#unsettled = true;
+    this.stopReading();
+    this.log.finished(this.session, message.sequence, message.body);
+  }
+
+  /** Deletes an unsent message. A read in progress continues, or frequent changes would keep it from completing. */
+  remove({ sequence, handle, body, storedBytes }: BacklogEntry): void {
+    this.#erase(sequence, handle, body);
+    if (sequence <= this.loadedTo) return;
+    this.messages--;
+    this.bytes -= storedBytes;
+    this.#unsettled = true;
+    if (this.messages === 0) this.stopReading();
+    else if (this.#reader?.isAhead === true) this.#noteChange(sequence, "removed");
+  }
+
+  /** Like {@link record}, but under the sequence number of an unsent message, which the same commit deletes. */
+  rewrite(old: BacklogEntry, outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
+    const { sequence } = old;
+    const { entry } = this.log;
+    const { name } = outbox;
+    const isStoreOnly = sequence > this.loadedTo;
+    this.#erase(sequence, old.handle, old.body);
+    name.sequence = sequence;
+    name.handle = 0;
+    name.body = 0;
+    entry.awaited = publication.durable || entry.qos === 2;
+    if (entry.awaited || isStoreOnly) this.#record(outbox, publication, options, null);
+    if (!isStoreOnly) return;
+    this.bytes += entry.storedBytes - old.storedBytes;
+    this.#unsettled = true;
+    if (this.#reader?.isAhead !== true) return;
+    const { qos, retain, retainAsPublished, identifiers, shared, storedBytes } = entry;
+    const fields = { ...name, qos, retain, retainAsPublished, identifiers, shared, storedBytes, isLost: false };
+    // The next message is always kept, so each read makes progress however often the messages change.
+    const isKept = (sequence - this.loadedTo - 1) * entry.storedBytes <= substitutedBytesMax;
+    this.#noteChange(sequence, isKept ? { ...fields, publication: publication.keep() } : "outdated");
+  }
+
+  #erase(sequence: number, handle: number, body: number): void {
+    if (handle !== 0 && !this.log.takeBack(handle)) this.log.finished(this.session, sequence, body);
+  }
+
+  #noteChange(sequence: number, change: Change): void {
+    const changes = (this.#changes ??= new Map<number, Change>()).set(sequence, change);
+    // A client that hangs keeps its page for as long as it is connected.
+    if (this.loading || changes.size <= 4 * pageMessages) return;
+    this.stopReading();
+    this.#changes = null;
+  }
+
+  /** Returns the current form of the next message that was read. */
+  current(message: StoredMessage): Change {
+    const { sequence } = message;
+    const change = this.#changes?.get(sequence) ?? message;
+    if (change === "removed") this.loadedTo = sequence;
+    if (change === "outdated") this.loadedTo = sequence - 1;
+    this.#changes?.delete(sequence);
+    return change;
+  }
+
+  /** Accounts for a message moved to the outbox. Returns true if it may have been sent before and must be resent. */
+  taken(message: StoredMessage): boolean {
+    // The messages that have been sent come first.
+    if (this.sent !== null) this.#countSent(-1, -message.storedBytes);
+    // A corrupt message may not have been counted.
+    this.messages = Math.max(0, this.messages - 1);
+    this.bytes -= message.storedBytes;
+    this.loadedTo = message.sequence;
+    if (this.messages === 0) {
+      // The size of a corrupt message is unknown.
+      this.bytes = 0;
+      this.stopReading();
+    }
+    // Messages queued after the crash have never been sent.
+    if (message.sequence > this.unsureTo) this.unsureCount = 0;
+    if (this.unsureCount > 0) {
+      this.unsureCount--;
+      this.sentTo = Math.max(this.sentTo, message.sequence);
+    }
+    return message.publication === null || message.sequence <= this.sentTo;
+  }
+}
+
+function sentCountOf(outbox: Outbox): number {
+  let count = 0;
+  outbox.forEach((position) => {
+    if (outbox.state(position) !== OutState.queued) count++;
+  });
+  return count;
+}
+
+/** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */
+class QueueReader implements Reader {
+  readonly #queue: DurableQueue;
+  readonly #journal: Journal;
+  loading = false;
+  /** True while waiting for a read-ahead slot. */
+  #waiting = false;
+  /** The read-ahead scheduler; set while reading or holding a page. */
+  #readAhead: ReadAhead | null = null;
+  #consumer: MessageConsumer | null = null;
+  #pageBytes = 0;
+  /** Messages read from the store but not yet moved to the outbox. */
+  #page: StoredPage | null = null;
+  /** Size of the last batch moved to the outbox. */
+  lastBatchSize = 0;
+  /** Incremented to invalidate a read in progress. */
+  #generation = 0;
+
+  constructor(queue: DurableQueue, journal: Journal) {
+    this.#queue = queue;
+    this.#journal = journal;
+  }
+
+  /** True while messages are being read, or have been read and not yet consumed. */
+  get isAhead(): boolean {
+    return this.loading || this.#page !== null;
+  }
+
+  load(readAhead: ReadAhead, consumer: MessageConsumer): void {
+    if (this.loading) return;
+    this.#consumer = consumer;
+    if (this.#page !== null) {
+      this.#deliverPage(this.#page);
+      return;
+    }
+    this.loading = true;
+    this.#readAhead = readAhead;
+    this.#waiting = !readAhead.enter(this);
+    if (!this.#waiting) this.onTurn();
+  }
+
+  onTurn(): void {
+    this.#waiting = false;
+    const generation = this.#generation;
+    const { committed } = this.#journal;
+    this.#pageBytes = this.#readAhead?.pageBytes ?? 0;
+    this.#queue.readPage(this.#pageBytes).then(
+      (page) => {
+        this.loading = false;
+        // A commit may have finished during the read. There will be no second notification, so retry.
+        const isStale = page.isEmpty && committed !== this.#journal.committed;
+        if (isStale) this.#releasePage();
+        if (isStale || generation !== this.#generation) this.#consumer?.take(null);
+        else this.#deliverPage(page);
+      },
+      (error: unknown) => {
+        this.loading = false;
+        this.#fail(error);
+      },
+    );
+  }
+
+  #fail(error: unknown): void {
+    const consumer = this.#consumer;
+    this.stop();
+    consumer?.failed(error);
+  }
+
+  #deliverPage(page: StoredPage): void {
+    let messages: readonly StoredMessage[];
+    try {
+      messages = page.take(this.#pageBytes / 8);
+    } catch (error) {
+      this.#fail(error);
+      return;
+    }
+    this.#page = page;
+    this.lastBatchSize = messages.length;
+    this.#consumer?.take(messages);
+    // The consumer ignores the messages if the client has disconnected.
+    const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
+    if (isExhausted && this.#page === page) this.#releasePage();
+  }
+
+  #releasePage(): void {
+    this.#page = null;
+    this.#readAhead?.leave(this);
+    this.#readAhead = null;
+  }
+
+  stop(): void {
+    this.#releasePage();
+    this.lastBatchSize = 0;
+    this.#generation++;
+    // A read in progress still completes and is discarded. A read that is waiting for a slot is cancelled.
+    if (this.#waiting) this.loading = false;
+    this.#waiting = false;
+    if (!this.loading) this.#consumer = null;
+  }
+}

@@ -1,0 +1,101 @@
+// With `when_queue_full: refuse`, shards exchange the subscriptions of their full sessions.
+import type { TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
+import { FilterTrie, type TrieNode } from "../router/mod.ts";
+import type { Session } from "./session.ts";
+
+/** Sessions and subscriptions that are checked again in one tick. */
+const checksPerTick = 2048;
+
+/** A filter, and the number of full sessions on other shards that subscribe to it. */
+interface FullFilter extends TrieNode<FullFilter> {
+  sessions: number;
+}
+
+/** The full queues of network clients on all shards. A whole fleet can be full, so no step visits all of them. */
+export class FullSessions {
+  /** This shard's full sessions by client identifier, in the order of their next check. */
+  readonly #own = new Map<string, Session>();
+  /** The filters that were last reported for each client, joined. */
+  readonly #reported = new Map<string, string>();
+  readonly #changed = new Set<string>();
+  /** By shard, then by client identifier. During a handoff, two shards report the same client. */
+  readonly #remote = new Map<number, Map<string, readonly FullFilter[]>>();
+  readonly #filters = new FilterTrie<FullFilter>(
+    (filter, hash) => ({ filter, hash, next: null, sessions: 0 }),
+    ({ sessions }) => sessions === 0,
+  );
+  readonly #matches: FullFilter[] = [];
+
+  /** Records the state of a session on this shard. */
+  note(session: Session, state: "full" | "open"): void {
+    const { clientId } = session;
+    if ((this.#own.get(clientId) === session) === (state === "full")) return;
+    if (state === "full") this.#own.set(clientId, session);
+    else this.#own.delete(clientId);
+    if (state === "full" || this.#reported.has(clientId)) this.#changed.add(clientId);
+    else this.#changed.delete(clientId);
+  }
+
+  /** Checks some full sessions again: subscriptions and shared limits change without a change of the queue. */
+  onTick(): void {
+    let checks = Math.min(checksPerTick, this.#own.size);
+    for (const [clientId, session] of this.#own) {
+      if (checks <= 0) return;
+      checks -= Math.ceil((1 + session.subscriptions.size) / 8);
+      this.#own.delete(clientId);
+      this.#own.set(clientId, session);
+      this.#changed.add(clientId);
+      session.accountQueuedBytes();
+    }
+  }
+
+  /** Makes the next report complete, for a shard that has joined. */
+  reportAll(): void {
+    for (const clientId of this.#own.keys()) {
+      // No filter contains a null character, so this differs from every report.
+      this.#reported.set(clientId, "\0");
+      this.#changed.add(clientId);
+    }
+  }
+
+  /** Passes on the changes since the last call. A session that has room again has no filters. */
+  report(send: (clientId: string, filters: readonly TopicFilter[]) => void): void {
+    if (this.#changed.size === 0) return;
+    for (const clientId of this.#changed) {
+      const filters = this.#own.get(clientId)?.queuedFilters ?? [];
+      const text = filters.join("\0");
+      if (text !== (this.#reported.get(clientId) ?? "")) send(clientId, filters);
+      if (text === "") this.#reported.delete(clientId);
+      else this.#reported.set(clientId, text);
+    }
+    this.#changed.clear();
+  }
+
+  /** Records another shard's report. */
+  noteRemote(shard: number, clientId: string, filters: readonly TopicFilter[]): void {
+    const sessions = this.#remote.get(shard) ?? new Map<string, readonly FullFilter[]>();
+    const nodes = filters.map((filter) => this.#filters.obtain(filter));
+    for (const node of nodes) node.sessions++;
+    for (const node of sessions.get(clientId) ?? []) {
+      node.sessions--;
+      this.#filters.release(node);
+    }
+    if (nodes.length === 0) sessions.delete(clientId);
+    else sessions.set(clientId, nodes);
+    if (sessions.size === 0) this.#remote.delete(shard);
+    else this.#remote.set(shard, sessions);
+  }
+
+  /** Forgets the sessions of a shard that has left. Their next owner reports them again. */
+  forget(shard: number): void {
+    for (const clientId of this.#remote.get(shard)?.keys() ?? []) this.noteRemote(shard, clientId, []);
+  }
+
+  /** Returns true if a full session on another shard subscribes to the topic. */
+  isFullElsewhere(topic: TopicName): boolean {
+    if (this.#remote.size === 0) return false;
+    this.#matches.length = 0;
+    this.#filters.match(topic, this.#matches);
+    return this.#matches.length > 0;
+  }
+}

@@ -1,0 +1,135 @@
+// One queue of a shared group's backlog. It is a session without a client, so that limits, expiry, quotas, storage,
+// backups and failover treat it like any other queue.
+import { type FilterTarget, localName, type TopicFilter } from "../../../foundation/protocol/mod.ts";
+import { makeSubscription, SharedGroup, type Subscription } from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import { type ClientWriter, SendResult } from "../client-writer.ts";
+import { dropQueued } from "../drop-message.ts";
+import type { Outbox } from "../outbox.ts";
+import type { SessionContext } from "../session-context.ts";
+import { Session } from "../session.ts";
+import { neverExpires, type QueueLimits } from "../settings.ts";
+import { DropReason } from "../statistics.ts";
+
+/**
+ * The kinds of queues, in the order in which members drain them.
+ * * `returned`: messages from a member or from another shard's backlog. They are older than the rest.
+ * * `skipped`: messages that only some members can receive, set aside so that the other members can continue.
+ * * `waiting`: all other messages.
+ */
+export const queueKinds = ["returned", "skipped", "waiting"] as const;
+
+/** One of {@link queueKinds}. */
+export type QueueKind = (typeof queueKinds)[number];
+
+const idPattern = /^\$backlog\/[^/]+\/(returned|skipped|waiting)-\d+-\d+$/;
+
+/** Returns true for the session key of a {@link BacklogQueue}. No network client may use such an identifier. */
+export function isBacklogId(clientId: string): boolean {
+  return clientId.startsWith("$") && idPattern.test(localName(clientId));
+}
+
+/** A first-in, first-out queue of messages that no member has been given. */
+export class BacklogQueue extends Session {
+  readonly kind: QueueKind;
+  /** Shards whose connected members cannot receive these messages. */
+  excluded: readonly number[] = [];
+  /** For a `skipped` queue, identifies the members that can receive its messages; empty if they are unknown. */
+  audience = "";
+  /** Names the group in the store. The router does not know this subscription. */
+  subscription: Subscription | null = null;
+  readonly #context: SessionContext;
+
+  constructor(clientId: string, context: SessionContext) {
+    super(clientId, context);
+    this.#context = context;
+    this.kind = idPattern.exec(localName(clientId))?.[1] as QueueKind;
+    this.expirySeconds = neverExpires;
+  }
+
+  /** Sets the queue's group. Call before any other method. */
+  belongTo({ filter, shareName }: FilterTarget): Subscription {
+    this.subscription = makeSubscription(this, { filter, hash: 0 }, new SharedGroup(shareName ?? "", filter));
+    this.subscription.qos = 1;
+    return this.subscription;
+  }
+
+  override get queuedFilters(): TopicFilter[] {
+    return this.subscription === null || this.kind === "returned" ? [] : [this.subscription.node.filter];
+  }
+
+  /** Limits never shrink, because a member that leaves must not cause queued messages to be dropped. */
+  raiseLimits(limits: QueueLimits): void {
+    const higher = (limit: keyof QueueLimits): number => Math.max(limits[limit], this.queueLimits[limit]);
+    this.queueLimits = {
+      queuedMessagesMax: higher("queuedMessagesMax"),
+      storedMessagesMax: higher("storedMessagesMax"),
+      queuedBytesMax: higher("queuedBytesMax"),
+    };
+  }
+
+  /** Keeps the first messages in memory from now on. @param onLoaded called after each read from the store */
+  activate(onLoaded: () => void): void {
+    this.writer ??= closedWindow(onLoaded);
+  }
+
+  /** Frees the memory of stored messages while no member is connected. */
+  deactivate(): void {
+    if (this.writer === null) return;
+    this.writer = null;
+    this.evict();
+    this.durable?.leave();
+    this.accountQueuedBytes();
+  }
+
+  /** Appends a message, subject to the limits. */
+  push(publication: Publication): void {
+    if (publication.qos === 0 && this.durable !== null && this.durable.admit("add") !== "admitted")
+      this.drop(DropReason.storeRefused, publication);
+    else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);
+  }
+
+  /** Appends a message that has just left another queue, regardless of the limits. */
+  pushAccepted(publication: Publication): void {
+    this.queue.put(publication, this.subscription as Subscription, publication.retain);
+  }
+
+  /** Returns the oldest message; null if the queue is empty, or is being read from the store. */
+  peek(): Publication | null {
+    if (this.durable?.wantsMore(this.outbox?.queued ?? 0) === true) this.pump();
+    const position = this.outbox?.next ?? -1;
+    return position < 0 ? null : (this.outbox as Outbox).publication(position);
+  }
+
+  /** Removes the message that {@link peek} has returned. The caller records the message's next place in this turn. */
+  shift(): void {
+    const outbox = this.outbox as Outbox;
+    this.durable?.log.requireWrite();
+    this.durable?.finished(outbox, outbox.next);
+    this.queue.dequeued(outbox.next);
+    outbox.dropNext();
+    this.accountQueuedBytes();
+  }
+
+  /** Deletes the queue, and counts its messages as dropped. */
+  end(): void {
+    this.durable?.log.ended(this.durable.session);
+    dropQueued(this.#context, this.clientId, this.queued);
+    this.writer = null;
+    this.clear();
+  }
+}
+
+/** Returns a writer that never has room, so that the session loads its messages without sending them. */
+function closedWindow(pumpLater: () => void): ClientWriter {
+  return {
+    sendQuota: 0,
+    congested: true,
+    pumpLater,
+    sendPublish: () => SendResult.outside,
+    sendLater: () => false,
+    holdLive: () => false,
+    sendPubrel: () => {},
+    takenOver: () => {},
+  };
+}

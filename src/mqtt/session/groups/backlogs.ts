@@ -1,0 +1,221 @@
+// The lifecycle of a shard's backlogs: when they begin, are drained and end.
+import type { Loop } from "../../../foundation/base/mod.ts";
+import type { GroupName, Router, SharedChoice } from "../../router/mod.ts";
+import type { Journal } from "../../../storage/store/mod.ts";
+import type { DurabilityLevels } from "../durability-levels.ts";
+import type { RemoteShards } from "../remote-shards.ts";
+import type { SessionContext } from "../session-context.ts";
+import type { Session } from "../session.ts";
+import { BacklogExchange, type BacklogPeers, type BacklogStatus } from "./backlog-exchange.ts";
+import type { BacklogQueue } from "./backlog-queue.ts";
+import { GroupBacklog } from "./group-backlog.ts";
+import { drainBacklog } from "./drain-backlog.ts";
+
+/** Dependencies of {@link Backlogs}. */
+export interface BacklogsDependencies {
+  readonly router: Router;
+  readonly journal: Journal;
+  readonly context: SessionContext;
+  readonly choice: SharedChoice;
+  readonly levels: DurabilityLevels;
+  readonly loop: Loop;
+  /** Returns false until the members on all shards are known. */
+  readonly allShardsReady: () => boolean;
+  /** Returns the group messages of an offline member to the groups that have a connected member. */
+  readonly reclaim: (clientId: string) => void;
+}
+
+/** The interval at which empty queues are deleted, and at which backlogs are drained without an event. */
+const tickMilliseconds = 100;
+
+/** The backlogs of all shared groups on one shard. A group whose members keep up has none. */
+export class Backlogs {
+  /** Null with a single shard. */
+  exchange: BacklogExchange | null = null;
+  readonly #dependencies: BacklogsDependencies;
+  /** By `GroupName.key`. */
+  readonly #all = new Map<string, GroupBacklog>();
+  /** The backlogs to drain in the next step. */
+  readonly #due = new Set<GroupBacklog>();
+  /** The backlogs to visit in the next tick. A backlog that only waits for a member to connect is not visited. */
+  readonly #active = new Set<GroupBacklog>();
+  #isScheduled = false;
+  #isTicking = false;
+  #isStopped = false;
+  #steps = 0;
+
+  constructor(dependencies: BacklogsDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Connects the backlogs to the other shards. */
+  extend(shards: RemoteShards, peers: BacklogPeers): void {
+    this.exchange = new BacklogExchange(shards, peers, this.#dependencies.loop.now);
+  }
+
+  /** Prepares for shutdown: stored messages stay in their queues until the next start. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Iterates over the queues of all backlogs. */
+  *queues(): Generator<BacklogQueue> {
+    for (const backlog of this.#all.values()) yield* backlog.queues;
+  }
+
+  get(group: GroupName): GroupBacklog | null {
+    return this.#all.size === 0 ? null : (this.#all.get(group.key) ?? null);
+  }
+
+  /** Returns the group's backlog, which is created if necessary, and drains it soon. */
+  obtain(group: GroupName): GroupBacklog {
+    let backlog = this.get(group);
+    if (backlog === null) {
+      const { router, journal, context, choice } = this.#dependencies;
+      backlog = new GroupBacklog(group, { router, journal, context, random: choice.random, wake: this.#wake });
+      this.#all.set(group.key, backlog);
+    }
+    this.#wake(backlog);
+    return backlog;
+  }
+
+  /** Returns true if a new message has to queue behind earlier messages, even if a member is ready. */
+  hasPriority(group: GroupName): boolean {
+    const backlog = this.get(group);
+    if (backlog === null) return false;
+    if (backlog.hasPriority || (this.#due.has(backlog) && backlog.size > 0)) return true;
+    return backlog.crossShard !== null && this.exchange?.hasOlder(backlog.crossShard) === true;
+  }
+
+  /** Adopts a queue that was read from the store. */
+  restore(queue: BacklogQueue): void {
+    const group = queue.subscription?.group ?? null;
+    if (group !== null) this.obtain(group).adopt(queue);
+    else queue.end();
+  }
+
+  /** Call when a session may have room again. Returns true if one of its groups has a backlog. */
+  onRoom(session: Session): boolean {
+    return this.#active.size > 0 && session.subscriptions.hasShared && this.#wakeGroupsOf(session);
+  }
+
+  #wakeGroupsOf(session: Session): boolean {
+    const { subscriptions, writer } = session;
+    const isWritable = writer?.congested === false;
+    let hasBacklog = false;
+    // This runs for each acknowledgement, so it iterates over the shorter list.
+    if (this.#active.size <= subscriptions.sharedCount) {
+      for (const backlog of this.#active) {
+        if (subscriptions.get(backlog.name) === null) continue;
+        if (isWritable) this.#wake(backlog);
+        hasBacklog = true;
+      }
+      return hasBacklog;
+    }
+    for (const { group } of subscriptions.shared) {
+      const backlog = group === null ? null : this.get(group);
+      if (backlog === null) continue;
+      if (isWritable) this.#wake(backlog);
+      hasBacklog = true;
+    }
+    return hasBacklog;
+  }
+
+  /** Call after a member has joined, left, connected or disconnected. @param where the shard of that member */
+  membersChanged(group: GroupName, where: "local" | "remote"): void {
+    const backlog = this.get(group);
+    if (backlog === null) {
+      const local = this.#dependencies.router.sharedGroup(group.filter, group.shareName);
+      if (local !== null && local.hasDeparted && local.hasOnline) this.obtain(group);
+      return;
+    }
+    backlog.membersChanged();
+    // The same batch from another shard may announce the next member.
+    if (where === "local") this.#endIfDeserted(backlog);
+    this.#wake(backlog);
+  }
+
+  /** Handles the status of another shard's backlog. */
+  reported(shard: number, name: GroupName, status: BacklogStatus): void {
+    const { crossShard } = this.obtain(name);
+    if (crossShard !== null) this.exchange?.reported(crossShard, shard, status);
+  }
+
+  /** Handles another shard's request for messages. */
+  requested(shard: number, name: GroupName, count: number): void {
+    this.obtain(name).requests.set(shard, count);
+  }
+
+  /** Call when a shard has joined or left the exchange. */
+  peerChanged(shard: number): void {
+    for (const backlog of this.#all.values()) {
+      const { crossShard } = backlog;
+      if (crossShard !== null) crossShard.backlogs = crossShard.backlogs.filter((each) => each.shard !== shard);
+      backlog.requests.delete(shard);
+      backlog.announced.delete(shard);
+      this.#wake(backlog);
+    }
+  }
+
+  readonly #wake = (backlog: GroupBacklog): void => {
+    if (this.#isStopped || this.#due.has(backlog)) return;
+    const { loop } = this.#dependencies;
+    this.#due.add(backlog);
+    this.#active.add(backlog);
+    if (!this.#isScheduled) loop.workLater(this.#step);
+    if (!this.#isTicking) loop.after(tickMilliseconds, this.#tick);
+    this.#isScheduled = true;
+    this.#isTicking = true;
+  };
+
+  readonly #step = (): boolean => {
+    if (this.#isStopped) return true;
+    const due = [...this.#due];
+    // Groups with a common member take turns to be first.
+    const first = this.#steps++;
+    for (let index = 0; index < due.length; index++) this.#drain(due[(first + index) % due.length] as GroupBacklog);
+    this.#isScheduled = this.#due.size > 0;
+    return !this.#isScheduled;
+  };
+
+  #drain(backlog: GroupBacklog): void {
+    const { choice, levels, loop, allShardsReady, reclaim } = this.#dependencies;
+    const { exchange } = this;
+    this.#endIfDeserted(backlog);
+    if (backlog.queues.length > 0) backlog.applyPolicy();
+    if (backlog.hasOnline && allShardsReady()) {
+      for (const { subscriber } of backlog.local?.takeDeparted() ?? []) reclaim(subscriber.clientId);
+    }
+    this.#due.delete(backlog);
+    if (backlog.hasOnline && drainBacklog(backlog, { choice, levels, exchange, now: loop.now })) this.#due.add(backlog);
+    exchange?.report(backlog);
+  }
+
+  /** MQTT 5.0 section 4.8.2: undelivered messages are deleted when no session is subscribed any more. */
+  #endIfDeserted(backlog: GroupBacklog): void {
+    if (!backlog.hasMembers && !this.#isStopped && this.#dependencies.allShardsReady()) backlog.end();
+  }
+
+  readonly #tick = (): void => {
+    if (this.#isStopped) return;
+    const { loop, allShardsReady } = this.#dependencies;
+    loop.wake();
+    for (const backlog of this.#active) {
+      const { crossShard } = backlog;
+      if (crossShard !== null) this.exchange?.expire(crossShard);
+      this.exchange?.requestForOlderNodes(backlog);
+      this.#drain(backlog);
+      backlog.removeEmpty();
+      if (this.#due.delete(backlog)) this.#wake(backlog);
+      else if (allShardsReady()) this.#rest(backlog);
+    }
+    this.#isTicking = this.#active.size > 0;
+    if (this.#isTicking) loop.after(tickMilliseconds, this.#tick);
+  };
+
+  #rest(backlog: GroupBacklog): void {
+    const isUnused = backlog.size + backlog.returning + (backlog.crossShard?.backlogs.length ?? 0) === 0;
+    if (isUnused && this.get(backlog.name) === backlog) this.#all.delete(backlog.name.key);
+    if (isUnused || !backlog.hasOnline) this.#active.delete(backlog);
+  }
+}

@@ -1,0 +1,232 @@
+// The unsent messages of one shared group on one shard.
+import type { Random } from "../../../foundation/base/mod.ts";
+import { qualified, spansTenants, tenantOf } from "../../../foundation/protocol/mod.ts";
+import { type CrossShardGroup, GroupName, type Router, type SharedGroup } from "../../router/mod.ts";
+import type { Journal, Publication } from "../../../storage/store/mod.ts";
+import { DurableQueue } from "../durable-queue.ts";
+import type { SessionContext } from "../session-context.ts";
+import { recordLeave } from "../session-records.ts";
+import { Session } from "../session.ts";
+import { neverExpires, type QueueLimits } from "../settings.ts";
+import { BacklogQueue, type QueueKind, queueKinds } from "./backlog-queue.ts";
+
+/** Dependencies of {@link GroupBacklog}. */
+export interface GroupBacklogDependencies {
+  readonly router: Router;
+  readonly journal: Journal;
+  readonly context: SessionContext;
+  readonly random: Random;
+  /** Drains the backlog soon. */
+  readonly wake: (backlog: GroupBacklog) => void;
+}
+
+/** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
+const queuesMax = 32;
+
+/** A member adds its full limits to this many groups. With more groups, one client could fill the store. */
+const fullGroupsMax = 8;
+
+function contributionOf({ queueLimits, subscriptions }: Session, limit: keyof QueueLimits): number {
+  return Math.ceil(queueLimits[limit] * Math.min(1, fullGroupsMax / subscriptions.sharedCount));
+}
+
+/** Holds a group's messages until a member can send them. Usually it has a single `waiting` queue. */
+export class GroupBacklog {
+  readonly name: GroupName;
+  /** The members on this shard, and on all shards; null if there are none. */
+  local: SharedGroup | null = null;
+  crossShard: CrossShardGroup | null = null;
+  /** In the order in which they are drained. The list is replaced on each change. */
+  queues: readonly BacklogQueue[] = [];
+  /** The number of members whose stored messages are being returned. Newer messages wait for them. */
+  returning = 0;
+  /** The number of messages that each other shard has requested. */
+  readonly requests: Map<number, number> = new Map();
+  /** For each shard that knows of this backlog, whether the backlog had messages for that shard. */
+  readonly announced: Map<number, boolean> = new Map();
+  readonly #dependencies: GroupBacklogDependencies;
+  /** Derived from the members; null after they have changed. */
+  #policy: { readonly limits: QueueLimits; readonly isStored: boolean } | null = null;
+  readonly #wake = (): void => this.#dependencies.wake(this);
+
+  constructor({ filter, shareName }: GroupName, dependencies: GroupBacklogDependencies) {
+    this.name = new GroupName(shareName, filter);
+    this.#dependencies = dependencies;
+    this.membersChanged();
+  }
+
+  get size(): number {
+    let size = 0;
+    for (const queue of this.queues) size += queue.queued;
+    return size;
+  }
+
+  get hasMembers(): boolean {
+    return this.local !== null || this.crossShard !== null;
+  }
+
+  /** True if a member is connected, on any shard. */
+  get hasOnline(): boolean {
+    return this.local?.hasOnline ?? this.crossShard?.hasOnlineOnOtherShards ?? false;
+  }
+
+  /** True if a new message could overtake a message that a ready member is going to get. */
+  get hasPriority(): boolean {
+    for (const { kind, queued, outbox } of this.queues) {
+      if (queued > 0 && (kind !== "skipped" || (outbox?.queued ?? 0) === 0)) return true;
+    }
+    return this.returning > 0;
+  }
+
+  /** Returns true if a queue of this kind has messages. */
+  has(kind: QueueKind): boolean {
+    return this.queues.some((queue) => queue.kind === kind && queue.queued > 0);
+  }
+
+  /** Returns true if `when_queue_full` is `refuse`, and a queue has no room for the message. */
+  refuses(publication: Publication): boolean {
+    this.applyPolicy();
+    return this.queues.some(
+      ({ kind, queue, subscription }) =>
+        kind !== "returned" && subscription !== null && queue.refuses(publication, subscription),
+    );
+  }
+
+  /** Call after a member has joined, left, connected or disconnected, on any shard. */
+  membersChanged(): void {
+    const { router } = this.#dependencies;
+    const { filter, shareName } = this.name;
+    this.local = router.sharedGroup(filter, shareName);
+    this.crossShard = router.remote?.named(filter, shareName) ?? null;
+    this.#policy = null;
+    // A shard that has just got its first member may have ignored the earlier announcement.
+    for (const shard of this.announced.keys()) this.announced.set(shard, false);
+    for (const queue of this.queues) {
+      queue.excluded = [];
+      queue.audience = "";
+      if (this.hasOnline) queue.activate(this.#wake);
+      else queue.deactivate();
+    }
+  }
+
+  /** Adds a queue that is new, or was read from the store. */
+  adopt(queue: BacklogQueue): void {
+    if (this.#policy !== null) queue.raiseLimits(this.#policy.limits);
+    this.queues = [...this.queues, queue].toSorted(
+      (one, other) =>
+        queueKinds.indexOf(one.kind) - queueKinds.indexOf(other.kind) ||
+        (one.durable?.session ?? 0) - (other.durable?.session ?? 0),
+    );
+    if (this.hasOnline) queue.activate(this.#wake);
+  }
+
+  /** Appends a message. Only a `waiting` message is subject to the limits. */
+  add(publication: Publication, kind: "waiting" | "returned"): void {
+    const queue = this.#last(kind) ?? this.#create(kind);
+    if (kind === "returned") queue.pushAccepted(publication);
+    else queue.push(publication);
+    this.#wake();
+  }
+
+  /** Returns the queue to which messages of this kind are appended; null if there is none. */
+  #last(kind: QueueKind): BacklogQueue | null {
+    this.applyPolicy();
+    let last: BacklogQueue | null = null;
+    for (const queue of this.queues) if (queue.kind === kind) last = queue;
+    return last;
+  }
+
+  /**
+   * Returns the `skipped` queue for messages with the same possible receivers.
+   * @param members identifies the connected members on this shard that can receive the messages
+   * @param current the queue that has the message now
+   */
+  skippedFor(members: number, excluded: readonly number[], current?: BacklogQueue): BacklogQueue {
+    this.applyPolicy();
+    const audience = `${members} ${excluded.toSorted((one, other) => one - other).join()}`;
+    // After a change of members, most messages of a queue still belong together, and need not be written again.
+    if (current?.kind === "skipped" && (current.audience === "" || current.audience === audience)) {
+      current.audience = audience;
+      current.excluded = excluded;
+      return current;
+    }
+    let queue = this.queues.findLast((each) => each.audience === audience) ?? null;
+    if (queue === null) {
+      queue = (this.queues.length < queuesMax ? null : this.#last("skipped")) ?? this.#create("skipped");
+      queue.audience = audience;
+      queue.excluded = [...excluded];
+    }
+    return queue;
+  }
+
+  /** Derives the limits from the members, and moves the messages to the store once a member may be persistent. */
+  applyPolicy(): { readonly limits: QueueLimits; readonly isStored: boolean } {
+    if (this.#policy !== null) return this.#policy;
+    const { context, journal } = this.#dependencies;
+    const subscribers = this.local?.members.map(({ subscriber }) => subscriber) ?? [];
+    // Other shards announce only the number of their members.
+    const others = Math.max(this.crossShard?.remoteCount ?? 0, subscribers.length === 0 ? 1 : 0);
+    const sum = (limit: keyof QueueLimits): number =>
+      subscribers.reduce(
+        (total, each) => total + (each instanceof Session ? contributionOf(each, limit) : context.settings[limit]),
+        others > 0 ? others * context.settings[limit] : 0,
+      );
+    const limits = {
+      queuedMessagesMax: sum("queuedMessagesMax"),
+      storedMessagesMax: sum("storedMessagesMax"),
+      queuedBytesMax: sum("queuedBytesMax"),
+    };
+    const isStored = journal.log !== null && (others > 0 || subscribers.some(({ persistent }) => persistent === true));
+    this.#policy = { limits, isStored };
+    for (const queue of this.queues) {
+      queue.raiseLimits(limits);
+      if (isStored && queue.durable === null) this.#store(queue);
+    }
+    return this.#policy;
+  }
+
+  /** Deletes the queues without messages. */
+  removeEmpty(): void {
+    for (const queue of this.queues) if (queue.queued === 0) this.#remove(queue);
+  }
+
+  /** Deletes all queues, and counts their messages as dropped. */
+  end(): void {
+    for (const queue of this.queues) this.#remove(queue);
+  }
+
+  #store(queue: BacklogQueue): void {
+    const stored = this.#create(queue.kind);
+    for (let message = queue.peek(); message !== null; message = queue.peek()) {
+      queue.shift();
+      stored.pushAccepted(message);
+    }
+    this.#remove(queue);
+  }
+
+  #create(kind: QueueKind): BacklogQueue {
+    const { context, journal, random } = this.#dependencies;
+    const { filter, shareName } = this.name;
+    const { limits, isStored } = this.applyPolicy();
+    const log = isStored ? journal.log : null;
+    const number = log?.nextSession() ?? 0;
+    // An import renumbers the sessions, so the number alone is not unique.
+    const name = `$backlog/${shareName}/${kind}-${number}-${random.below(2 ** 32)}`;
+    const queue = new BacklogQueue(qualified(spansTenants(filter) ? null : tenantOf(filter), name), context);
+    const subscription = queue.belongTo(this.name);
+    queue.queueLimits = limits;
+    if (log !== null) {
+      queue.durable = new DurableQueue(number, journal, log, neverExpires);
+      log.session(number, queue.clientId, neverExpires);
+      recordLeave(queue);
+      queue.recordSubscription(subscription, 0);
+    }
+    this.adopt(queue);
+    return queue;
+  }
+
+  #remove(queue: BacklogQueue): void {
+    this.queues = this.queues.filter((each) => each !== queue);
+    queue.end();
+  }
+}

@@ -1,0 +1,227 @@
+// Routes a message to one member of a shared group, or to the group's backlog (MQTT 5.0 section 4.8.2).
+import {
+  type CrossShardGroup,
+  type GroupName,
+  hasAffinity,
+  Readiness,
+  type Route,
+  type Router,
+  type SharedChoice,
+  type SharedGroup,
+} from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import { dropMessage } from "../drop-message.ts";
+import type { GroupProgress } from "../remote-shards.ts";
+import type { SessionContext } from "../session-context.ts";
+import { DropReason } from "../statistics.ts";
+import type { BacklogExchange } from "./backlog-exchange.ts";
+import type { Backlogs } from "./backlogs.ts";
+import { deliverTo, type GroupView, mayBeTakenLater, worstAccepted } from "./members.ts";
+
+/** Dependencies of {@link GroupDelivery}. */
+export interface GroupDeliveryDependencies {
+  readonly router: Router;
+  readonly backlogs: Backlogs;
+  readonly choice: SharedChoice;
+  readonly context: SessionContext;
+  /** Returns false until the members on all shards are known. */
+  readonly allShardsReady: () => boolean;
+}
+
+/** How often a message follows members that have left their shard, before it waits for a request. */
+const detoursMax = 3;
+
+/** The worst readiness that each round over the shards accepts for a QoS 0 message. */
+const worstByRound = [Readiness.ready, Readiness.busy, Readiness.full, Readiness.unable] as const;
+
+const noShards: readonly number[] = [];
+
+/**
+ * The strategy chooses among the connected members of all shards. The chosen shard delivers the message, or adds it to
+ * its backlog. It forwards the message only if none of its members can receive it. One shard has the message at a time.
+ */
+export class GroupDelivery {
+  readonly #dependencies: GroupDeliveryDependencies;
+  readonly #backlogs: Backlogs;
+  readonly #choice: SharedChoice;
+  readonly #worst: Readiness;
+
+  constructor(dependencies: GroupDeliveryDependencies) {
+    this.#dependencies = dependencies;
+    this.#backlogs = dependencies.backlogs;
+    this.#choice = dependencies.choice;
+    this.#worst = worstAccepted(dependencies.choice);
+  }
+
+  /** Routes a message to a group that has no members on other shards. Returns false if no member may receive it. */
+  publishLocal(local: SharedGroup, publication: Publication): boolean {
+    if (!this.#mayWait(local, publication, local.onlineCount))
+      return this.#deliver(local, publication, -1, Readiness.unable);
+    if (this.#accept(local, publication, -1, noShards)) return true;
+    return this.#keep(local, { local, crossShard: local.crossShard }, publication, noShards);
+  }
+
+  /** Like {@link publishLocal}, for a group with members on other shards. */
+  publish(group: CrossShardGroup, publication: Publication): boolean {
+    return this.#route(group, publication, { kind: "online", position: -1, tried: [], rounds: 0, isNew: true });
+  }
+
+  /** Returns true if the publisher must be refused, because the backlog of one of the route's groups is full. */
+  refuses({ shared, remote }: Route, publication: Publication): boolean {
+    return this.#anyRefuses(shared, publication) || (remote !== null && this.#anyRefuses(remote.groups, publication));
+  }
+
+  /** Returns true if messages of the group wait on this shard. */
+  hasBacklog(group: GroupName): boolean {
+    return (this.#backlogs.get(group)?.size ?? 0) > 0;
+  }
+
+  #anyRefuses(groups: readonly GroupName[], publication: Publication): boolean {
+    for (const group of groups) if (this.#backlogs.get(group)?.refuses(publication) === true) return true;
+    return false;
+  }
+
+  /** Routes a message from another shard. Drops the message if no member may receive it. */
+  take(group: CrossShardGroup, publication: Publication, progress: GroupProgress): void {
+    if (progress.kind === "moved") return this.#takeMoved(group, publication, progress);
+    if (this.#tryHere(group, publication, progress) || this.#route(group, publication, progress)) return;
+    if (publication.qos > 0 && group.local === null && group.hasOnlineOnOtherShards) {
+      // The other shards have passed the message on for a member that has left meanwhile.
+      this.#backlogs.obtain(group).add(publication, "returned");
+    } else {
+      this.#drop(group.local?.hasOnline === true ? DropReason.denied : DropReason.sessionEnded, null, publication);
+    }
+  }
+
+  /** Takes back a message that a member has not acknowledged. Drops the message if the group has ended. */
+  takeBack(name: GroupName, publication: Publication, clientId: string): void {
+    const { router, context, allShardsReady } = this.#dependencies;
+    // [MQTT-3.3.2-5]
+    if (publication.secondsLeft(context.now()) === 0) return this.#drop(DropReason.expired, clientId, publication);
+    const local = router.sharedGroup(name.filter, name.shareName);
+    const crossShard = router.remote?.named(name.filter, name.shareName) ?? null;
+    if (local === null && crossShard === null && allShardsReady()) {
+      return this.#drop(DropReason.sessionEnded, clientId, publication);
+    }
+    if (!this.#backlogs.hasPriority(name)) {
+      const progress: GroupProgress = { kind: "online", position: -1, tried: [], rounds: 0 };
+      const isTaken =
+        crossShard?.hasOnlineOnOtherShards === true
+          ? this.#route(crossShard, publication, progress)
+          : local !== null && this.#deliver(local, publication, -1, this.#worst);
+      if (isTaken) return;
+    }
+    this.#backlogs.obtain(name).add(publication, "returned");
+  }
+
+  #takeMoved(group: CrossShardGroup, publication: Publication, { from = -1, position, tried }: GroupProgress): void {
+    const { local } = group;
+    const backlog = this.#backlogs.obtain(group);
+    this.#exchange.arrived(group, from);
+    const isFirst = !backlog.has("returned") && !backlog.has("skipped");
+    if (local !== null && isFirst && this.#deliver(local, publication, position, this.#worst)) return;
+    if (tried.length === 0) backlog.add(publication, "returned");
+    else backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
+  }
+
+  get #exchange(): BacklogExchange {
+    return this.#backlogs.exchange as BacklogExchange;
+  }
+
+  /** A QoS 0 message waits only with `queue_qos0_messages`: for offline members, or behind other messages. */
+  #mayWait(group: GroupName, { qos }: Publication, onlineCount: number): boolean {
+    return qos > 0 || (this.#choice.queuesQos0 === true && (onlineCount === 0 || this.#backlogs.hasPriority(group)));
+  }
+
+  #route(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {
+    const { shards } = this.#exchange;
+    for (;;) {
+      const chosen = group.choose(this.#choice, publication, progress.tried);
+      if (chosen === null) {
+        if (this.#mayWait(group, publication, group.onlineCount))
+          return this.#routeOffline(group, publication, progress);
+        if (++progress.rounds >= worstByRound.length) return false;
+        progress.tried.length = 0;
+        continue;
+      }
+      progress.kind = "online";
+      progress.position = chosen.position;
+      if (chosen.shard !== shards.shard) {
+        shards.handOn(publication, chosen.shard, group, progress);
+        return true;
+      }
+      if (this.#tryHere(group, publication, progress)) return true;
+    }
+  }
+
+  /** Returns false, and notes the attempt in `progress`, if the message has to go to another shard. */
+  #tryHere(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {
+    const { local } = group;
+    const { position, tried } = progress;
+    if (!this.#mayWait(group, publication, group.onlineCount)) {
+      const worst = Math.max(this.#worst, worstByRound[progress.rounds] ?? Readiness.unable) as Readiness;
+      if (local !== null && this.#deliver(local, publication, position, worst)) return true;
+    } else if (local === null || local.onlineCount === 0) {
+      // The sender's knowledge of the members may be stale.
+      const stays = this.#backlogs.hasPriority(group) || ++progress.rounds > detoursMax;
+      return stays && this.#keep(group, { local, crossShard: group }, publication, tried);
+    } else if (this.#accept(local, publication, position, tried)) {
+      return true;
+    }
+    tried.push(this.#exchange.shards.shard);
+    return false;
+  }
+
+  /** While no member is connected, all shards send their messages to the same backlog, which keeps them in order. */
+  #routeOffline(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {
+    const { shards } = this.#exchange;
+    const stays = progress.kind === "offline" || progress.tried.length > 0 || this.#backlogs.get(group)?.hasPriority;
+    const home = stays === true ? shards.shard : group.home;
+    if (home === shards.shard) {
+      return this.#keep(group, { local: group.local, crossShard: group }, publication, progress.tried);
+    }
+    progress.kind = "offline";
+    progress.position = -1;
+    shards.handOn(publication, home, group, progress);
+    return true;
+  }
+
+  /** Delivers or queues the message. Returns false if no connected member on this shard can receive it. */
+  #accept(local: SharedGroup, publication: Publication, position: number, excluded: readonly number[]): boolean {
+    if (!this.#backlogs.hasPriority(local) && this.#deliver(local, publication, position, this.#worst)) return true;
+    const worst = hasAffinity(this.#choice.strategy) ? Readiness.busy : Readiness.full;
+    if (local.find(publication, worst) === null) return false;
+    this.#add(local, publication, excluded);
+    return true;
+  }
+
+  /** Queues a message that no connected member can take. Returns false if no member may receive it. */
+  #keep(name: GroupName, view: GroupView, publication: Publication, excluded: readonly number[]): boolean {
+    // Only a backlog can refuse publishers, so it then takes the overflow of members with affinity.
+    const isOverflow =
+      this.#dependencies.context.settings.whenQueueFull === "refuse" &&
+      (view.local?.find(publication, Readiness.full) ?? null) !== null;
+    if (!isOverflow && !mayBeTakenLater(view, publication, this.#choice, excluded)) {
+      // The member's session drops the message, and counts the reason.
+      return view.local !== null && this.#deliver(view.local, publication, -1, Readiness.unable);
+    }
+    this.#add(name, publication, excluded);
+    return true;
+  }
+
+  #add(name: GroupName, publication: Publication, excluded: readonly number[]): void {
+    const backlog = this.#backlogs.obtain(name);
+    if (excluded.length === 0) backlog.add(publication, "waiting");
+    else backlog.skippedFor(backlog.local?.audienceOf(publication) ?? 0, excluded).push(publication);
+  }
+
+  #deliver(local: SharedGroup, publication: Publication, position: number, worst: Readiness): boolean {
+    const member = local.choose(this.#choice, publication, position, worst);
+    if (member !== null) deliverTo(member, publication);
+    return member !== null;
+  }
+
+  #drop(reason: DropReason, clientId: string | null, publication: Publication): void {
+    dropMessage(this.#dependencies.context, reason, clientId, publication);
+  }
+}

@@ -1,0 +1,186 @@
+// Returns the messages in a member's session to their groups. A session holds its messages in flight, the messages that
+// a strategy with affinity has bound to it, and the queues that earlier releases stored.
+import { parseFilter } from "../../../foundation/protocol/mod.ts";
+import { GroupName, Readiness, type Router, type SharedGroup } from "../../router/mod.ts";
+import type { Journal, Publication } from "../../../storage/store/mod.ts";
+import { dropQueued } from "../drop-message.ts";
+import type { DurableQueue } from "../durable-queue.ts";
+import type { SessionContext } from "../session-context.ts";
+import type { Session } from "../session.ts";
+import type { Backlogs } from "./backlogs.ts";
+import type { GroupDelivery } from "./group-delivery.ts";
+
+/** Dependencies of {@link MemberReturns}. */
+export interface MemberReturnsDependencies {
+  readonly router: Router;
+  readonly journal: Journal;
+  readonly context: SessionContext;
+  readonly backlogs: Backlogs;
+  readonly delivery: GroupDelivery;
+  /** Returns false once the session has ended or left this shard. */
+  readonly isCurrent: (session: Session) => boolean;
+  readonly isStopping: () => boolean;
+  /** Returns false until the members on all shards are known. */
+  readonly allShardsReady: () => boolean;
+}
+
+/** The messages to return. A QoS 2 message that may have been sent always stays [MQTT-4.8.2-4] [MQTT-4.8.2-5]. */
+interface Selection {
+  readonly which: "all" | "unsent";
+  readonly isWanted: (group: GroupName) => boolean;
+  /** Returns false to stop reading the stored messages. */
+  readonly shouldContinue: () => boolean;
+}
+
+/** Has one method for each way in which a member stops taking messages. */
+export class MemberReturns {
+  readonly #dependencies: MemberReturnsDependencies;
+
+  constructor(dependencies: MemberReturnsDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** An offline member keeps its messages until another member is connected, so that it can resume their delivery. */
+  offline(session: Session): void {
+    const { subscriptions, outbox } = session;
+    if (!subscriptions.hasShared && (outbox?.shared ?? 0) === 0) return;
+    const isWanted = (group: GroupName): boolean => subscriptions.get(group)?.group?.hasOnline ?? this.#exists(group);
+    const shouldContinue = (): boolean => this.#dependencies.isCurrent(session) && !session.online;
+    const groups = groupsOf(session).filter(isWanted);
+    this.#return(session, groups, { which: "all", isWanted, shouldContinue });
+  }
+
+  /** A takeover returns the messages of groups that the client has left, because a handoff would lose their group. */
+  takenOver(session: Session): void {
+    if ((session.outbox?.shared ?? 0) === 0) return;
+    const isWanted = (group: GroupName): boolean => session.subscriptions.get(group) === null && this.#exists(group);
+    this.#returnLoaded(session, { ...everything, isWanted });
+  }
+
+  /** [MQTT-3.10.4-3] A connected client completes the messages that it has been sent. */
+  unsubscribed(session: Session, group: GroupName | null): void {
+    if (group === null || !this.#exists(group)) return;
+    this.#return(session, [group], {
+      which: session.online ? "unsent" : "all",
+      isWanted: ({ key }) => key === group.key,
+      shouldContinue: () => this.#dependencies.isCurrent(session) && session.subscriptions.get(group) === null,
+    });
+  }
+
+  /**
+   * Takes a message that a member's queue is about to drop. Returns false if no other member could get the message.
+   * @param cause `unable` if the member's new connection cannot receive the message
+   */
+  undeliverable(session: Session, group: SharedGroup, publication: Publication, cause: "overflow" | "unable"): boolean {
+    const hasOther =
+      cause === "unable"
+        ? group.size + (group.crossShard?.remoteCount ?? 0) > 1
+        : group.crossShard?.hasOnlineOnOtherShards === true || group.find(publication, Readiness.busy) !== null;
+    if (!hasOther) return false;
+    session.durable?.log.requireWrite();
+    // An overflow can go on indefinitely, so it is subject to the backlog's limits.
+    this.#dependencies.backlogs.obtain(group).add(publication, cause === "unable" ? "returned" : "waiting");
+    return true;
+  }
+
+  /** Returns the number of stored messages that have to be read before the session is deleted from the store. */
+  unread({ durable, subscriptions }: Session): number {
+    return durable !== null && (subscriptions.hasShared || durable.redeliveries > 0) ? durable.messages : 0;
+  }
+
+  /** Call after the session has left its groups. If it has {@link unread} messages, this deletes it from the store. */
+  ended(session: Session): void {
+    const { journal, context, isStopping } = this.#dependencies;
+    const { durable, clientId } = session;
+    this.#returnLoaded(session, everything);
+    if (durable === null || this.unread(session) === 0) return;
+    const groups = groupsOf(session);
+    // A group that ends now must not pass its messages on to a new group of the same name.
+    const ended = new Set(groups.filter((group) => !this.#exists(group)).map(({ key }) => key));
+    const isWanted = ({ key }: GroupName): boolean => !ended.has(key);
+    const finish = (): void => {
+      if (isStopping()) return;
+      durable.log.ended(durable.session);
+      dropQueued(context, clientId, durable.messages);
+      journal.commit();
+    };
+    void this.#returnStored(session, durable, groups.filter(isWanted), { ...everything, isWanted }).then(finish);
+  }
+
+  #exists({ filter, shareName }: GroupName): boolean {
+    const { router, allShardsReady } = this.#dependencies;
+    const group = router.sharedGroup(filter, shareName) ?? router.remote?.named(filter, shareName) ?? null;
+    return group !== null || !allShardsReady();
+  }
+
+  #return(session: Session, groups: readonly GroupName[], selection: Selection): void {
+    const { durable } = session;
+    this.#returnLoaded(session, selection);
+    if (durable === null || durable.messages === 0 || groups.length === 0) return;
+    void this.#returnStored(session, durable, groups, selection);
+  }
+
+  #returnLoaded(session: Session, { isWanted, which }: Selection): void {
+    for (const { publication, subscription } of session.takeShared(isWanted, which)) {
+      this.#dependencies.delivery.takeBack(subscription.group as GroupName, publication, session.clientId);
+    }
+  }
+
+  /** @param groups the groups whose newer messages wait meanwhile */
+  async #returnStored(
+    session: Session,
+    durable: DurableQueue,
+    groups: readonly GroupName[],
+    selection: Selection,
+  ): Promise<void> {
+    const { backlogs, context, isStopping } = this.#dependencies;
+    for (const group of groups) backlogs.obtain(group).returning++;
+    durable.redeliveries++;
+    try {
+      await this.#scan(session.clientId, durable, selection);
+    } catch (error) {
+      if (!isStopping()) context.onUnreadable(session, error);
+    }
+    durable.redeliveries--;
+    session.accountQueuedBytes();
+    session.writer?.pumpLater();
+    for (const group of groups) backlogs.obtain(group).returning--;
+  }
+
+  async #scan(clientId: string, durable: DurableQueue, { which, isWanted, shouldContinue }: Selection): Promise<void> {
+    const { delivery, isStopping } = this.#dependencies;
+    const continues = (): boolean => !isStopping() && shouldContinue() && durable.messages > 0;
+    const { lastSequence } = durable;
+    let after = durable.loadedTo;
+    let unsure = durable.unsureCount;
+    while (after < lastSequence && continues()) {
+      const version = versionOf(durable);
+      const messages = await durable.readMessages(Math.max(after, durable.loadedTo));
+      // The page is stale. Deleting a message twice would free a body that another queue still uses.
+      if (versionOf(durable) !== version) continue;
+      if (messages.length === 0 || !continues()) return;
+      for (const message of messages) {
+        const { publication, qos, sequence, shared } = message;
+        after = sequence;
+        const mayBeSent = sequence <= durable.sentTo || (unsure-- > 0 && sequence <= durable.unsureTo);
+        const target = shared === "" ? null : parseFilter(shared);
+        if (publication === null || target === null || (mayBeSent && (qos === 2 || which === "unsent"))) continue;
+        const group = new GroupName(target.shareName ?? "", target.filter);
+        if (!isWanted(group)) continue;
+        durable.handedOver(message);
+        delivery.takeBack(group, publication, clientId);
+      }
+    }
+  }
+}
+
+const everything: Selection = { which: "all", isWanted: () => true, shouldContinue: () => true };
+
+/** Returns a value that changes with the store-only part of a queue, except when a message is appended. */
+function versionOf({ revision, loadedTo, lastSequence, messages }: DurableQueue): string {
+  return `${revision} ${loadedTo} ${lastSequence - messages}`;
+}
+
+function groupsOf({ subscriptions }: Session): GroupName[] {
+  return Array.from(subscriptions.shared, ({ group }) => group as GroupName);
+}

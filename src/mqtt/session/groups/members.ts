@@ -1,0 +1,44 @@
+// Decides whether a member of a shared group can take a message, and whether any member ever can.
+import {
+  type CrossShardGroup,
+  hasAffinity,
+  Readiness,
+  type SharedChoice,
+  type SharedGroup,
+  type Subscription,
+} from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import type { Receiver } from "../receiver.ts";
+
+/** The members of a group on this shard, and on all shards. Each is null if there are none. */
+export interface GroupView {
+  readonly local: SharedGroup | null;
+  readonly crossShard: CrossShardGroup | null;
+}
+
+/** The worst readiness at which a member gets a message. With affinity, a message waits in its member's queue. */
+export function worstAccepted({ strategy }: SharedChoice): Readiness {
+  return hasAffinity(strategy) ? Readiness.busy : Readiness.ready;
+}
+
+/** Gives the message to a member. */
+export function deliverTo(member: Subscription, publication: Publication): void {
+  (member.subscriber as Receiver).deliver(publication, member, publication.retain && member.retainAsPublished);
+}
+
+/**
+ * Returns true if an offline member, or a member on another shard, may take the message later.
+ * @param excluded the shards whose connected members cannot receive the message
+ */
+export function mayBeTakenLater(
+  { local, crossShard }: GroupView,
+  publication: Publication,
+  choice: SharedChoice,
+  excluded: readonly number[],
+): boolean {
+  if (local?.hasOfflineFor(choice, publication) === true) return true;
+  if (crossShard === null) return false;
+  return (
+    crossShard.leaving > 0 || crossShard.places.some(({ shard, offline }) => offline > 0 || !excluded.includes(shard))
+  );
+}

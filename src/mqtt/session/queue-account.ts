@@ -1,0 +1,136 @@
+// Charges a session's queue to the limits that many sessions share: its tenant's quota, and the memory for all queues.
+import { messageMemoryBytes } from "../../storage/store/mod.ts";
+import type { SessionContext } from "./session-context.ts";
+import type { QueueLimits } from "./settings.ts";
+import { quotasOf, type Tenant } from "./tenants.ts";
+import { freeSentBytes } from "./window-sizes.ts";
+
+/** The queues that count towards a shared limit, on some of the shards. */
+export interface QueueCounts {
+  readonly queuedBytes: number;
+  /** Sessions with queued messages. */
+  queues: number;
+  /** The part of {@link queues} whose client is connected. */
+  onlineQueues: number;
+}
+
+/** The fields of a session that its account reads. */
+interface AccountedSession {
+  readonly tenant: Tenant | null;
+  readonly online: boolean;
+  readonly queuedBytes: number;
+  readonly isReady: boolean;
+  readonly queueLimits: QueueLimits;
+}
+
+type QueueState = "empty" | "offline" | "online";
+
+/**
+ * How far sessions within their share may take the total beyond a limit. Acknowledged messages are never evicted from
+ * other queues to make room. Offline sessions cannot use up the headroom of connected clients.
+ */
+const ceilings = { offline: 1.25, online: 1.5 } as const;
+
+/** Beyond a limit, a queue holds at most this multiple of the headroom that it leaves, so that some always remains. */
+const headroomMultiple = 3;
+
+/**
+ * One session's part of the shared totals. When a total is reached, a session may still fill its share: the limit
+ * divided by the number of queues. For a connected client, only the queues of connected clients count.
+ */
+export class QueueAccount {
+  /** This session's current contribution to `Statistics.queuedBytes`. */
+  memoryBytes = 0;
+  /**
+   * The bytes of unacknowledged messages beyond {@link freeSentBytes}. They have their own totals: a large message to
+   * many subscribers must not use up the room for queues.
+   */
+  excessSentBytes = 0;
+  /** This session's current contribution to `Tenant.queuedBytes`. */
+  #tenantBytes = 0;
+  #counted: QueueState = "empty";
+  readonly #session: AccountedSession;
+  readonly #context: SessionContext;
+
+  constructor(session: AccountedSession, context: SessionContext) {
+    this.#session = session;
+    this.#context = context;
+  }
+
+  /** Updates all totals with the session's current queue, of which `memoryBytes` are in memory. */
+  update(memoryBytes: number): void {
+    const { statistics } = this.#context;
+    const { queuedBytes, tenant, online } = this.#session;
+    statistics.queuedBytes += memoryBytes - this.memoryBytes;
+    this.memoryBytes = memoryBytes;
+    const state = queuedBytes === 0 ? "empty" : online ? "online" : "offline";
+    if (state !== this.#counted) {
+      recount(statistics, this.#counted, state);
+      if (tenant !== null) recount(tenant, this.#counted, state);
+      this.#counted = state;
+    }
+    if (tenant === null) return;
+    tenant.queuedBytes += queuedBytes - this.#tenantBytes;
+    this.#tenantBytes = queuedBytes;
+  }
+
+  /** Updates the totals with the bytes of the session's unacknowledged messages. */
+  updateSent(sentBytes: number): void {
+    const change = Math.max(0, sentBytes - freeSentBytes) - this.excessSentBytes;
+    const { tenant } = this.#session;
+    this.excessSentBytes += change;
+    this.#context.totals.excessSentBytes += change;
+    if (tenant !== null) tenant.excessSentBytes += change;
+  }
+
+  /**
+   * Returns true if further messages must wait for acknowledgements. A client chooses its Receive Maximum, so without
+   * this check it could make the broker keep 65,535 messages of any size.
+   */
+  isWindowFull(sentBytes: number): boolean {
+    this.updateSent(sentBytes);
+    const { settings, totals } = this.#context;
+    const { tenant, queueLimits } = this.#session;
+    if (sentBytes >= queueLimits.queuedBytesMax || totals.excessSentBytes >= settings.queuedBytesOfAllMax) return true;
+    return tenant !== null && tenant.excessSentBytes >= quotasOf(settings, tenant.name).queuedBytesMax;
+  }
+
+  /** Returns true if the queue may grow by this many bytes although its tenant has reached the quota. */
+  fitsQuotaShare(moreBytes: number): boolean {
+    const { tenant, online } = this.#session;
+    if (tenant === null) return true;
+    const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
+    // The message waits only for a commit. It is as good as in flight, and messages in flight do not count.
+    if (online && this.#session.isReady) return true;
+    return this.#isWithinShare(tenant, queuedBytesMax, this.#tenantBytes, moreBytes);
+  }
+
+  /** Returns true if one more message stays within the session's share of the memory for all queues. */
+  fitsMemoryShare(moreBytes: number): boolean {
+    const { statistics, settings } = this.#context;
+    const bytesMax = settings.queuedBytesOfAllMax;
+    return this.#isWithinShare(statistics, bytesMax, this.memoryBytes, moreBytes + messageMemoryBytes);
+  }
+
+  #isWithinShare(
+    usage: QueueCounts & { readonly otherShards: QueueCounts },
+    bytesMax: number,
+    heldBytes: number,
+    moreBytes: number,
+  ): boolean {
+    const { online } = this.#session;
+    const { otherShards } = usage;
+    const ceiling = bytesMax * (online ? ceilings.online : ceilings.offline);
+    const headroom = ceiling - (usage.queuedBytes + otherShards.queuedBytes + moreBytes);
+    if (heldBytes + moreBytes > headroomMultiple * headroom) return false;
+    const queues = online
+      ? usage.onlineQueues + otherShards.onlineQueues + Number(this.#counted !== "online")
+      : usage.queues + otherShards.queues + Number(this.#counted === "empty");
+    return (heldBytes + moreBytes) * queues <= bytesMax;
+  }
+}
+
+function recount(counts: QueueCounts, from: QueueState, to: QueueState): void {
+  counts.queues += Number(to !== "empty") - Number(from !== "empty");
+  counts.onlineQueues += Number(to === "online") - Number(from === "online");
+}

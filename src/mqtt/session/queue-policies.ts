@@ -1,0 +1,374 @@
+// Expiry, replacement and overflow of unsent messages, for every kind of backlog. See docs/internals/delivery.md.
+import type { Subscription } from "../router/mod.ts";
+import type { Publication } from "../../storage/store/mod.ts";
+import type { Backlog, BacklogEntry, BacklogMessage, BacklogPage, BacklogRange } from "./backlog.ts";
+import { countUnread } from "./drop-message.ts";
+import { ExpiryIndex } from "./expiry-index.ts";
+import { type Arrival, NewestValues } from "./newest-values.ts";
+import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
+import { hasQueueRoom, type SessionContext } from "./session-context.ts";
+import type { Session } from "./session.ts";
+import { DropReason } from "./statistics.ts";
+import type { Sweepable } from "./sweep-scheduler.ts";
+
+const pageMessages = 256;
+
+/**
+ * A pass over a backlog. It yields the range that it needs, and is resumed with the page: at once if the messages are
+ * in memory, and otherwise after a read of the store.
+ */
+type Sweep = Generator<BacklogRange | "nextTick", void, BacklogPage>;
+
+const noPage: BacklogPage = { messages: [], end: 0 };
+
+/** The growth of a queue by provisional messages, whose sequence numbers follow `after`. */
+interface Excess {
+  readonly after: number;
+  messages: number;
+  bytes: number;
+}
+
+/** The policies of one queue. A queue that needs none of them has no such object. */
+export class QueuePolicies implements Sweepable {
+  deadline: number = Infinity;
+  heapIndex = 0;
+  readonly #session: Session;
+  readonly #backlog: Backlog;
+  readonly #context: SessionContext;
+  readonly #expiry = new ExpiryIndex();
+  #newest: NewestValues | null = null;
+  /** The messages up to this sequence number were restored or handed off, and are not indexed yet; 0 if all are. */
+  #unindexedTo: number;
+  /** No unsent message has this sequence number or a smaller one. */
+  #goneTo = 0;
+  /** The provisional messages that no sweep has taken on yet. */
+  #excess: Excess | null = null;
+  #sweep: Sweep | null = null;
+  #state: "idle" | "searching" | "trimming" | "closed" = "idle";
+
+  constructor(session: Session, backlog: Backlog, context: SessionContext, unindexedTo: number) {
+    this.#session = session;
+    this.#backlog = backlog;
+    this.#context = context;
+    this.#unindexedTo = unindexedTo;
+  }
+
+  /** The memory of the index of newest values. */
+  get memoryBytes(): number {
+    return this.#newest?.bytes ?? 0;
+  }
+
+  /** Returns the size of the message that a message with this key supersedes, or 0. */
+  replacedBytes(key: string): number {
+    if (this.#unindexedTo > 0) this.sweep();
+    return this.#newest?.supersededBytes(key) ?? 0;
+  }
+
+  /** Adds an admitted message, or replaces the message with its key. Returns false if the store cannot take it. */
+  put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null): boolean {
+    const backlog = this.#backlog;
+    if (this.#session.queued === 0) this.#goneTo = backlog.last;
+    if (key !== null) return this.#putValue(key, { publication, subscription, retain });
+    if (!backlog.add(publication, subscription, retain)) return false;
+    this.#watchExpiry(backlog.last, publication);
+    return true;
+  }
+
+  #putValue(key: string, arrival: Arrival): boolean {
+    const backlog = this.#backlog;
+    const { publication, subscription, retain } = arrival;
+    const old = this.#newest?.get(key) ?? null;
+    if (old !== null && this.#replace(old, key, arrival)) return true;
+    if (!backlog.add(publication, subscription, retain)) return false;
+    if (old !== null) this.#drop(old, DropReason.replaced, null);
+    this.#index(backlog.last, key, arrival);
+    return true;
+  }
+
+  /** The new value takes the place of the old value, so that a topic that changes often still gets its turn. */
+  #replace(old: BacklogEntry, key: string, arrival: Arrival): boolean {
+    const replaced = this.#backlog.peek(old);
+    if (!this.#backlog.replace(old, arrival.publication, arrival.subscription, arrival.retain)) return false;
+    this.#index(old.sequence, key, arrival);
+    this.#report(DropReason.replaced, replaced);
+    return true;
+  }
+
+  #index(sequence: number, key: string, arrival: Arrival): void {
+    const { publication, subscription } = arrival;
+    const entry = this.#backlog.written(sequence, publication.queuedBytes(subscription.identifiers));
+    const newest = (this.#newest ??= new NewestValues());
+    if (this.#unindexedTo > 0) {
+      const isKept = hasQueueRoom(this.#context, entry.storedBytes);
+      newest.set(key, entry, isKept ? { ...arrival, publication: publication.keep() } : null);
+    } else if (newest.get(key) !== null || this.#mayIndex(entry)) newest.set(key, entry, null);
+    this.#watchExpiry(sequence, publication);
+  }
+
+  /** Without memory for its index entry, a message on disk stays in the queue like any other. */
+  #mayIndex(entry: BacklogEntry): boolean {
+    return hasQueueRoom(this.#context, 0) || this.#backlog.peek(entry) !== null;
+  }
+
+  #watchExpiry(sequence: number, publication: Publication): void {
+    if (publication.messageExpiryInterval < 0) return;
+    const expiresAt = expiryTimeOf(publication);
+    this.#expiry.add(sequence, expiresAt, this.#goneTo);
+    if (this.#state === "idle" && expiresAt < this.deadline) this.#context.sweeps.deadlines.set(this, expiresAt);
+  }
+
+  /** Call when the first unsent message is sent or dropped. */
+  dequeued(sequence: number): void {
+    this.#goneTo = Math.max(this.#goneTo, sequence);
+    this.forget(sequence);
+  }
+
+  /** Call when a message turns out to be corrupt or already sent. */
+  forget(sequence: number): void {
+    this.#newest?.delete(sequence);
+  }
+
+  /** Stops replacing a message that waits only for its commit. Each replacement would have to wait again. */
+  pin(sequence: number): void {
+    this.#newest?.pin(sequence);
+  }
+
+  /** Restores the limits after a provisional message, which follows the sequence number `after`. */
+  trim(after: number, moreMessages: number, moreBytes: number): void {
+    const excess = (this.#excess ??= { after, messages: 0, bytes: 0 });
+    excess.messages += moreMessages;
+    excess.bytes += moreBytes;
+    this.sweep();
+  }
+
+  /** Removes expired messages. Returns true if a read of the store may still make room. */
+  reclaim(): boolean {
+    if (this.#needsSearch) this.sweep();
+    return this.#state === "searching" || this.#needsSearch;
+  }
+
+  get #needsSearch(): boolean {
+    return this.#unindexedTo > 0 || this.#expiry.earliest <= this.#context.now();
+  }
+
+  /** Schedules a sweep if some messages are not indexed. */
+  indexSoon(): void {
+    if (this.#unindexedTo > 0 && this.#state === "idle") this.#context.sweeps.deadlines.set(this, this.#context.now());
+  }
+
+  /** Starts a sweep, unless one is running. */
+  sweep(): void {
+    if (this.#state !== "idle") return;
+    this.#sweep = this.#run();
+    this.#serve(this.#sweep.next().value);
+  }
+
+  /** Ends all work, because the session has ended or has left this shard. */
+  close(): void {
+    this.#state = "closed";
+    this.#sweep?.return();
+    this.#sweep = null;
+    this.#context.sweeps.deadlines.set(this, Infinity);
+  }
+
+  /** Serves the requests of the sweep until the sweep ends or has to wait. */
+  #serve(first: BacklogRange | "nextTick" | void): void {
+    const { sweeps, onUnreadable } = this.#context;
+    for (let request = first; request !== undefined && this.#isSweeping;) {
+      if (request === "nextTick") return sweeps.postpone(() => this.#serve(this.#resume(noPage)));
+      const range = request;
+      const result = this.#backlog.read(range);
+      if (typeof result !== "function") {
+        request = this.#resume(result);
+        continue;
+      }
+      const take = (page: BacklogPage | null): void =>
+        page === null ? sweeps.postpone(() => this.#serve(range)) : this.#serve(this.#resume(page));
+      return sweeps.read(async () => {
+        try {
+          if (this.#isSweeping) await result(take);
+        } catch (error) {
+          if (!this.#isSweeping) return;
+          // The rest of the range stays queued. Its messages are still checked for expiry when they are sent.
+          take({ messages: [], end: range.last });
+          onUnreadable(this.#session, error);
+        }
+      });
+    }
+  }
+
+  get #isSweeping(): boolean {
+    return this.#sweep !== null && !this.#context.sweeps.isStopped;
+  }
+
+  #resume(page: BacklogPage): BacklogRange | "nextTick" | void {
+    this.#context.sweeps.charge(page.messages.length);
+    return this.#isSweeping ? this.#sweep?.next(page).value : undefined;
+  }
+
+  *#run(): Sweep {
+    const { sweeps, settings } = this.#context;
+    const { tenant } = this.#session;
+    do {
+      // Only the messages that arrived before the search may be judged after it.
+      const excess = this.#takeExcess();
+      const { last } = this.#backlog;
+      this.#state = "searching";
+      const search = sweeps.beginSearch(tenant);
+      try {
+        if (this.#needsSearch) yield* this.#search(last);
+      } finally {
+        sweeps.endSearch(tenant, search);
+      }
+      this.#state = "trimming";
+      if (excess === null) continue;
+      while (this.#exceeded() === "quota" && sweeps.isSearching(tenant, search)) yield "nextTick";
+      yield* settings.whenQueueFull === "drop_oldest" ? this.#dropOldest(excess, last) : this.#dropNewest(excess, last);
+    } while (this.#excess !== null);
+    this.#state = "idle";
+    this.#sweep = null;
+    sweeps.deadlines.set(this, this.#expiry.earliest);
+  }
+
+  #takeExcess(): Excess | null {
+    const excess = this.#excess;
+    this.#excess = null;
+    return excess;
+  }
+
+  /** Removes the expired messages, and indexes the messages that were restored or handed off. */
+  *#search(end: number): Sweep {
+    for (const { after, last } of this.#expiry.takeDue(this.#context.now())) {
+      yield* this.#visit(after, Math.min(last, end), (message) => void this.#expire(message));
+    }
+    if (this.#unindexedTo === 0) return;
+    yield* this.#visit(0, this.#unindexedTo, (message) => {
+      if (!this.#expire(message)) this.#indexInherited(message);
+    });
+    this.#unindexedTo = 0;
+    this.#newest?.mergeInherited((key, old, recent, arrival) => {
+      if (arrival !== null && this.#replace(old, key, arrival)) this.#backlog.remove(recent);
+      else this.#drop(old, DropReason.replaced, null);
+    });
+    this.#changed();
+  }
+
+  *#visit(start: number, last: number, visit: (message: BacklogMessage) => void): Sweep {
+    for (let after = Math.max(start, this.#goneTo); after < last;) {
+      const { messages, end } = yield { after, last, count: pageMessages };
+      for (const message of messages) visit(message);
+      this.#session.queue.account();
+      after = end;
+    }
+  }
+
+  /** [MQTT-3.3.2-5] Returns true if the message has expired and was removed. */
+  #expire(message: BacklogMessage): boolean {
+    const { publication } = message;
+    if (publication === null) return false;
+    const isExpired = expiryTimeOf(publication) <= this.#context.now();
+    if (isExpired) this.#drop(message, DropReason.expired, publication);
+    else this.#watchExpiry(message.sequence, publication);
+    return isExpired;
+  }
+
+  #indexInherited(message: BacklogMessage): void {
+    const { publication, identifiers, isShared } = message;
+    if (publication === null || isShared) return;
+    const key = this.#session.queue.newestKey(publication, { group: null, identifiers });
+    if (key === null) return;
+    const newest = (this.#newest ??= new NewestValues());
+    const older = newest.getInherited(key);
+    if (older !== null) this.#drop(older, DropReason.replaced, null);
+    if (newest.get(key) !== null || this.#mayIndex(message)) newest.setInherited(key, message);
+  }
+
+  /** Returns the limit that the queue exceeds without the provisional messages of the next pass, or null. */
+  #exceeded(): QueueLimit | null {
+    return exceededLimit(this.#session, -(this.#excess?.messages ?? 0), -(this.#excess?.bytes ?? 0));
+  }
+
+  *#dropOldest(excess: Excess, last: number): Sweep {
+    const exceeded = (): QueueLimit | null => {
+      const limit = this.#exceeded();
+      // Other queues may keep a shared limit exceeded, so this queue gives up only as much as it has added.
+      return (limit === "quota" || limit === "memory") && excess.bytes <= 0 ? null : limit;
+    };
+    for (let count = Math.max(1, excess.messages); this.#goneTo < last && exceeded() !== null; count *= 2) {
+      const { messages, end } = yield { after: this.#goneTo, last, count: Math.min(count, 4 * pageMessages) };
+      for (const message of messages) {
+        const limit = exceeded();
+        if (limit === null) return;
+        excess.bytes -= message.storedBytes;
+        this.#goneTo = message.sequence;
+        this.#overflow(message, limit);
+      }
+      this.#goneTo = Math.max(this.#goneTo, end);
+    }
+  }
+
+  /** Drops provisional messages from the end. A backlog reads only forwards, so each step looks for its last page. */
+  *#dropNewest(excess: Excess, end: number): Sweep {
+    for (let last = end, span = pageMessages; last > excess.after && this.#exceeded() !== null;) {
+      const after = Math.max(excess.after, last - span);
+      const page = yield { after, last, count: span };
+      if (page.end < last) {
+        span = Math.ceil((last - after) / 2);
+        continue;
+      }
+      for (const message of page.messages.toReversed()) {
+        const limit = this.#exceeded();
+        if (limit === null) return;
+        this.#overflow(message, limit);
+      }
+      last = after;
+      span = Math.min(pageMessages, 2 * span);
+    }
+  }
+
+  #overflow(message: BacklogMessage, limit: QueueLimit): void {
+    const { group, publication } = message;
+    if (
+      group !== null &&
+      publication !== null &&
+      this.#context.returnToGroup(this.#session, group, publication, "overflow")
+    ) {
+      return this.#remove(message, publication);
+    }
+    const { tenant } = this.#session;
+    if (limit === "quota" && tenant !== null) tenant.quotaRejections++;
+    this.#drop(message, dropReasonOf[limit], message.publication);
+  }
+
+  /** @param read the message, if the caller has read it */
+  #drop(entry: BacklogEntry, reason: DropReason, read: Publication | null): void {
+    const publication = read ?? this.#backlog.peek(entry);
+    this.#remove(entry, publication);
+    this.#report(reason, publication);
+  }
+
+  #remove(entry: BacklogEntry, publication: Publication | null): void {
+    this.#backlog.remove(entry);
+    this.forget(entry.sequence);
+    this.#session.discarded(publication, entry.sequence);
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.#session.queue.account();
+    // Retained messages and streams wait for an empty queue.
+    this.#session.writer?.pumpLater();
+  }
+
+  #report(reason: DropReason, publication: Publication | null): void {
+    const session = this.#session;
+    if (publication !== null) return session.drop(reason, publication);
+    if (reason !== DropReason.replaced) session.lostMessages++;
+    return countUnread(this.#context, reason, session.clientId, 1);
+  }
+}
+
+/** Returns monotonic milliseconds; Infinity if the message never expires. */
+function expiryTimeOf({ messageExpiryInterval, receivedAt }: Publication): number {
+  return messageExpiryInterval < 0 ? Infinity : receivedAt + messageExpiryInterval * 1000;
+}

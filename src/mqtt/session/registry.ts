@@ -1,0 +1,641 @@
+import { assert, type Loop, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
+import type { HookRunner } from "../hooks/mod.ts";
+import type { Router, Subscription } from "../router/mod.ts";
+import { decodeLastConnection, isDeleteOnly, type Journal } from "../../storage/store/mod.ts";
+import { clientFields, localName } from "../../foundation/protocol/mod.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import { dropQueued } from "./drop-message.ts";
+import { AwaitedClients } from "./awaited-clients.ts";
+import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
+import { BacklogQueue, isBacklogId } from "./groups/backlog-queue.ts";
+import { createSharedGroups, type SharedGroups } from "./groups/shared-groups.ts";
+import { isReservedClientId, LocalSession } from "./local-session.ts";
+import type { LocalRequest, OpenRequest } from "./open-request.ts";
+import { ReadAhead } from "./read-ahead.ts";
+import { Session } from "./session.ts";
+import type { SessionContext } from "./session-context.ts";
+import { recordExpiry, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
+import { sessionUser } from "./session-user.ts";
+import { neverExpires, type SessionSettings } from "./settings.ts";
+import type { Statistics } from "./statistics.ts";
+import { restoreSession } from "./move-session.ts";
+import type { SessionState } from "./session-state.ts";
+import { SweepScheduler } from "./sweep-scheduler.ts";
+import { WillPublisher } from "./will-publisher.ts";
+import { type ArmedWill, bytesOf } from "./will.ts";
+
+/** The pause between two searches of a full store for queues whose expiry times are unknown. */
+const expiryPauseMilliseconds = 2000;
+
+/** Dependencies of {@link SessionRegistry}. */
+export interface RegistryDependencies {
+  readonly router: Router;
+  readonly dispatcher: Dispatcher;
+  readonly settings: SessionSettings;
+  readonly statistics: Statistics;
+  readonly hooks: HookRunner;
+  readonly loop: Loop;
+  readonly journal: Journal;
+  /** Called when queued messages cannot be read from the store. */
+  readonly onUnreadable: (session: Session, error: unknown) => void;
+  /** Called before a handoff. Must deliver all pending messages to the session before it returns. */
+  readonly onSurrender: (session: Session) => void;
+  /** Called before this shard responds to another shard's claim, while the client's session is unchanged. */
+  readonly onClaimed?: (clientId: string, session: Session | null) => void;
+  /** Returns false until the subscriptions of all shards are known. */
+  readonly allShardsReady: () => boolean;
+}
+
+/** Milliseconds between checks of whether this node is still partitioned. */
+const partitionPollMilliseconds = 1000;
+
+/** Milliseconds between checks of whether all shards have joined. */
+const startupPollMilliseconds = 100;
+
+/** Sessions that one tick expires or searches, and the delay of each further batch of timers. */
+const sessionsPerTick = 4096;
+const timerBatchMilliseconds = 100;
+
+/** Subscriptions of an ending session that are removed per step. */
+const subscriptionsPerStep = 256;
+
+/**
+ * All sessions by client identifier, and their lifecycle: takeover, expiry and wills.
+ *
+ *     open ----> online ----- leave ----> offline -- open --> online
+ *                  |                       |   |
+ *                  | expiry 0        will due  expiry over, or open with Clean Start
+ *                  v                       |   v
+ *                 end <--------------------|- end        a pending will is published when its session ends
+ *                                          v
+ *                                        publish
+ */
+export class SessionRegistry {
+  readonly #sessions = new StripedMap<Session>(({ clientId }) => clientId);
+  readonly #local = new Map<string, LocalSession>();
+  #stopping = false;
+  readonly #dependencies: RegistryDependencies;
+  readonly #context: SessionContext;
+  readonly awaited: AwaitedClients;
+  readonly wills: WillPublisher;
+  /** Sessions that resume sending after the next commit. */
+  #held = new Set<Session>();
+  /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
+  readonly #ending = new Map<string, number>();
+  readonly groups: SharedGroups;
+  /** When a full store is next searched for expired messages. */
+  #expirySearchAt = 0;
+  /** The queues that the current search has not visited yet. */
+  #expirySearch: Iterator<Session> | null = null;
+  /** Session timers that have fired since the last tick. */
+  #firedTimers = 0;
+
+  constructor(dependencies: RegistryDependencies) {
+    this.#dependencies = dependencies;
+    this.wills = new WillPublisher(dependencies);
+    this.#context = {
+      settings: dependencies.settings,
+      statistics: dependencies.statistics,
+      hooks: dependencies.hooks,
+      now: dependencies.loop.now,
+      readAhead: new ReadAhead({
+        bytesMax: dependencies.settings.readAheadBytesMax,
+        statistics: dependencies.statistics,
+        now: dependencies.loop.now,
+      }),
+      totals: { excessSentBytes: 0 },
+      pumpWhenCommitted: (session) => void this.#held.add(session),
+      onUnreadable: dependencies.onUnreadable,
+      noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
+      onTimer: (session) => this.#paceTimer(session),
+      returnToGroup: (...message) => this.groups.returns.undeliverable(...message),
+      sweeps: new SweepScheduler(dependencies.loop),
+      fullSessions: dependencies.dispatcher.fullQueues.sessions,
+      storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
+    };
+    this.groups = createSharedGroups({
+      ...dependencies,
+      context: this.#context,
+      choice: dependencies.dispatcher.choice,
+      levels: dependencies.dispatcher.levels,
+      sessionOf: (clientId) => this.get(clientId),
+      isStopping: () => this.#stopping,
+    });
+    dependencies.dispatcher.groups = this.groups.delivery;
+    this.awaited = new AwaitedClients({
+      wheel: dependencies.loop.wheel,
+      journal: dependencies.journal,
+      wills: this.wills,
+      context: this.#context,
+    });
+  }
+
+  /** The settings shared by all sessions. */
+  get settings(): SessionSettings {
+    return this.#dependencies.settings;
+  }
+
+  /** True while sweeps of queues wait for the store. */
+  get isSweeping(): boolean {
+    return this.#context.sweeps.isReading;
+  }
+
+  /** Number of sessions of network clients, online or offline. */
+  get size(): number {
+    return this.#sessions.size - this.#local.size;
+  }
+
+  /** Sessions of in-process clients, by client identifier. */
+  get local(): ReadonlyMap<string, LocalSession> {
+    return this.#local;
+  }
+
+  get(clientId: string): Session | null {
+    return this.#sessions.get(clientId) ?? null;
+  }
+
+  /** Returns the user to whom the client's session or stored will on this shard belongs, or null. */
+  userOf(clientId: string): string | null {
+    const session = this.get(clientId) ?? this.awaited.get(clientId);
+    return session === null ? null : sessionUser(session);
+  }
+
+  /** Returns false if the client's new will would exceed the memory limit for all wills. */
+  hasRoomFor(will: ArmedWill, clientId: string): boolean {
+    const { settings, statistics } = this.#dependencies;
+    const others = statistics.willBytes + statistics.otherShards.willBytes - bytesOf(this.get(clientId)?.will ?? null);
+    return others + bytesOf(will) <= settings.queuedBytesOfAllMax;
+  }
+
+  /** Prepares for shutdown: stored messages stay in their queues until the next start. */
+  stop(): void {
+    this.#stopping = true;
+    this.wills.stop();
+    this.#context.sweeps.stop();
+    this.groups.backlogs.stop();
+  }
+
+  /** Iterates over the sessions of network clients. */
+  *clients(): Generator<Session> {
+    for (const session of this.#sessions.values()) if (!(session instanceof LocalSession)) yield session;
+  }
+
+  /** Iterates over the queues for network clients: their sessions, and the backlogs of shared groups. */
+  *queues(): Generator<Session> {
+    yield* this.clients();
+    yield* this.groups.backlogs.queues();
+  }
+
+  /** Returns a page of matching sessions, including in-process sessions; see `StripedMap.after`. */
+  after(clientId: string | null, limit: number, matches: (session: Session) => boolean): StripedPage<Session> {
+    return this.#sessions.after(clientId, limit, matches);
+  }
+
+  /**
+   * Resumes or creates the client's session, and closes any connection that was using it [MQTT-3.1.4-3]. In the result,
+   * `promises` is true if CONNACK must wait for a commit.
+   */
+  open(request: OpenRequest): { session: Session; present: boolean; promises: boolean } {
+    const { clientId, cleanStart } = request;
+    const { hooks } = this.#dependencies;
+    this.awaited.returned(clientId);
+    let session = this.#takeOver(clientId, cleanStart);
+    if (session !== null && !mayResume(session, request)) session = this.#takeOver(clientId, true);
+    this.wills.returned(clientId);
+    const present = session !== null;
+    if (session === null) {
+      session = new Session(clientId, this.#context);
+      this.#add(session);
+    }
+    // [MQTT-3.1.3-9] Reconnecting in time cancels the pending will. The new CONNECT replaces it.
+    session.stopWaiting(this.#dependencies.loop.wheel);
+    session.will = request.will;
+    session.claimedAt = Math.max(session.claimedAt, request.claimedAt ?? 0);
+    session.hasPublished = false;
+    session.expirySeconds = Math.min(request.expirySeconds, this.#dependencies.settings.sessionExpirySecondsMax);
+    session.writer = request.writer;
+    session.lastConnection = "";
+    session.lostMessages = 0;
+    session.permissions = request.permissions;
+    session.queueLimits = request.queueLimits ?? this.#dependencies.settings;
+    const { journal } = this.#dependencies;
+    // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
+    const discards = this.isEnding(clientId) && journal.admit("add") === "admitted";
+    const promises = recordOpen(session, present, journal, request) || discards;
+    if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
+    this.#countClient(session, 1);
+    for (const subscription of session.subscriptions.shared) this.#dependencies.router.refresh(subscription);
+    const point = present ? hooks.sessionResumed : hooks.sessionCreated;
+    if (point !== null) hooks.observe(point, clientFields(clientId));
+    return { session, present, promises };
+  }
+
+  /**
+   * Resumes or creates the session of an in-process client. No hooks run, and the statistics count neither the client
+   * nor the session. Call {@link leaveLocal} to disconnect.
+   */
+  openLocal(request: LocalRequest): LocalSession {
+    const { clientId, writer, queueLimits, refusesWhenFull = false, numberBase } = request;
+    const known = this.#local.get(clientId);
+    const session = known ?? new LocalSession(clientId, this.#context);
+    assert(session.writer === null, "in-process client is already connected");
+    if (known === undefined) this.#add(session);
+    session.expirySeconds = neverExpires;
+    session.writer = writer;
+    session.queueLimits = queueLimits;
+    recordOpen(session, known !== undefined, this.#dependencies.journal);
+    if (known === undefined && session.durable !== null) session.durable.lastSequence = numberBase;
+    session.durable?.reserve();
+    session.rewind();
+    session.refusesWhenFull = refusesWhenFull;
+    session.filtersOut = request.filtersOut;
+    session.noteRoom();
+    return session;
+  }
+
+  /** Disconnects an in-process client. Its messages stay queued. */
+  leaveLocal(session: LocalSession): void {
+    session.writer = null;
+    session.rewind();
+    if (this.#stopping) return;
+    recordLeave(session);
+    session.evict();
+    session.durable?.leave();
+  }
+
+  #add(session: Session): void {
+    // A restored session can replace an older session with the same key.
+    const isNew = session.tenant !== null && this.get(session.clientId) === null;
+    if (isNew) this.#dependencies.statistics.tenants.count(session.tenant, "sessions", 1);
+    this.#sessions.add(session);
+    if (session instanceof LocalSession) this.#local.set(session.clientId, session);
+  }
+
+  #remove(session: Session): void {
+    this.#sessions.delete(session);
+    this.#dependencies.statistics.tenants.count(session.tenant, "sessions", -1);
+  }
+
+  #countClient({ tenant }: Session, change: 1 | -1): void {
+    const { statistics } = this.#dependencies;
+    statistics.clients += change;
+    if (tenant !== null) statistics.tenantClients += change;
+    statistics.tenants.count(tenant, "clients", change);
+  }
+
+  /** Restores a stored session at startup. */
+  restore(clientId: string, session: number, expirySeconds: number): Session {
+    const { log } = this.#dependencies.journal;
+    assert(log !== null, "restoring a session requires a store");
+    const kind = isBacklogId(clientId) ? BacklogQueue : isReservedClientId(clientId) ? LocalSession : Session;
+    const restored = new kind(clientId, this.#context);
+    restored.expirySeconds = expirySeconds;
+    restored.durable = new DurableQueue(session, this.#dependencies.journal, log, expirySeconds);
+    if (restored instanceof BacklogQueue) return restored;
+    const older = this.get(clientId);
+    // A client has two stored sessions if one had ended and the process stopped before redelivering its shared
+    // subscription messages.
+    if (older !== null && expirySeconds === 0) return restored;
+    if (older !== null) older.expirySeconds = 0;
+    this.#add(restored);
+    return restored;
+  }
+
+  /**
+   * Starts the timers of a fully restored session.
+   * @param offlineSince monotonic milliseconds
+   */
+  resume(session: Session, offlineSince: number): void {
+    if (session.queued > 0) session.queueRestored();
+    if (session instanceof BacklogQueue) return this.groups.backlogs.restore(session);
+    // End it immediately, so that no shared group chooses it. A will must wait for the other shards' subscriptions.
+    if (session.expirySeconds === 0 && session.will === null) this.end(session);
+    else this.#startTimers(session, offlineSince);
+  }
+
+  /** Called several times a second. @param now monotonic milliseconds */
+  onTick(now: number): void {
+    this.#firedTimers = 0;
+    this.wills.onStoreChanged();
+    this.#context.readAhead.onTick(now);
+    if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
+    this.#context.sweeps.onTick();
+    for (const session of this.#held) session.queue.checkFollowers();
+  }
+
+  #indexQueues(now: number): void {
+    const rest = (this.#expirySearch ??= this.queues());
+    for (let count = 0; count < sessionsPerTick; count++) {
+      const next = rest.next();
+      if (next.done === true) {
+        this.#expirySearch = null;
+        this.#expirySearchAt = now + expiryPauseMilliseconds;
+        return;
+      }
+      next.value.indexSoon();
+    }
+  }
+
+  /** Resumes the sessions that were waiting for a commit. */
+  committed(): void {
+    this.wills.onStoreChanged();
+    if (this.#ending.size > 0) this.#forgetEnded();
+    if (this.#held.size === 0) return;
+    const held = this.#held;
+    this.#held = new Set();
+    for (const session of held) session.writer?.pumpLater();
+  }
+
+  #forgetEnded(): void {
+    const { journal } = this.#dependencies;
+    for (const [clientId, handle] of this.#ending) if (journal.isSafe(handle)) this.#ending.delete(clientId);
+  }
+
+  /** Detaches the client's session from any previous connection. Returns null if there is no session to resume. */
+  #takeOver(clientId: string, cleanStart: boolean): Session | null {
+    const old = this.get(clientId);
+    if (old !== null && this.#dependencies.loop.wheel.now >= Math.min(old.endsAt, old.willAt)) {
+      // After a restart, the client may reconnect before the timer wheel has fired an overdue timer.
+      old.unschedule(this.#dependencies.loop.wheel);
+      this.#onTimer(old);
+    }
+    if (old?.writer) {
+      this.#dependencies.statistics.takeovers++;
+      const writer = old.writer;
+      const { hooks } = this.#dependencies;
+      if (hooks.sessionTakenOver !== null) hooks.observe(hooks.sessionTakenOver, clientFields(clientId));
+      writer.live?.leave(old);
+      this.#detach(old, cleanStart ? "end" : "resume");
+      writer.takenOver({ cleanStart });
+    }
+    const session = this.get(clientId);
+    // [MQTT-3.1.2-4]
+    if (session === null || !cleanStart) return session;
+    this.#notifyDiscarded(clientId, "cleanStart");
+    this.end(session);
+    return null;
+  }
+
+  /**
+   * Releases the client's session for a handoff to another shard, and closes its connection. The session accepts
+   * deliveries until its subscriptions are removed. Returns null if there is no session to hand off.
+   */
+  surrender(clientId: string, cleanStart: boolean): Session | null {
+    this.awaited.returned(clientId);
+    this.#dependencies.onClaimed?.(clientId, this.get(clientId));
+    const wasOnline = this.get(clientId)?.online === true;
+    const session = this.#takeOver(clientId, cleanStart);
+    if (session === null) return null;
+    if (session instanceof LocalSession) session.liftLimits();
+    this.#local.delete(clientId);
+    this.#dependencies.onSurrender(session);
+    if (wasOnline) this.#startTimers(session, this.#dependencies.loop.now());
+    session.rewind();
+    session.unschedule(this.#dependencies.loop.wheel);
+    session.durable?.leave();
+    this.#remove(session);
+    return session;
+  }
+
+  /**
+   * Returns an unregistered session for a connection that keeps publishing after a takeover. It gets the will that the
+   * takeover would publish, because the will must follow the connection's messages.
+   */
+  standInFor(session: Session, { isResumed }: { readonly isResumed: boolean }): Session {
+    const standIn = new Session(session.clientId, this.#context);
+    const { will, durable } = session;
+    standIn.claimedAt = session.claimedAt;
+    standIn.hasPublished = session.hasPublished;
+    standIn.permissions = session.permissions;
+    standIn.expirySeconds = session.expirySeconds;
+    if (will === null || (isResumed && will.delaySeconds > 0)) return standIn;
+    standIn.will = session.takeWill();
+    if (durable?.hasWill === true) recordLastWill(will, durable.log, 0);
+    recordNoWill(session);
+    return standIn;
+  }
+
+  /** Records the handoff of a stored session to the shard with this index, with all state that the shard needs. */
+  handOver(session: Session, shardIndex: number): void {
+    const { durable, expirySeconds, endsAt, lastConnection } = session;
+    if (durable === null) return;
+    recordExpiry(session);
+    const offline = endsAt === Infinity ? this.#dependencies.loop.now() : endsAt - expirySeconds * 1000;
+    const offlineSince = durable.log.time.storedOf(offline);
+    // Flows need the exact arrival times, which only the stored messages have.
+    if (session instanceof LocalSession) session.evict(0);
+    const { session: number, unsureCount: quota } = durable;
+    // An in-process session never reuses a sequence number, even if its queue is empty.
+    const sentTo = session instanceof LocalSession ? durable.lastSequence : durable.sentTo;
+    durable.log.handedOver(number, { offlineSince, sentTo, quota, shardIndex, lastConnection });
+    if (session.will === null) recordNoWill(session);
+  }
+
+  /** Adopts a session handed off by another shard. Its client is not connected yet. */
+  adopt(state: SessionState): Session {
+    const session = new (isReservedClientId(state.clientId) ? LocalSession : Session)(state.clientId, this.#context);
+    const { log } = this.#dependencies.journal;
+    if (state.stored !== null && log !== null) {
+      session.durable = DurableQueue.from(state.stored, this.#dependencies.journal, log);
+    }
+    this.#add(session);
+    restoreSession(session, state, this.#dependencies.router, this.#dependencies.loop.now());
+    if (log !== null && log.shardIndex !== null) this.handOver(session, log.shardIndex);
+    session.schedule(this.#dependencies.loop.wheel);
+    return session;
+  }
+
+  /** Removes a restored session from memory without recording anything. */
+  unload(session: Session): void {
+    if (this.#local.get(session.clientId) === session) this.#local.delete(session.clientId);
+    if (this.get(session.clientId) === session) this.#remove(session);
+    for (const subscription of session.subscriptions) this.#dependencies.router.unsubscribe(subscription);
+    session.clear();
+  }
+
+  /** True if a stored session of the client has ended, and a crash could still bring it back. Only with shards. */
+  isEnding(clientId: string): boolean {
+    return this.#ending.has(clientId);
+  }
+
+  /** Reads the session's queue entries after a sequence number. Returns an empty list if the read fails. */
+  async readRecorded(session: Session, after: number): Promise<readonly RecordedEntry[]> {
+    try {
+      return (await session.durable?.readAfter(after)) ?? [];
+    } catch (error) {
+      this.#dependencies.onUnreadable(session, error);
+      return [];
+    }
+  }
+
+  /** Detaches the session's closed connection. A will that is still set will be published. */
+  leave(session: Session): void {
+    this.#detach(session, "wait");
+  }
+
+  /** Ends a session: publishes its pending will and discards all of its state. */
+  end(session: Session): void {
+    session.unschedule(this.#dependencies.loop.wheel);
+    if (this.#sessions.get(session.clientId) === session) this.#remove(session);
+    const isLocal = session instanceof LocalSession;
+    if (isLocal) {
+      this.#local.delete(session.clientId);
+      // Stop rejecting publishers because of this queue.
+      session.refusesWhenFull = false;
+      session.noteRoom();
+    }
+    if (session.writer !== null) {
+      session.writer = null;
+      if (!isLocal) this.#countClient(session, -1);
+    }
+    // Stop deliveries, so that the session receives neither its own will nor the messages that it redistributes.
+    session.expirySeconds = 0;
+    const { durable } = session;
+    const kept = this.groups.returns.unread(session);
+    if (durable !== null && durable.log.shardIndex !== null) this.#ending.set(session.clientId, durable.log.nextHandle);
+    if (kept === 0) durable?.log.ended(durable.session);
+    // Keep the record with expiry 0 until the shared messages are redelivered. After a crash, the session then ends
+    // instead of coexisting with the client's next session.
+    else durable?.log.session(durable.session, session.clientId, 0);
+    this.#unsubscribeAll(session);
+    this.wills.publish(session);
+    this.groups.returns.ended(session);
+    dropQueued(this.#dependencies, session.clientId, session.queued - kept);
+    session.clear();
+  }
+
+  #notifyDiscarded(clientId: string, cause: "cleanStart" | "disconnected"): void {
+    const { hooks } = this.#dependencies;
+    if (hooks.sessionDiscarded !== null) hooks.observe(hooks.sessionDiscarded, { ...clientFields(clientId), cause });
+  }
+
+  #unsubscribeAll(session: Session): void {
+    const { subscriptions } = session;
+    const many = subscriptions.size > subscriptionsPerStep;
+    // Leave shared groups immediately, so that none chooses this session. Other subscriptions can be removed later.
+    for (const subscription of many ? subscriptions.shared : subscriptions) {
+      this.#dependencies.router.unsubscribe(subscription);
+    }
+    if (session.tenant !== null) this.#dependencies.statistics.tenants.changed?.add(session.tenant);
+    if (!many) return;
+    if (session.tenant !== null) {
+      // The client may subscribe again at once, so its quota cannot wait for the removal.
+      for (const one of subscriptions) if (one.group === null) this.#dependencies.router.countForTenant(one, -1);
+    }
+    const rest = subscriptions[Symbol.iterator]();
+    this.#dependencies.loop.workLater(() => this.#unsubscribeSome(rest));
+  }
+
+  /** Returns true when no subscriptions are left. */
+  #unsubscribeSome(rest: Iterator<Subscription>): boolean {
+    for (let count = 0; count < subscriptionsPerStep; count++) {
+      const next = rest.next();
+      if (next.done === true) return true;
+      if (next.value.group !== null) continue;
+      // The tenant's usage has been reduced in advance.
+      this.#dependencies.router.countForTenant(next.value, 1);
+      this.#dependencies.router.unsubscribe(next.value);
+    }
+    return false;
+  }
+
+  /**
+   * Detaches the connection from a session.
+   * @param then `wait` for the client to reconnect, `resume` on another connection, or `end` the session
+   */
+  #detach(session: Session, then: "wait" | "resume" | "end"): void {
+    session.writer = null;
+    session.accountQueuedBytes();
+    this.#countClient(session, -1);
+    this.wills.disconnected(session);
+    if (session.expirySeconds === 0) {
+      this.#notifyDiscarded(session.clientId, then === "end" ? "cleanStart" : "disconnected");
+      this.end(session);
+      return;
+    }
+    for (const subscription of session.subscriptions.shared) this.#dependencies.router.refresh(subscription);
+    const will = session.will;
+    // MQTT 5.0 section 3.1.3.2.2. A takeover counts as the end of the connection.
+    if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.wills.publish(session);
+    if (then === "resume") this.groups.returns.takenOver(session);
+    if (then !== "wait") return;
+    this.groups.returns.offline(session);
+    recordLeave(session);
+    session.evict();
+    session.durable?.leave();
+    this.#startTimers(session, this.#dependencies.loop.now());
+  }
+
+  #startTimers(session: Session, offlineSince: number): void {
+    const { expirySeconds, will } = session;
+    const endsAt = expirySeconds === neverExpires ? Infinity : offlineSince + expirySeconds * 1000;
+    session.waitFor(endsAt, will === null ? Infinity : offlineSince + will.delaySeconds * 1000);
+    session.schedule(this.#dependencies.loop.wheel);
+  }
+
+  /** After a long downtime, a whole fleet expires at once. A client that returns meanwhile runs its own timer first. */
+  #paceTimer(session: Session): void {
+    const { loop } = this.#dependencies;
+    const batch = Math.floor(this.#firedTimers++ / sessionsPerTick);
+    if (batch === 0) this.#onTimer(session);
+    else session.schedule(loop.wheel, loop.now() + batch * timerBatchMilliseconds);
+  }
+
+  #onTimer(session: Session): void {
+    const { loop, allShardsReady } = this.#dependencies;
+    const now = loop.now();
+    // The journal may be closed. The will stays stored, and the next owner of the session publishes it.
+    if (this.#stopping && session.will !== null && this.#dependencies.journal.isReplicated === true) return;
+    if (session.will !== null && !allShardsReady()) {
+      // Sessions on shards that have not joined yet would miss the will.
+      session.schedule(loop.wheel, now + startupPollMilliseconds);
+      return;
+    }
+    // [MQTT-3.1.2-8] Whichever comes first: the delay, or the session's end.
+    if (now >= session.endsAt) {
+      const { hooks, statistics } = this.#dependencies;
+      statistics.sessionsExpired++;
+      if (hooks.sessionExpired !== null) hooks.observe(hooks.sessionExpired, clientFields(session.clientId));
+      this.end(session);
+      return;
+    }
+    if (now >= session.willAt) {
+      if (this.#isPartitioned(session)) {
+        // The will stays due, so a client that reconnects before the next check does not cancel it.
+        session.schedule(loop.wheel, Math.min(session.endsAt, now + partitionPollMilliseconds));
+        return;
+      }
+      session.waitFor(session.endsAt, Infinity);
+      this.wills.publish(session);
+    }
+    session.schedule(this.#dependencies.loop.wheel);
+  }
+
+  /**
+   * Returns true while a will published here would not reach offline subscribers. Another node may own the session by
+   * now, and then publishes the will.
+   */
+  #isPartitioned({ durable }: Session): boolean {
+    return durable !== null && this.#dependencies.journal.state === "cut_off";
+  }
+}
+
+/**
+ * Returns false if the session is another user's, and has a subscription that the client may not make. `deny subscribe`
+ * does not stop deliveries, so a client identifier would be enough to read the queue. Rights that need a lookup are
+ * checked by their receive gate.
+ */
+function mayResume(session: Session, { permissions, userName = null }: OpenRequest): boolean {
+  if (permissions === null) return true;
+  const last = decodeLastConnection(session.lastConnection);
+  // The user of an imported session is unknown.
+  if (last.listener === null || last.userName === userName) return true;
+  for (const { node, group } of session.subscriptions) {
+    const filter = localName(node.filter);
+    // A stream's reader checks its filter, without the position, before each delivery.
+    if (filter.startsWith("$stream/")) continue;
+    const decision = permissions.maySubscribe({ filter, shareName: group?.shareName ?? null });
+    if (!(decision instanceof Promise) && !decision.allowed && decision.isTemporary !== true) return false;
+  }
+  return true;
+}

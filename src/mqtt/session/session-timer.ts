@@ -1,0 +1,28 @@
+import type { TimerWheel, WheelEntry } from "../../foundation/base/mod.ts";
+
+/** The expiry and will deadlines of an offline session. Online sessions, the common case, allocate no timer. */
+export class SessionTimer implements WheelEntry {
+  /** Monotonic milliseconds at which the session ends. */
+  endsAt: number = Infinity;
+  /** Monotonic milliseconds at which its will is published. */
+  willAt: number = Infinity;
+  wheelNext: WheelEntry | null = null;
+  wheelPrevious: WheelEntry | null = null;
+  wheelSlot = -1;
+  wheelDue = -1;
+  readonly #session: Pick<WheelEntry, "onWheel">;
+
+  constructor(session: Pick<WheelEntry, "onWheel">) {
+    this.#session = session;
+  }
+
+  /** Schedules the earlier of the two deadlines. */
+  schedule(wheel: TimerWheel): void {
+    const due = Math.min(this.endsAt, this.willAt);
+    if (due !== Infinity) wheel.schedule(this, due);
+  }
+
+  onWheel(): void {
+    this.#session.onWheel();
+  }
+}

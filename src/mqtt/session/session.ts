@@ -1,0 +1,555 @@
+import type { Permissions, ReceiveGate } from "../../security/authentication/mod.ts";
+import type { TimerWheel } from "../../foundation/base/mod.ts";
+import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
+import { type Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
+import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
+import { deliveryQos } from "./delivery-qos.ts";
+import { chargeDormant, mayBeDormant, needsNoPolicy, staysDormantAtRestore } from "./dormant-queue.ts";
+import type { DurableQueue } from "./durable-queue.ts";
+import { dropMessage } from "./drop-message.ts";
+import { memberReadiness } from "./groups/member-readiness.ts";
+import { admitted } from "./hooked-delivery.ts";
+import type { ExtractedMessage, Outbox } from "./outbox.ts";
+import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+import { exceededLimit } from "./queue-admission.ts";
+import type { Receiver } from "./receiver.ts";
+import { ReceivedIds } from "./received-ids.ts";
+import type { QueueLimits } from "./settings.ts";
+import { DropReason } from "./statistics.ts";
+import { SendQueue } from "./send-queue.ts";
+import { hasQueueRoom, queueMemoryFilled, type SessionContext } from "./session-context.ts";
+import { SessionTimer } from "./session-timer.ts";
+import { SubscriptionSet } from "./subscription-set.ts";
+import { type ArmedWill, bytesOf } from "./will.ts";
+import { windowOf } from "./window-sizes.ts";
+import { quotasOf, type Tenant } from "./tenants.ts";
+
+/**
+ * The state of one client, online or offline: subscriptions, messages in flight in both directions, and the will (MQTT
+ * 5.0 section 4.1). Parts are allocated lazily to keep idle sessions small.
+ */
+export class Session implements Receiver {
+  // Fields that every delivery reads come first, so that they share few CPU cache lines.
+  /** The session key: the client identifier, qualified if the client has a tenant. */
+  readonly clientId: string;
+  readonly tenant: Tenant | null;
+  /** The client's connection; null while the client is offline. */
+  writer: ClientWriter | null = null;
+  /** The client's permissions as of its last CONNECT; null if unrestricted. */
+  permissions: Permissions | null = null;
+  /** True if the configuration lets some QoS 0 messages wait in the queue. */
+  readonly #mayQueueQos0: boolean;
+  readonly #context: SessionContext;
+  #queue: SendQueue | null = null;
+  /**
+   * A queue that is entirely in the store and needs no policy is *dormant*: it has no {@link SendQueue}, whose objects
+   * would cost a fleet of offline devices memory and cache misses. These are its bytes in the shared totals.
+   */
+  #dormantBytes = 0;
+  /** True if all messages of the dormant queue were added by this object, so that none expires or can be replaced. */
+  #isDormantKnown = false;
+  /** The stored part of the session; null if the session is not stored. */
+  durable: DurableQueue | null = null;
+  /** Session Expiry Interval; 0 if the session ends with its connection. */
+  expirySeconds = 0;
+  queueLimits: QueueLimits;
+  #received: ReceivedIds | null = null;
+  #will: ArmedWill | null = null;
+  readonly subscriptions: SubscriptionSet = new SubscriptionSet();
+  /** Claim clock timestamp at which this shard claimed the session; 0 with a single shard. */
+  claimedAt = 0;
+  /** True once the session's latest connection to this shard has sent a PUBLISH. */
+  hasPublished = false;
+  #timer: SessionTimer | null = null;
+  routeMark = 0;
+  routeIndex = 0;
+  /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
+  lastConnection = "";
+  /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
+  lostMessages = 0;
+
+  constructor(clientId: string, context: SessionContext) {
+    this.clientId = clientId;
+    this.tenant = context.statistics.tenants.of(clientId);
+    this.#context = context;
+    this.queueLimits = context.settings;
+    this.#mayQueueQos0 = context.settings.queuesQos0 === true || context.settings.newestValueFilters !== undefined;
+  }
+
+  get will(): ArmedWill | null {
+    return this.#will;
+  }
+
+  set will(will: ArmedWill | null) {
+    this.#countWill(bytesOf(will) - bytesOf(this.#will));
+    this.#will?.forget?.();
+    this.#will = will;
+  }
+
+  /** Removes and returns the will. Unlike the setter, this leaves the will's record in the store. */
+  takeWill(): ArmedWill | null {
+    const will = this.#will;
+    // Adding -0 would turn the counter into a double, which deoptimizes all code that uses the statistics.
+    if (will !== null) this.#countWill(-bytesOf(will));
+    this.#will = null;
+    return will;
+  }
+
+  #countWill(bytes: number): void {
+    const { statistics } = this.#context;
+    statistics.willBytes += bytes;
+    statistics.tenants.count(this.tenant, "willBytes", bytes);
+  }
+
+  /** Monotonic milliseconds at which it ends, while offline. */
+  get endsAt(): number {
+    return this.#timer?.endsAt ?? Infinity;
+  }
+
+  /** Monotonic milliseconds at which its will is published, while offline. */
+  get willAt(): number {
+    return this.#timer?.willAt ?? Infinity;
+  }
+
+  /** Sets the expiry and will deadlines of an offline session. */
+  waitFor(endsAt: number, willAt: number): void {
+    if (this.#timer === null && endsAt === Infinity && willAt === Infinity) return;
+    this.#timer ??= new SessionTimer(this);
+    this.#timer.endsAt = endsAt;
+    this.#timer.willAt = willAt;
+  }
+
+  /** Schedules {@link onWheel} for `due`, or by default for the earlier deadline. */
+  schedule(wheel: TimerWheel, due?: number): void {
+    if (this.#timer === null) return;
+    if (due === undefined) this.#timer.schedule(wheel);
+    else wheel.schedule(this.#timer, due);
+  }
+
+  /** Cancels the timer but keeps the deadlines. */
+  unschedule(wheel: TimerWheel): void {
+    if (this.#timer !== null) wheel.cancel(this.#timer);
+  }
+
+  /** Cancels the timer and clears the deadlines. */
+  stopWaiting(wheel: TimerWheel): void {
+    this.unschedule(wheel);
+    this.#timer = null;
+  }
+
+  get persistent(): boolean {
+    return this.durable !== null;
+  }
+
+  get online(): boolean {
+    return this.writer !== null;
+  }
+
+  /** Minimum delivery QoS. */
+  get qosMin(): Qos {
+    return 0;
+  }
+
+  get load(): number {
+    return this.queued + this.inflight;
+  }
+
+  /** Number of further QoS 1 and 2 messages that may be in flight; 0 while the client is offline. */
+  get sendRoom(): number {
+    const { writer } = this;
+    return writer === null ? 0 : Math.max(0, this.outbox?.room(writer) ?? writer.sendQuota);
+  }
+
+  /** True if the client is connected, and has room for another QoS 1 or 2 message. */
+  get isReady(): boolean {
+    return this.queued < this.sendRoom && this.writer?.congested === false && this.#queue?.isWindowFull() !== true;
+  }
+
+  get sharedRoom(): number {
+    if (!this.isReady) return 0;
+    // Messages that are only in the store may belong to a group too.
+    const held = (this.outbox?.shared ?? 0) + (this.durable?.messages ?? 0);
+    const windowRoom = this.#context.settings.sharedInflightMax - held;
+    return Math.max(0, Math.min(windowRoom, this.sendRoom - this.queued));
+  }
+
+  readinessFor(publication: Publication, member: Subscription): Readiness {
+    return memberReadiness(this, publication, member);
+  }
+
+  /** The filters whose QoS 1 and 2 messages wait in this session's queue. */
+  get queuedFilters(): TopicFilter[] {
+    return [...this.subscriptions].filter(({ qos, group }) => qos > 0 && group === null).map(({ node }) => node.filter);
+  }
+
+  /** Messages sent and not yet acknowledged. */
+  get inflight(): number {
+    return this.#queue?.outbox?.inflight ?? 0;
+  }
+
+  /** Number of queued messages, in memory and in the store. */
+  get queued(): number {
+    return (this.#queue?.outbox?.queued ?? 0) + (this.durable?.messages ?? 0);
+  }
+
+  /**
+   * True if the client may acknowledge a message before it is written. The store then briefly delays the write, and
+   * with it the publisher's acknowledgement.
+   */
+  get acknowledgesQuickly(): boolean {
+    return true;
+  }
+
+  /** Returns a form of the message that stays valid until the client acknowledges it. */
+  keep(publication: Publication): Publication {
+    return this.durable === null ? publication.keep() : publication.keepPooled();
+  }
+
+  /** Like {@link keep}, for a message that is sent immediately. A network client needs it again only for a resend. */
+  keepSent(publication: Publication): KeptMessage {
+    return publication.pack();
+  }
+
+  /** Remaining queue capacity, in messages. */
+  get room(): number {
+    return Math.max(0, this.queuedMessagesMax - this.queued);
+  }
+
+  get queuedMessagesMax(): number {
+    const { queuedMessagesMax, storedMessagesMax } = this.queueLimits;
+    return this.durable === null ? queuedMessagesMax : queuedMessagesMax + storedMessagesMax;
+  }
+
+  /** Total bytes of the queued messages. */
+  get queuedBytes(): number {
+    return (this.#queue?.outbox?.queuedBytes ?? 0) + (this.durable?.bytes ?? 0);
+  }
+
+  /** Returns true if a message of this size fits within the session's byte limit. */
+  hasRoomFor(bytes: number): boolean {
+    return this.queuedBytes + bytes <= this.queueLimits.queuedBytesMax;
+  }
+
+  /** Returns true if a message of this size fits within the tenant's quota for queues. */
+  hasQuotaFor(bytes: number): boolean {
+    const { tenant } = this;
+    if (tenant === null) return true;
+    const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
+    return tenant.queuedBytes + tenant.otherShards.queuedBytes + bytes <= queuedBytesMax;
+  }
+
+  /** Usage of the broker-wide memory limit for queues, from 0 to 1. */
+  protected get memoryFilled(): number {
+    return queueMemoryFilled(this.#context);
+  }
+
+  /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
+  hasMemoryFor(bytes: number): boolean {
+    return hasQueueRoom(this.#context, bytes);
+  }
+
+  /** True if the session outlives its connection, so that sent messages must be kept until they are acknowledged. */
+  get outlivesConnection(): boolean {
+    return this.expirySeconds > 0;
+  }
+
+  /** True if QoS 0 messages are queued while the client is offline. */
+  get queuesQos0(): boolean {
+    return this.#context.settings.queuesQos0 === true && this.outlivesConnection;
+  }
+
+  mayReceive(topic: TopicName): boolean {
+    return this.permissions === null || this.permissions.mayReceive(topic);
+  }
+
+  onWheel(): void {
+    this.#context.onTimer(this);
+  }
+
+  /**
+   * Sends a message immediately if the client can take it, and queues it otherwise.
+   * @param retain the RETAIN flag to send
+   */
+  deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
+    if (!this.mayReceive(publication.accessTopic)) return this.drop(DropReason.denied, publication);
+    const { hooks } = this.#context;
+    const result = hooks.deliver === null ? publication : admitted(hooks, hooks.deliver, publication, subscription);
+    if (result === null) this.drop(DropReason.hook, publication);
+    else this.deliverAdmitted(result, subscription, retain);
+  }
+
+  /** Like {@link deliver}, for a message that has already passed the access rules and hooks. */
+  deliverAdmitted(publication: Publication, subscription: Subscription, retain: boolean): void {
+    const qos = deliveryQos(publication.qos, subscription.qos, this.qosMin);
+    if (this.permissions?.receiveGate !== undefined && !this.#passesGate(publication, subscription, retain, qos))
+      return;
+    // QoS 1 and 2 are handled separately to keep this method small enough to inline (see bench/publish-path.ts).
+    if (qos !== 0) {
+      if (this.#queue !== null) this.#queue.deliver(publication, subscription, retain, qos);
+      else this.#deliverWithoutQueue(publication, subscription, retain, qos);
+      return;
+    }
+    this.#deliverWithoutAck(publication, subscription, retain);
+  }
+
+  #deliverWithoutQueue(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
+    const { durable } = this;
+    const context = this.#context;
+    if (durable === null || !mayBeDormant(this, context) || !needsNoPolicy(context, publication, subscription)) {
+      return this.queue.deliver(publication, subscription, retain, qos);
+    }
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    // The check creates the send queue if the tenant has reached its quota.
+    if (exceededLimit(this, 1, bytes) !== null || this.#queue !== null) {
+      return this.queue.deliver(publication, subscription, retain, qos);
+    }
+    if (durable.messages === 0) this.#isDormantKnown = true;
+    durable.describe(qos, retain, false);
+    durable.record(context.storeOnly, publication, subscription, true);
+    durable.waits(bytes);
+    return this.#chargeDormant(durable.bytes);
+  }
+
+  #chargeDormant(bytes: number): void {
+    chargeDormant(this.#context.statistics, this.tenant, this.#dormantBytes, bytes);
+    this.#dormantBytes = bytes;
+  }
+
+  /** Call when a session with queued messages has been restored. */
+  queueRestored(): void {
+    if (this.#queue === null && staysDormantAtRestore(this, this.#context)) this.#chargeDormant(this.queuedBytes);
+    else this.queue.restored();
+  }
+
+  /** See {@link SendQueue.indexSoon}. */
+  indexSoon(): void {
+    if (this.queued > 0 && !this.#isDormantKnown) this.queue.indexSoon();
+  }
+
+  /** Returns false if the receive gate has denied the message, or if the message now waits for a decision. */
+  #passesGate(publication: Publication, subscription: Subscription, retain: boolean, qos: 0 | 1 | 2): boolean {
+    const { writer } = this;
+    const gate = this.permissions?.receiveGate;
+    // Messages for an offline client pass the gate when they leave the queue.
+    if (writer === null || gate === undefined) return true;
+    const topic = publication.accessTopic;
+    const isAllowed = qos === 0 ? gate.decideInOrder(topic) : gate.decide(topic, writer);
+    if (isAllowed === false) this.drop(DropReason.denied, publication);
+    if (isAllowed !== null) return isAllowed;
+    if (qos === 0) this.#holdAtGate(gate, publication.keep(), subscription, retain);
+    else this.queue.enqueue(publication, subscription, retain);
+    return false;
+  }
+
+  #holdAtGate(gate: ReceiveGate, kept: Publication, subscription: Subscription, retain: boolean): void {
+    const isHeld = gate.hold(kept.accessTopic, kept.keptBytes, ({ allowed }) => {
+      // The client may have reconnected as another user.
+      if (allowed && this.permissions?.receiveGate === gate) this.#deliverWithoutAck(kept, subscription, retain);
+      else this.drop(DropReason.denied, kept);
+    });
+    if (!isHeld) this.drop(DropReason.slowConsumer, kept);
+  }
+
+  #deliverWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): void {
+    if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
+    const { writer } = this;
+    if (writer === null) return;
+    if ((writer.congested || this.durable !== null) && this.#postpones(writer, publication, subscription, retain))
+      return;
+    this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
+  }
+
+  /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
+  #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    if (!writer.congested) return this.#queue?.follows(writer, publication, subscription, retain) === true;
+    if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
+    return true;
+  }
+
+  /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */
+  #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const { writer, durable } = this;
+    // After a reconnect, new messages must not overtake the queued ones.
+    const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
+    const isBehind = writer !== null && (writer.congested || this.queued > 0);
+    if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
+    if (writer?.holdLive(publication, subscription, retain) === true) return true;
+    if (durable !== null && durable.admit("add") !== "admitted") this.drop(DropReason.storeRefused, publication);
+    else this.queue.enqueue(publication, subscription, retain);
+    writer?.pumpLater();
+    return true;
+  }
+
+  /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now. Queued messages have priority. */
+  get directRoom(): number {
+    return this.queued > 0 ? 0 : this.sendRoom;
+  }
+
+  /** See {@link SendQueue.pump}. */
+  pump(): boolean {
+    return (this.#queue !== null || this.queued > 0) && this.queue.pump();
+  }
+
+  /** The outgoing QoS 1 and 2 messages; null until first needed. */
+  get outbox(): Outbox | null {
+    return this.#queue?.outbox ?? null;
+  }
+
+  /** The send queue, which the first access creates. */
+  get queue(): SendQueue {
+    return this.#queue ?? this.#openQueue();
+  }
+
+  #openQueue(): SendQueue {
+    const isInherited = !this.#isDormantKnown && (this.durable?.messages ?? 0) > 0;
+    const queue = (this.#queue = new SendQueue(this, this.#context, isInherited ? "inherited" : "known"));
+    this.#isDormantKnown = false;
+    if (this.#dormantBytes === 0) return queue;
+    this.#chargeDormant(0);
+    queue.account();
+    return queue;
+  }
+
+  /** Packet identifiers of all QoS 2 messages that wait for their PUBREL. */
+  unreleasedIds(): number[] {
+    return this.#received?.list() ?? [];
+  }
+
+  /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
+  takeOn(outbox: Outbox | null, received: readonly number[]): void {
+    if (received.length > 0) this.#received = new ReceivedIds(received);
+    if (outbox === null && (this.durable?.messages ?? 0) === 0) this.#dropQueue();
+    else this.queue.adopt(outbox);
+  }
+
+  /** Marks all unacknowledged messages for resending after a reconnect. */
+  rewind(): void {
+    this.#queue?.outbox?.rewind();
+    this.#received?.rewind();
+  }
+
+  /** Restores the packet identifier of a QoS 2 message received before the process started. */
+  receivedBefore(packetId: number): void {
+    (this.#received ??= new ReceivedIds()).addBefore(packetId);
+  }
+
+  /** See {@link SendQueue.evict}. */
+  evict(kept: number = windowOf(this, "stored")): void {
+    this.#queue?.evict(kept);
+    if (this.outbox === null && this.queued === 0) this.#dropQueue();
+  }
+
+  #dropQueue(): void {
+    this.#queue?.adopt(null);
+    this.#queue = null;
+    this.#chargeDormant(0);
+  }
+
+  /** Releases the state of an ended session, in case references to the session remain. */
+  clear(): void {
+    this.durable?.leave();
+    this.durable = null;
+    this.#received = null;
+    this.will = null;
+    this.takeOn(null, []);
+  }
+
+  /** See {@link SendQueue.puback}. */
+  puback(packetId: number, reasonCode: number = ReasonCode.success): void {
+    this.#queue?.puback(packetId, reasonCode);
+  }
+
+  /** See {@link SendQueue.pubrec}. */
+  pubrec(packetId: number, reasonCode: number): ReasonCode | null {
+    return this.queue.pubrec(packetId, reasonCode);
+  }
+
+  /** See {@link SendQueue.pubcomp}. */
+  pubcomp(packetId: number): void {
+    this.#queue?.pubcomp(packetId);
+  }
+
+  /** Records a new or updated subscription. */
+  recordSubscription(subscription: Subscription, retainHandling: number): void {
+    this.durable?.subscribed(subscription, retainHandling);
+  }
+
+  /** Records a removed subscription. `filter` has the form used in UNSUBSCRIBE. */
+  recordUnsubscription(filter: string): void {
+    this.durable?.log.unsubscribed(this.durable.session, filter);
+  }
+
+  /** QoS 2 messages received on this connection and not yet released. */
+  get unreleased(): number {
+    return this.#received?.current ?? 0;
+  }
+
+  /** Records a QoS 2 PUBLISH. Returns false for a duplicate, whose identifier awaits PUBREL [MQTT-4.3.3-10]. */
+  receive(packetId: number): boolean {
+    if (this.hasReceived(packetId)) return false;
+    (this.#received ??= new ReceivedIds()).add(packetId);
+    this.durable?.log.taken(this.durable.session, packetId);
+    return true;
+  }
+
+  /** True if a QoS 2 PUBLISH with this identifier waits for its PUBREL. */
+  hasReceived(packetId: number): boolean {
+    return this.#received?.has(packetId) === true;
+  }
+
+  /** Frees a packet identifier after PUBREL, or after we sent a failure PUBREC. Returns false if it was unknown. */
+  release(packetId: number): boolean {
+    const known = this.#received?.delete(packetId) === true;
+    if (known) this.durable?.log.released(this.durable.session, packetId);
+    return known;
+  }
+
+  /** See {@link SendQueue.takeShared}. */
+  takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent" = "all"): ExtractedMessage[] {
+    return this.#queue?.takeShared(wanted, which) ?? [];
+  }
+
+  /** Records that the message at `position` is about to leave the outbox permanently. */
+  removing(outbox: Outbox, position: number): void {
+    this.durable?.finished(outbox, position);
+  }
+
+  /** Called after a policy has removed an unsent message. `publication` is null if the message was not read. */
+  discarded(_publication: Publication | null, _sequence: number): void {}
+
+  /** Returns true if the publisher of a QoS 1 or 2 message must be refused, because this session's queue is full. */
+  refuses(publication: Publication, subscription: Subscription): boolean {
+    if (this.#context.settings.whenQueueFull !== "refuse" || (!this.online && !this.outlivesConnection)) return false;
+    const isOwn = subscription.noLocal && publication.publisherId === this.clientId;
+    const wanted = isOwn ? withoutNoLocal(subscription) : subscription;
+    if (wanted === null || wanted.qos === 0) return false;
+    return this.queue.refuses(publication, wanted) && this.mayReceive(publication.accessTopic);
+  }
+
+  /** Updates the statistics with the result of sending a PUBLISH. */
+  sent(result: SendResult, publication: Publication): void {
+    if (result !== SendResult.sent) {
+      return this.drop(result === SendResult.tooLarge ? DropReason.tooLarge : DropReason.denied, publication);
+    }
+    const { statistics } = this.#context;
+    const bytes = publication.payloadEnd - publication.payloadStart;
+    statistics.messagesDelivered++;
+    statistics.payloadBytesDelivered += bytes;
+    const { tenant } = this;
+    if (tenant === null) return;
+    tenant.messagesSent++;
+    tenant.payloadBytesSent += bytes;
+  }
+
+  /** See {@link SendQueue.account}. */
+  accountQueuedBytes(): void {
+    if (this.#queue !== null || this.queued > 0 || this.#dormantBytes > 0) this.queue.account();
+  }
+
+  /** Reports a message as dropped for this client. */
+  drop(reason: DropReason, publication: Publication): void {
+    if (reason !== DropReason.denied && reason !== DropReason.hook && reason !== DropReason.replaced)
+      this.lostMessages++;
+    dropMessage(this.#context, reason, this.clientId, publication);
+  }
+}

@@ -1,0 +1,39 @@
+import type { TopicFilter } from "../../foundation/protocol/mod.ts";
+import type { SharedStrategy } from "../router/mod.ts";
+import type { ExpiryRule } from "./message-expiry.ts";
+import type { TenantSettings } from "./tenants.ts";
+
+/** Limits on one session's queue. */
+export interface QueueLimits {
+  readonly queuedMessagesMax: number;
+  /** Additional messages that may be queued in the store; 0 if `queuedMessagesMax` limits the whole queue. */
+  readonly storedMessagesMax: number;
+  /** Measured by `Publication.queuedBytes`. */
+  readonly queuedBytesMax: number;
+}
+
+/** Settings for sessions and the dispatcher, derived from the configuration. */
+export interface SessionSettings extends QueueLimits {
+  /** Default: tenants have no quotas. */
+  readonly tenants?: TenantSettings;
+  /** Memory limit for the queues of all sessions together, measured by `Publication.queuedBytes`. */
+  readonly queuedBytesOfAllMax: number;
+  /** Upper bound for the Session Expiry Interval; 0xFFFFFFFF means no limit. */
+  readonly sessionExpirySecondsMax: number;
+  readonly sharedStrategy: SharedStrategy;
+  /** Maximum number of unacknowledged messages of shared groups per session. */
+  readonly sharedInflightMax: number;
+  /** True if QoS 0 messages are queued for offline clients. Default: false. */
+  readonly queuesQos0?: boolean;
+  /** The topics of which a queue keeps only the latest message. Absent if there are none. */
+  readonly newestValueFilters?: readonly TopicFilter[];
+  /** The policy of a full queue. Absent if the queue drops the new message. */
+  readonly whenQueueFull?: "drop_oldest" | "refuse";
+  /** Absent if the broker sets no message expiry. */
+  readonly expiryRules?: readonly ExpiryRule[];
+  /** Memory limit for messages that all sessions together read ahead from the store. */
+  readonly readAheadBytesMax: number;
+}
+
+/** Session Expiry Interval of a session that does not expire (MQTT 5.0 section 3.1.2.11.2). */
+export const neverExpires = 0xffff_ffff;

@@ -1,0 +1,167 @@
+import type { Subscription } from "../router/mod.ts";
+import { durableHandle, type Publication } from "../../storage/store/mod.ts";
+import {
+  type BacklogEntry,
+  type BacklogMessage,
+  type BacklogPage,
+  type BacklogRange,
+  type DeferredRead,
+  MemoryBacklog,
+} from "./backlog.ts";
+import { deliveryQos } from "./delivery-qos.ts";
+import type { DurableQueue } from "./durable-queue.ts";
+import type { SessionContext } from "./session-context.ts";
+import type { Session } from "./session.ts";
+import { Limit } from "./statistics.ts";
+import { deliveryOptionsOf } from "./stored-delivery-options.ts";
+import { windowOf } from "./window-sizes.ts";
+
+const pageBytes = 256 * 1024;
+
+/** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
+export class StoredBacklog extends MemoryBacklog {
+  readonly #durable: DurableQueue;
+  readonly #context: SessionContext;
+  /** During a read: the entries that were replaced, or removed (null), since the read began. */
+  #changed: Map<number, BacklogEntry | null> | null = null;
+  /** The last message that may have been sent before a crash; null until the first read. */
+  #unsureEnd: number | null = null;
+
+  constructor(session: Session, durable: DurableQueue, context: SessionContext) {
+    super(session);
+    this.#durable = durable;
+    this.#context = context;
+  }
+
+  override get last(): number {
+    return this.#durable.lastSequence;
+  }
+
+  override add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const { session } = this;
+    const durable = this.#durable;
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
+    const hasMemory = session.hasMemoryFor(bytes);
+    if (!hasMemory) this.#context.statistics.reached(Limit.queuedBytes);
+    const window = windowOf(session, publication.durable || qos === 2 ? "stored" : "transient");
+    // A message whose publisher waits for this session must not be written, and has limits of its own.
+    const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
+    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && session.queued < window));
+    // The message is not durable, so it may be dropped.
+    if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
+    durable.describe(qos, retain, false);
+    durable.record(
+      inMemory ? session.queue.openOutbox() : this.#context.storeOnly,
+      publication,
+      subscription,
+      !inMemory,
+    );
+    if (!inMemory) {
+      durable.waits(bytes);
+      return true;
+    }
+    durable.loadedTo = durable.lastSequence;
+    return super.add(publication, subscription, retain);
+  }
+
+  override replace(
+    entry: BacklogEntry,
+    publication: Publication,
+    subscription: Subscription,
+    retain: boolean,
+  ): boolean {
+    const { session } = this;
+    const durable = this.#durable;
+    const { sequence } = entry;
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    const inMemory = sequence <= durable.loadedTo;
+    if (inMemory && bytes > entry.storedBytes && !session.hasMemoryFor(bytes - entry.storedBytes)) return false;
+    if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
+    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
+    durable.describe(qos, retain, false);
+    durable.rewrite(entry, this.#holderOf(sequence), publication, subscription);
+    durable.awaitedAcks?.added(sequence);
+    if (inMemory) return super.replace(entry, publication, subscription, retain);
+    this.#changed?.set(sequence, this.written(sequence, bytes));
+    return true;
+  }
+
+  override written(sequence: number, storedBytes: number): BacklogEntry {
+    const { handle, body } = this.#holderOf(sequence).name;
+    return { sequence, handle, body, storedBytes };
+  }
+
+  #holderOf(sequence: number): SessionContext["storeOnly"] {
+    return sequence <= this.#durable.loadedTo ? this.session.queue.openOutbox() : this.#context.storeOnly;
+  }
+
+  override remove(entry: BacklogEntry): void {
+    this.#durable.remove(entry);
+    this.#durable.awaitedAcks?.settle(entry.sequence, "failed");
+    if (entry.sequence <= this.#durable.loadedTo) super.remove(entry);
+    else this.#changed?.set(entry.sequence, null);
+  }
+
+  override peek(entry: BacklogEntry): Publication | null {
+    return entry.sequence <= this.#durable.loadedTo ? super.peek(entry) : null;
+  }
+
+  override read(range: BacklogRange): BacklogPage | DeferredRead {
+    const { messages, loadedTo, sentTo } = this.#durable;
+    if (messages === 0) return super.read(range);
+    const last = Math.min(range.last, Math.max(loadedTo, this.#unsureEnd === null ? 0 : sentTo));
+    return range.after < last ? super.read({ ...range, last }) : (take) => this.#readStore(range, take);
+  }
+
+  async #readStore({ after, last, count }: BacklogRange, take: (page: BacklogPage | null) => void): Promise<void> {
+    const durable = this.#durable;
+    if (durable.redeliveries > 0) return take(null);
+    const unsureEnd = (this.#unsureEnd ??= await this.#readSent());
+    if (after < unsureEnd) return take({ messages: [], end: Math.min(last, unsureEnd) });
+    const { revision } = durable;
+    const changed = (this.#changed = new Map<number, BacklogEntry | null>());
+    const stored = await durable.readMessages(after, Math.min(count, last - after), pageBytes);
+    this.#changed = null;
+    // Deleting a message twice would free a body that other queues use, so a page that may be stale is read again.
+    if (durable.redeliveries > 0) return take(null);
+    if (durable.revision !== revision || durable.loadedTo > after) return take({ messages: [], end: after });
+    const messages: BacklogMessage[] = [];
+    for (const read of stored) {
+      const { sequence, publication, body, storedBytes, identifiers, shared } = read;
+      const change = changed.get(sequence);
+      if (change === null || publication === null || sequence > last || sequence <= durable.sentTo) continue;
+      const isShared = shared !== "";
+      const { group } = deliveryOptionsOf(this.session, read);
+      const message = { sequence, handle: durableHandle, body, storedBytes, publication, identifiers, isShared, group };
+      messages.push(change === undefined ? message : { ...message, ...change, publication: null });
+    }
+    return take({ messages, end: Math.min(last, stored.at(-1)?.sequence ?? last) });
+  }
+
+  /**
+   * Counts the stored messages that may have been sent, and returns the last one's sequence number. After a crash, the
+   * store knows only how many messages at the head of the queue were in flight at most.
+   */
+  async #readSent(): Promise<number> {
+    const durable = this.#durable;
+    const { loadedTo, sentTo, unsureCount, unsureTo, revision } = durable;
+    const sent = { messages: 0, bytes: 0 };
+    const mayBeSent = (sequence: number): boolean =>
+      sequence <= sentTo || (sent.messages < unsureCount && sequence <= unsureTo);
+    let end = loadedTo;
+    for (let after = loadedTo; mayBeSent(after + 1);) {
+      const messages = await durable.readMessages(after, 1 + 4 * sent.messages, pageBytes);
+      for (const { sequence, storedBytes } of messages) {
+        if (!mayBeSent(sequence)) break;
+        sent.messages++;
+        sent.bytes += storedBytes;
+        end = sequence;
+      }
+      after = messages.at(-1)?.sequence ?? Infinity;
+    }
+    if (sent.messages === 0) return 0;
+    if (durable.revision === revision && durable.loadedTo === loadedTo) durable.sent = sent;
+    return end;
+  }
+}

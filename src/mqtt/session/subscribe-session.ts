@@ -1,0 +1,46 @@
+import type { FilterTarget, SubscriptionOptions } from "../../foundation/protocol/mod.ts";
+import type { Router, Subscription } from "../router/mod.ts";
+import type { Session } from "./session.ts";
+
+/** A subscription request. */
+export interface WantedSubscription {
+  readonly target: FilterTarget;
+  readonly options: SubscriptionOptions;
+  /** Subscription Identifier; 0: none. */
+  readonly identifier: number;
+}
+
+/**
+ * Adds or updates a subscription [MQTT-3.8.4-3], and records it if the session is persistent. The caller handles
+ * limits, permissions and retained messages.
+ */
+export function subscribeSession(session: Session, router: Router, wanted: WantedSubscription): Subscription {
+  const { target, options, identifier } = wanted;
+  let subscription = session.subscriptions.get(target);
+  if (subscription === null) {
+    subscription = router.subscribe(session, target, options, identifier);
+    session.subscriptions.add(subscription);
+  } else if (hasOptions(subscription, wanted)) {
+    // Most clients subscribe again on every reconnect. The first record is committed, or SUBACK still waits for it.
+    return subscription;
+  } else {
+    router.update(subscription, options, identifier);
+  }
+  session.recordSubscription(subscription, options.retainHandling);
+  return subscription;
+}
+
+/** Returns true if subscribing would change nothing. */
+export function hasSubscription(session: Session, wanted: WantedSubscription): boolean {
+  const subscription = session.subscriptions.get(wanted.target);
+  return subscription !== null && hasOptions(subscription, wanted);
+}
+
+function hasOptions(subscription: Subscription, { options, identifier }: WantedSubscription): boolean {
+  return (
+    subscription.qos === options.qos &&
+    subscription.noLocal === options.noLocal &&
+    subscription.retainAsPublished === options.retainAsPublished &&
+    (subscription.identifiers?.[0] ?? 0) === identifier
+  );
+}

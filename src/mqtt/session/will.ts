@@ -1,0 +1,36 @@
+import { messageMemoryBytes, Publication } from "../../storage/store/mod.ts";
+
+/** A will that is published when its connection ends and its delay has elapsed. */
+export interface ArmedWill {
+  readonly publication: Publication;
+  /** Seconds between the end of the connection and the publication (MQTT 5.0 section 3.1.3.2.2). */
+  readonly delaySeconds: number;
+  /** Deletes the stored will of a session that is not itself stored; see `LastWill`. */
+  forget?: () => void;
+  /** Returns true if the will's client, which is offline, has lost its access. */
+  isRevoked?: () => boolean;
+  /** Only for a will from the store: the encoded last connection of its session, or empty if that is unknown. */
+  restoredConnection?: string;
+}
+
+/** Returns the memory that a pending will uses, in bytes. */
+export function bytesOf(will: ArmedWill | null): number {
+  return will === null ? 0 : will.publication.keptBytes + messageMemoryBytes;
+}
+
+/** Returns a copy of the message at QoS 0 and without RETAIN, which does not need the store. */
+export function asTransient(publication: Publication): Publication {
+  const { topic, bytes, propertiesStart, propertiesEnd, payloadEnd } = publication;
+  const { messageExpiryInterval, receivedAt, publisherId, userName } = publication;
+  const ranges = { payload: null, bytes, propertiesStart, propertiesEnd, payloadEnd } as const;
+  return new Publication({
+    ...ranges,
+    topic,
+    qos: 0,
+    retain: false,
+    messageExpiryInterval,
+    receivedAt,
+    publisherId,
+    userName,
+  });
+}

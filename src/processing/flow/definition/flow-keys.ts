@@ -1,0 +1,175 @@
+// The schema of flow files.
+import { configuredValuesMax } from "../../../foundation/base/mod.ts";
+import { type KeySchema, section } from "../../../foundation/config/mod.ts";
+
+/** A key that takes an expression, or a YAML number or boolean as a literal. */
+export const expressionKey = {
+  type: ["string", "number", "boolean"],
+  expects: "an expression, such as payload.celsius",
+} as const;
+
+/** Named expressions. */
+export function expressionMap(description: string): KeySchema {
+  return { type: "object", description, additionalProperties: { ...expressionKey, description: "An expression." } };
+}
+
+/** Default queue limits. */
+export const queueDefaults = { messages: 10_000_000, bytes: 10_000_000_000 } as const;
+
+const positiveInteger = { type: "integer", minimum: 1, maximum: Number.MAX_SAFE_INTEGER } as const;
+
+/** The schema of a flow file. The keys of `to`, other than `connection`, depend on the sink. */
+export const flowSchema: KeySchema = section("A flow.", {
+  from: {
+    type: "array",
+    items: { type: "string", description: "A topic filter." },
+    expects: "a list of topic filters",
+    default: [],
+    description: "Topic filters that select the flow's messages. $stream/NAME[@POSITION][/FILTER] reads a stream.",
+  },
+  source: {
+    ...section("An external source of messages, instead of `from`.", {
+      connection: {
+        type: ["string", "null"],
+        default: null,
+        description: "Name of a file in connections/: another MQTT broker, or Kafka.",
+      },
+      http: { type: "boolean", default: false, description: "Receive messages through the HTTP API." },
+      topics: {
+        type: "array",
+        items: { type: "string", description: "A topic filter, or a Kafka topic." },
+        expects: "a list of topics",
+        default: [],
+        description: "Topics to subscribe to at the source.",
+      },
+      qos: { enum: [0, 1], default: 1, description: "Subscription QoS. 0 may lose messages." },
+    }),
+    type: ["object", "null"],
+    default: null,
+  },
+  steps: {
+    type: "array",
+    items: {
+      type: "object",
+      description: "One step.",
+      properties: {
+        decode: {
+          description: "The payload format, a list of formats, or { protobuf: FILE, message: TYPE }.",
+        },
+        check_seq: {
+          type: "boolean",
+          description: "Sparkplug B: forget aliases after a gap in seq. Default: if the flow reads whole edge nodes.",
+        },
+        request_rebirth: {
+          type: "boolean",
+          description: "Sparkplug B: request a rebirth from an edge node whose aliases are unknown.",
+        },
+        where: { ...expressionKey, description: "Messages for which this is not true are filtered out." },
+        select: expressionMap("The new payload for all later steps."),
+        for_each: { ...expressionKey, description: "A list or map. Later steps run once for each of its elements." },
+        as: { type: "string", description: "Name of the element of for_each. Default: item." },
+        time: {
+          type: "object",
+          description: "Sets at to a time from the message.",
+          properties: {
+            from: { ...expressionKey, description: "The time, as a number or string." },
+            format: { type: "string", description: "A strptime format, such as %d.%m.%Y %H:%M:%S." },
+            unit: { enum: ["s", "ms", "us", "ns"], description: "Unit of an epoch time. Default: detected." },
+            plausible: { type: "boolean", description: "Reject times before 1973 or after 2286, also with unit." },
+            zone: {
+              type: "string",
+              expects: 'a time zone such as Europe/Berlin, or an offset in quotes such as "+01:00"',
+              description: "Time zone of a time without an offset.",
+            },
+          },
+          additionalProperties: false,
+        },
+        wasm: { type: "string", description: "Path of a WebAssembly module." },
+        fuel: {
+          ...positiveInteger,
+          minimum: 1000,
+          maximum: 1_000_000_000,
+          description: "Fuel limit per message. Default: 10,000,000, plus 100 per byte up to 512 KiB.",
+        },
+        memory_mb: { ...positiveInteger, maximum: 4096, description: "Memory limit in MiB. Default: 256." },
+        module: { type: "string", description: "Path or package of a TypeScript or JavaScript module." },
+        options: {
+          type: "object",
+          description: "Passed to the module's open().",
+          additionalProperties: { description: "Defined by the module." },
+        },
+        batched: {
+          type: "boolean",
+          description: "true: several messages per call, for stateless modules. false: always one per call.",
+        },
+        shadow: {
+          type: "string",
+          description: "A shadow version of the module. It gets the same messages, and its results are only compared.",
+        },
+      },
+      additionalProperties: false,
+    },
+    default: [],
+    description: "Processing steps, applied in order before a message is written.",
+  },
+  to: {
+    type: "object",
+    description: "The sink.",
+    properties: {
+      connection: {
+        type: ["string", "null"],
+        default: null,
+        description: "Name of a file in connections/. null: this broker.",
+      },
+    },
+    additionalProperties: { description: "Depends on the sink." },
+  },
+  batch: section("Batching of writes.", {
+    messages: { ...positiveInteger, maximum: 10_000, default: 1000, description: "Maximum messages per batch." },
+    bytes: {
+      ...positiveInteger,
+      maximum: 100_000_000,
+      default: 4_000_000,
+      description: "Size at which a batch is full.",
+    },
+    milliseconds: {
+      ...positiveInteger,
+      maximum: 60_000,
+      default: 20,
+      description: "Maximum wait for a batch to fill.",
+    },
+  }),
+  queue: section("The queue of messages waiting for the sink.", {
+    messages: { ...positiveInteger, default: queueDefaults.messages, description: "Maximum number of messages." },
+    bytes: { ...positiveInteger, default: queueDefaults.bytes, description: "Maximum size in bytes." },
+    when_full: {
+      enum: ["refuse", "drop_newest"],
+      default: "refuse",
+      description: "refuse: publishers get 0x97 Quota exceeded. drop_newest: further messages are dropped.",
+    },
+  }),
+  dead_letters: section("Messages that a step or the sink rejects.", {
+    messages: {
+      ...positiveInteger,
+      type: ["integer", "null"],
+      default: null,
+      description:
+        "Further rejected messages are dropped. null: none are dropped; the flow pauses at the queue's limits.",
+    },
+    pause_after: {
+      ...positiveInteger,
+      type: ["integer", "null"],
+      default: null,
+      description: "Consecutive dead letters that pause the flow. null: only those that suggest a configuration error.",
+    },
+  }),
+  paused: { type: "boolean", default: false, description: "Queue messages without writing them." },
+  max_values: {
+    ...positiveInteger,
+    type: ["integer", "null"],
+    maximum: configuredValuesMax,
+    default: null,
+    description: "Maximum number of values and keys in a decoded payload. null: depends on the V8 heap limit.",
+  },
+  timeout_seconds: { ...positiveInteger, maximum: 3600, default: 30, description: "Timeout of each write." },
+});

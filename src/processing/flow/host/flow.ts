@@ -1,0 +1,709 @@
+import { type Clock, type Logger, nextTurn, type Timer } from "../../../foundation/base/mod.ts";
+import {
+  filterCovers,
+  flowSubscriptionsOf,
+  type Properties,
+  type TopicFilter,
+  type TopicName,
+} from "../../../foundation/protocol/mod.ts";
+import type { BirthRecord } from "../../rules/mod.ts";
+import { DropReason, type LocalClient, type LocalClientOptions } from "../../../mqtt/session/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import type { Streams } from "../../../mqtt/streams/mod.ts";
+import { BatchWriter } from "../batch.ts";
+import { isBridge } from "../bridge/mqtt-settings.ts";
+import { type CrashSuspects, poisonReason, type Treatment } from "./crash-suspects.ts";
+import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
+import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { streamAddressOf } from "../definition/stream-address.ts";
+import type { DeadMessage } from "../worker/dead-message.ts";
+import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
+import type { HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
+import { type FlowFailure, HeldTopics, type QueuedMessage } from "./held-topics.ts";
+import { RecentMessages } from "./recent-messages.ts";
+import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
+import type { RetainedAccess } from "./retained-births.ts";
+import { StoredBirths } from "./stored-births.ts";
+import { StreamSources } from "./stream-sources.ts";
+import { decodesSparkplug } from "../steps/decode-step.ts";
+import { propertiesOf } from "../steps/step-message.ts";
+import { addUnparsable, noUnparsable, type UnparsableSample } from "../steps/unparsable.ts";
+import { MessageSkips, type SkipResult } from "./message-skips.ts";
+import { isOutOfRoom, PausePolicy } from "./pause-policy.ts";
+import { passFlow } from "../sinks/hops.ts";
+import { overlapOf } from "../sinks/mod.ts";
+import type { WaitingFlow } from "./deadlock.ts";
+import { withArrival } from "./with-arrival.ts";
+
+/**
+ * `paused`: the flow continues when an operator resumes it, or when its configuration error is fixed. `invalid`: its
+ * file has an error and no earlier version is running. `orphaned`: its queue or dead letters remain without a flow
+ * file. `moving`: its queue is the source or the target of a move, or is changing nodes.
+ */
+export type FlowState = "running" | "retrying" | "paused" | "invalid" | "orphaned" | "moving";
+
+/** The current status of a flow. Counters reset when the process restarts. */
+export interface FlowStatus {
+  readonly name: string;
+  readonly connection: string;
+  /** The cluster node that has the flow. Absent for a standalone broker. */
+  readonly node?: string;
+  readonly state: FlowState;
+  /** The current error; empty if there is none. It never quotes a payload. */
+  readonly error: string;
+  /** The full text of `error`, which may quote payloads. Absent: `error` is the full text. */
+  readonly errorDetail?: string;
+  readonly written: number;
+  readonly filtered: number;
+  /** Messages that a `where` step could not evaluate. They are not included in `filtered`. */
+  readonly unparsable: number;
+  /** The latest unparsable message of up to ten topics, oldest first. */
+  readonly unparsableSamples: readonly UnparsableSample[];
+  /** Messages that were rejected and stored as dead letters. */
+  readonly dead: number;
+  /** Messages that expired before they could be written. */
+  readonly expired: number;
+  /** Messages lost because the queue or the dead-letter queue was full, or because a stream deleted them unread. */
+  readonly dropped: number;
+  readonly errors: number;
+  /** Messages and bytes that are queued or being written. */
+  readonly queuedMessages: number;
+  readonly queuedBytes: number;
+  /** Age of the oldest queued message. */
+  readonly oldestSeconds: number;
+  /** Queue usage, from 0 to 1. */
+  readonly queueFilled: number;
+  /** Set when usage reaches 0.8, and cleared when it falls below 0.7. */
+  readonly almostFull: boolean;
+  readonly deadLetters: number;
+  /** Messages that keep failing, and hold back their topics. Absent if none. */
+  readonly failing?: number;
+  /** True if further rejected messages are dropped. */
+  readonly deadLettersFull: boolean;
+  /** The error in the flow's file or its connection file. An earlier version may still be running. Absent if none. */
+  readonly fileError?: string;
+  /** Queued messages and dead letters that no flow will write until an operator moves them. Absent if none. */
+  readonly orphanedMessages?: number;
+  /** Messages in the flow's streams that it has not read yet. Absent if `from` names no stream. */
+  readonly streamLag?: number;
+}
+
+/** Receives the outcome of each flow message while a trace is running. */
+export interface FlowTap {
+  /** @param problem why the message was rejected; null if it was written or filtered out */
+  done(flow: string, publication: Publication, problem: string | null): void;
+}
+
+/** Dependencies of a {@link Flow}. */
+export interface FlowDependencies {
+  readonly openClient: (options: LocalClientOptions) => LocalClient;
+  /** Transfers a batch to the flow thread. */
+  readonly send: (bytes: Uint8Array<ArrayBuffer>) => void;
+  /** Transfers the stored Sparkplug births to the flow thread. */
+  readonly sendBirths?: (records: readonly BirthRecord[]) => void;
+  /** True if this flow has ever stored Sparkplug births. */
+  readonly hasBirths?: boolean;
+  /** The source of the births that precede the flow. */
+  readonly retained?: RetainedAccess | undefined;
+  /** Loads the streams. Absent, or resolves with null: the broker has no store. */
+  readonly streams?: (() => Promise<Streams | null>) | undefined;
+  /** Makes the flow thread skip its backoff and retry immediately. */
+  readonly tryNow: () => void;
+  /** Makes the flow thread give up on the message whose write keeps failing. */
+  readonly skip?: (request: number) => void;
+  /** Passes a request for held messages to the flow thread. */
+  readonly sendHeld?: (request: HeldRequest) => void;
+  /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable across redeliveries. */
+  readonly wallTimeOf: (timestamp: number) => number;
+  /** Absent: no message is suspected of a crash. */
+  readonly suspects?: CrashSuspects;
+  /** Returns null while no trace is running. */
+  readonly tap?: () => FlowTap | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** A complete batch. Unless it is `normal`, it has one message. */
+interface ReadyBatch {
+  readonly bytes: Buffer<ArrayBuffer>;
+  readonly treatment: Treatment;
+}
+
+/** Additional batches read ahead from the session. This bounds memory use while the sink is unavailable. */
+const readAheadMax = 2;
+
+/** Queue usage at which the almost-full alarm is raised, and below which it is cleared. */
+const alarmUsage = 0.8;
+const alarmClearUsage = 0.7;
+
+/** Returns the state of the almost-full alarm for a queue usage, given its previous state. */
+export function isAlmostFull(filled: number, before: { readonly almostFull: boolean }): boolean {
+  return filled >= (before.almostFull ? alarmClearUsage : alarmUsage);
+}
+
+/** About one batch. A queue this far over its limits accepts more only from a flow whose own queue is as far over. */
+const excessMessages = 1000;
+const excessBytes = 4_000_000;
+
+const deferralLogMilliseconds = 60_000;
+
+/** How long a closing flow waits for in-flight writes. */
+const finishMilliseconds = 2000;
+
+/** The shard side of a flow: a local client that acknowledges messages once the sink has stored them. */
+export class Flow implements WaitingFlow {
+  readonly definition: FlowDefinition;
+  readonly skips: MessageSkips;
+  readonly held: HeldTopics;
+  /** Flows whose full queues refused this flow's last publish. */
+  #refusedBy: readonly Flow[] = [];
+  readonly #dependencies: FlowDependencies;
+  readonly #client: LocalClient;
+  readonly #deadLetters: DeadLetters;
+  readonly #births: StoredBirths | null;
+  /** Null if `from` cannot name a stream. */
+  readonly #sources: StreamSources | null;
+  #isLoadingBirths = false;
+  readonly #batch = new BatchWriter();
+  readonly #recent: RecentMessages;
+  readonly #ready: ReadyBatch[] = [];
+  /** The treatment of the batch that was sent last. */
+  #treatment: Treatment = "normal";
+  /** Number of batches in the flow thread. */
+  #sent = 0;
+  /** Batches that the flow thread may write at a time. It has one more, which it prepares meanwhile. */
+  readonly #writesMax: number;
+  #timer: Timer | null = null;
+  #isDue = false;
+  /** Paused by an operator, or because of dead letters. */
+  #isPaused: boolean;
+  /** Why the flow paused itself; empty if it did not. */
+  #pauseReason = "";
+  /** The dead letter that caused the pause. */
+  #pausedBy: DeadMessage | undefined;
+  #update: WriterUpdate = { state: "running" };
+  #almostFull = false;
+  #written = 0;
+  #filtered = 0;
+  #dead = 0;
+  #errors = 0;
+  /** Rejected messages that did not fit in the dead-letter queue. */
+  #deadDropped = 0;
+  #isDropping = false;
+  #deferralLoggedAt = -Infinity;
+  #unparsable = noUnparsable;
+  readonly #pausePolicy: PausePolicy;
+  /** Called when the flow thread has completed all batches, or cannot write at the moment. */
+  #onIdle: () => void = () => {};
+
+  constructor(definition: FlowDefinition, dependencies: FlowDependencies) {
+    this.definition = definition;
+    this.#dependencies = dependencies;
+    this.#isPaused = definition.paused;
+    this.#pausePolicy = new PausePolicy(definition);
+    this.skips = new MessageSkips(dependencies.clock, (request) => dependencies.skip?.(request));
+    this.held = new HeldTopics({
+      batch: definition.batch,
+      send: (request) => dependencies.sendHeld?.(request),
+      onFinished: (messages, result) => this.#finishHeld(messages, result),
+      isPaused: () => this.#isPaused,
+      clock: dependencies.clock,
+    });
+    this.#recent = new RecentMessages(dependencies.wallTimeOf);
+    const { name, queue, batch, dead_letters: deadLetters } = definition;
+    const { openClient } = dependencies;
+    this.#writesMax = overlapOf(definition.connection.system, definition.target)?.batchesMax ?? 1;
+    const windowBatches = this.#writesMax + 1 + readAheadMax;
+    this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages ?? Infinity, openClient });
+    this.#client = openClient({
+      clientId: `$flow/${name}`,
+      refusesWhenFull: queue.when_full === "refuse",
+      // The filters of a bridge are its configuration. Those of other flows count as subscriptions.
+      isInternal: isBridge(definition.connection),
+      // The flow's own output may match its filters. If its full queue refused that output, the flow would deadlock.
+      filtersOut: (publication) => this.#isOwnOutput(propertiesOf(publication)),
+      queueLimits: { queuedMessagesMax: queue.messages, storedMessagesMax: 0, queuedBytesMax: queue.bytes },
+      windowMessages: Math.min(batch.messages * windowBatches, 0xffff),
+      windowBytes: batch.bytes * windowBatches,
+      receive: (publication, number) => this.#receive(publication, number),
+    });
+    this.#births = this.#openBirths();
+    this.#sources = this.#subscribe();
+  }
+
+  #subscribe(): StreamSources | null {
+    const filters = this.definition.from as readonly TopicFilter[];
+    const client = this.#client;
+    if (filters.every((filter) => streamAddressOf(filter) === null)) {
+      client.subscribe(filters.flatMap(flowSubscriptionsOf));
+      return null;
+    }
+    const { streams = () => Promise.resolve(null), clock, logger } = this.#dependencies;
+    const isPaused = (): boolean => this.#isPaused;
+    const onGap = (): void => this.#births?.noteGap();
+    return new StreamSources({ flow: this.definition.name, filters, client, streams, isPaused, onGap, clock, logger });
+  }
+
+  /** Resolves when the flow has its start positions in its streams. Null if `from` names no stream. */
+  get streamsOpened(): Promise<void> | null {
+    return this.#sources?.opened ?? null;
+  }
+
+  #openBirths(): StoredBirths | null {
+    const { name: flow, from: filters, steps } = this.definition;
+    const { openClient, clock, sendBirths, retained, hasBirths = false } = this.#dependencies;
+    const isUsed = decodesSparkplug(steps);
+    if (!isUsed && !hasBirths) return null;
+    this.#isLoadingBirths = true;
+    const onLoaded = (records: readonly BirthRecord[]): void => {
+      sendBirths?.(records);
+      this.#isLoadingBirths = false;
+      this.#advance();
+    };
+    const queue = this.#client.session;
+    return new StoredBirths({ flow, queue, filters, isUsed, retained, openClient, now: () => clock.now(), onLoaded });
+  }
+
+  /** Starts writing. */
+  begin(): void {
+    this.#client.begin();
+  }
+
+  read(): FlowStatus {
+    const { session, taken } = this.#client;
+    const { name, connection } = this.definition;
+    const expired = session.dropped[DropReason.expired] as number;
+    const dropped = session.dropped.reduce((sum, count) => sum + count, this.#deadDropped) - expired;
+    const detail = this.#errorDetail;
+    const failing = this.held.failing.length;
+    return {
+      name,
+      connection: connection.name,
+      state: this.#isPaused ? "paused" : this.#update.state,
+      error: this.#error,
+      ...(detail === undefined ? {} : { errorDetail: detail }),
+      written: this.#written,
+      filtered: this.#filtered,
+      ...this.#unparsable,
+      dead: this.#dead,
+      expired,
+      dropped: dropped + (this.#sources?.lost ?? 0),
+      errors: this.#errors,
+      queuedMessages: session.queued + taken + this.held.total.messages,
+      queuedBytes: session.queuedBytes + this.#client.takenBytes + this.held.total.queuedBytes,
+      oldestSeconds: this.#client.oldestSeconds(this.#dependencies.clock.now()),
+      queueFilled: Math.round(session.filled * 1000) / 1000,
+      almostFull: this.#almostFull,
+      deadLetters: this.#deadLetters.messages,
+      ...(failing > 0 && { failing }),
+      deadLettersFull: this.#deadLetters.isFull,
+      ...(this.#sources === null ? {} : { streamLag: this.#sources.lag }),
+    };
+  }
+
+  /** Handles the result of the oldest batch in the flow thread. */
+  done(result: BatchResult): void {
+    // Ignore late results after the flow has closed.
+    if (this.#sent === 0) return;
+    this.#sent--;
+    this.#reportToSuspects();
+    const { written, filtered, unparsable = 0, expired, dead, deferred = [], deadSummary = "" } = result;
+    this.#written += written;
+    this.#filtered += filtered;
+    this.#unparsable = addUnparsable(this.#unparsable, result);
+    const tap = this.#dependencies.tap?.() ?? null;
+    if (tap !== null) this.#trace(tap, result);
+    for (const index of expired) {
+      const publication = this.#client.message(index);
+      if (publication !== null) this.#client.session.drop(DropReason.expired, publication);
+    }
+    if (dead.length > 0) this.#moveToDeadLetters(dead, deadSummary, (index) => this.#queuedAt(index));
+    this.#requeue(deferred, result.deferredSummary ?? "");
+    if (result.births !== undefined) this.#births?.store(result.births);
+    // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
+    // queues.
+    this.#acknowledge(
+      result.held ?? [],
+      written + filtered + unparsable + expired.length + new Set([...dead, ...deferred].map(({ index }) => index)).size,
+    );
+    if (written > 0) this.#pausePolicy.onWritten();
+    else if (result.isPartlyWritten === true) this.#pausePolicy.onPartlyWritten();
+    if (dead.length > 0 && this.#pausePolicy.shouldPause) this.#pauseOnError(deadSummary, dead.at(-1));
+    this.#advance();
+    this.#sources?.wake();
+    if (this.#sent === 0) this.#onIdle();
+  }
+
+  /** Removes the oldest batch from the window. @param finished the number of its messages that are not held */
+  #acknowledge(held: readonly HeldMessage[], finished: number): void {
+    let next = 0;
+    for (const message of held) {
+      this.#client.acknowledge(message.index - next);
+      this.held.add({ number: this.#client.numberOf(0), publication: this.#client.setAside() }, message);
+      next = message.index + 1;
+    }
+    this.#client.acknowledge(finished + held.length - next);
+    if (held.length === 0) return;
+    this.held.schedule();
+    const fields = { flow: this.definition.name, messages: held.filter(({ failure }) => failure !== null).length };
+    if (fields.messages > 0)
+      this.#dependencies.logger.warn("flow messages keep failing; holding back their topics", fields);
+  }
+
+  #finishHeld(messages: readonly QueuedMessage[], { expired, dead }: Pick<HeldResult, "expired" | "dead">): void {
+    const tap = this.#dependencies.tap?.();
+    const problems = problemsOf({ expired, dead });
+    for (const [index, { publication }] of messages.entries()) {
+      tap?.done(this.definition.name, contentOf(publication), problems.get(index) ?? null);
+      if (expired.includes(index)) this.#client.session.drop(DropReason.expired, publication);
+    }
+    this.#written += messages.length - problems.size;
+    if (dead.length > 0) this.#moveToDeadLetters(dead, "rejected or skipped after retries", (index) => messages[index]);
+    this.#client.acknowledgeAside(messages.map(({ number }) => number));
+    this.#advance();
+    this.#sources?.wake();
+  }
+
+  #queuedAt(index: number): QueuedMessage | undefined {
+    const publication = this.#client.message(index);
+    return publication === null ? undefined : { number: this.#client.numberOf(index), publication };
+  }
+
+  /** The messages that are being retried. The oldest message stands for a failing write that blocks the whole flow. */
+  get failures(): FlowFailure[] {
+    const topic = this.#update.state === "running" ? undefined : this.#client.message(0)?.topic.name;
+    if (topic === undefined) return this.held.failing;
+    const heldBack = this.#client.session.queued + this.#client.taken - 1;
+    return [...this.held.failing, { topic, attempts: null, heldBack, reason: this.#errorDetail ?? this.#error }];
+  }
+
+  onUpdate(update: WriterUpdate): void {
+    const { logger } = this.#dependencies;
+    const { name: flow } = this.definition;
+    const before = this.#update;
+    this.#update = update;
+    if (update.state === "running") {
+      logger.info("flow recovered; writing again", { flow });
+      return;
+    }
+    this.#errors++;
+    const { state, error, detail } = update;
+    const fields = { flow, error, ...(detail === undefined ? {} : { restrictedDetail: detail }) };
+    const isNew = before.state !== state || before.error !== error;
+    if (isNew && state === "paused") logger.error("flow paused: configuration error; retrying every 60 s", fields);
+    if (isNew && state === "retrying") logger.warn("flow write failed; retrying with backoff", fields);
+    this.#onIdle();
+  }
+
+  /** Checks the queue usage. Call once per second. */
+  watchQueue(): void {
+    const { filled } = this.#client.session;
+    const almostFull = isAlmostFull(filled, { almostFull: this.#almostFull });
+    if (almostFull === this.#almostFull) return;
+    this.#almostFull = almostFull;
+    const { logger } = this.#dependencies;
+    const fields = { flow: this.definition.name, percent: Math.floor(filled * 100) };
+    if (almostFull) logger.warn("flow queue is almost full", fields);
+    else logger.info("flow queue is no longer almost full", fields);
+  }
+
+  /** Stops writing after the in-flight batches. @param reason the error; empty for a manual pause */
+  pause(reason = ""): void {
+    this.#isPaused = true;
+    if (reason !== "") this.#pauseReason = reason;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#pauseReason = "";
+    this.#pausedBy = undefined;
+    this.#pausePolicy.reset();
+    if (this.#update.state !== "running") this.#dependencies.tryNow();
+    this.held.retryNow();
+    this.#advance();
+    this.#sources?.wake();
+  }
+
+  /** True if the flow's queue is full and would refuse this message. */
+  refuses({ topic, properties }: { readonly topic: string; readonly properties: Readonly<Properties> }): boolean {
+    const { from } = this.definition;
+    if (!this.#isFull || this.#isOwnOutput(properties)) return false;
+    return from.some((filter) => filterCovers(filter as TopicFilter, topic as TopicName));
+  }
+
+  /** Records the flows whose full queues refused this flow's last publish; empty if it succeeded. */
+  refusedBy(flows: readonly Flow[]): void {
+    this.#refusedBy = flows;
+  }
+
+  get waitsFor(): readonly Flow[] {
+    return this.#isPaused ? [] : this.#refusedBy.filter((flow) => flow.#isFull);
+  }
+
+  /**
+   * True if this flow may publish beyond the limits of the queues that refuse it. In a cycle of waiting flows, the flow
+   * with the fullest queue always may, which breaks the deadlock without flooding the slowest flow.
+   */
+  get mayOverfill(): boolean {
+    const own = this.#excess;
+    return this.#refusedBy.every((flow) => flow.#excess < 1 || flow.#excess <= own);
+  }
+
+  /** How far the queue is over its limits, in units of the allowed excess. */
+  get #excess(): number {
+    const { load, queuedBytes, queueLimits } = this.#client.session;
+    const { queuedMessagesMax, queuedBytesMax } = queueLimits;
+    return Math.max((load - queuedMessagesMax) / excessMessages, (queuedBytes - queuedBytesMax) / excessBytes);
+  }
+
+  get #isFull(): boolean {
+    return this.#client.session.refusesOthers(0);
+  }
+
+  /** True if this flow published the message to this broker. */
+  #isOwnOutput(properties: Readonly<Properties>): boolean {
+    const { name, connection } = this.definition;
+    return connection.system === "broker" && passFlow(properties, name) === null;
+  }
+
+  /** Why the flow is paused: empty for a manual pause, null if it is not paused. */
+  get pauseReason(): string | null {
+    return this.#isPaused ? this.#pauseReason : null;
+  }
+
+  get #error(): string {
+    if (this.#pauseReason !== "") return this.#pauseReason;
+    return this.#update.state === "running" ? (this.#sources?.problem ?? "") : this.#update.error;
+  }
+
+  get #errorDetail(): string | undefined {
+    if (this.#pauseReason !== "") return this.#pausedBy?.reason;
+    return this.#update.state === "running" ? undefined : this.#update.detail;
+  }
+
+  get deadLetters(): DeadLetters {
+    return this.#deadLetters;
+  }
+
+  /** Moves dead letters to the end of the queue, to be written again. */
+  retryDeadLetters(count: number): Promise<number> {
+    const { session } = this.#client;
+    return this.#deadLetters.remove(Math.min(count, session.room), (publication) =>
+      session.takeOver(publication, syntheticSubscription(session)),
+    );
+  }
+
+  /** Makes a dead letter of the message whose write keeps failing. */
+  async skip(): Promise<SkipResult> {
+    if (this.#deadLetters.isFull)
+      return { ok: false, error: "the dead-letter queue is full; retry or delete dead letters first" };
+    const outcome = this.held.skip();
+    if (outcome === "writing") return { ok: false, error: "the message is being retried right now; try again" };
+    return outcome === "none" ? this.skips.request() : { ok: true, messages: 1, isComplete: true };
+  }
+
+  /** Stops queuing new messages. */
+  unsubscribe(): void {
+    this.#sources?.close();
+    this.#client.subscribe([]);
+  }
+
+  /** Closes the flow after its in-flight writes, which would otherwise be repeated. Then calls `then`. */
+  finish(then: () => void, milliseconds: number = finishMilliseconds): void {
+    const isWriting = this.#sent > 0 && this.#update.state === "running";
+    this.#isPaused = true;
+    const timer = this.#dependencies.clock.after(milliseconds, () => this.#onIdle());
+    this.#onIdle = () => {
+      this.#onIdle = () => {};
+      timer.cancel();
+      this.close();
+      then();
+    };
+    if (!isWriting) this.#onIdle();
+  }
+
+  /** Closes the flow immediately. Unwritten messages are redelivered later. */
+  close(): void {
+    this.#sent = 0;
+    this.#timer?.cancel();
+    this.skips.close();
+    this.held.close();
+    this.#deadLetters.close();
+    this.#births?.close();
+    this.#sources?.close();
+    this.#client.close();
+  }
+
+  /** Returns the latest messages as a batch, and starts sampling for the next call. */
+  takeRecent(): Uint8Array<ArrayBuffer> {
+    return this.#recent.take();
+  }
+
+  forgetSamples(): void {
+    this.#recent.clear();
+  }
+
+  #receive(publication: Publication, number: number): void {
+    const { clock, wallTimeOf, suspects } = this.#dependencies;
+    this.#recent.note(contentOf(publication));
+    this.#sources?.noteTopic(publication.topic.name);
+    const arrived = wallTimeOf(publication.receivedAt);
+    const treatment = suspects?.treatmentOf(this.definition.name, publication, arrived) ?? "normal";
+    if (treatment !== "normal" && this.#batch.messages > 0) {
+      this.#ready.push({ bytes: this.#batch.take(), treatment: "normal" });
+    }
+    this.#batch.add(this.#expiringByWallClock(publication, arrived), number, arrived);
+    const { messages, bytes, milliseconds } = this.definition.batch;
+    if (treatment !== "normal" || this.#batch.messages >= messages || this.#batch.bytes >= bytes) {
+      this.#ready.push({ bytes: this.#batch.take(), treatment });
+      this.#advance();
+    } else {
+      this.#timer ??= clock.after(milliseconds, () => {
+        this.#timer = null;
+        this.#isDue = true;
+        this.#advance();
+      });
+    }
+  }
+
+  /** The flow thread counts expiry by the wall clock, which also shows the downtime that the store has not counted. */
+  #expiringByWallClock(publication: Publication, arrived: number): Publication {
+    if (publication.messageExpiryInterval < 0) return publication;
+    const { clock } = this.#dependencies;
+    const receivedAt = clock.now() - (clock.wallTime() - arrived);
+    return publication.receivedAt - receivedAt < 1000 ? publication : withArrival(publication, receivedAt);
+  }
+
+  /** Sends batches that are full or due to the flow thread, while it has capacity. */
+  #advance(): void {
+    while (!this.#isPaused && !this.#isLoadingBirths && !this.held.isFull && this.#sent <= this.#writesMax) {
+      // A suspect is alone in the flow thread, so that a crash cannot be the fault of its neighbors.
+      if (this.#sent > 0 && (this.#treatment !== "normal" || (this.#ready[0]?.treatment ?? "normal") !== "normal"))
+        return;
+      let next = this.#ready.shift();
+      if (next === undefined && this.#isDue && this.#sent < this.#writesMax && this.#batch.messages > 0) {
+        next = { bytes: this.#batch.take(), treatment: "normal" };
+        this.#isDue = false;
+      }
+      if (next === undefined) return;
+      this.#sent++;
+      this.#treatment = next.treatment;
+      if (next.treatment === "poison") void this.#rejectPoison();
+      else if (this.#sources === null) this.#dependencies.send(next.bytes);
+      else void this.#sendWhenCommitted(this.#sources, next.bytes);
+    }
+  }
+
+  async #rejectPoison(): Promise<void> {
+    // The session may be in the middle of delivering the message.
+    await nextTurn();
+    const dead = [{ index: 0, reason: poisonReason }];
+    this.done({ written: 0, filtered: 0, expired: [], dead, deadSummary: poisonReason });
+  }
+
+  /** Call before the oldest batch is acknowledged. */
+  #reportToSuspects(): void {
+    const { suspects, wallTimeOf } = this.#dependencies;
+    const oldest = this.#client.message(0);
+    if (this.#treatment === "poison") suspects?.onDeadLetter(this.definition.name);
+    else if (oldest !== null) suspects?.onCompleted(this.definition.name, wallTimeOf(oldest.receivedAt));
+  }
+
+  async #sendWhenCommitted(sources: StreamSources, batch: Buffer<ArrayBuffer>): Promise<void> {
+    await sources.committed();
+    // The flow may have closed in the meantime.
+    if (this.#sent > 0) this.#dependencies.send(batch);
+  }
+
+  #trace(
+    tap: FlowTap,
+    { written, filtered, unparsable = 0, expired, dead, deferred = [], held = [] }: BatchResult,
+  ): void {
+    const problems = problemsOf({ expired, dead });
+    const waiting = new Set([...deferred, ...held].map(({ index }) => index).filter((index) => !problems.has(index)));
+    for (let index = 0; index < written + filtered + unparsable + problems.size + waiting.size; index++) {
+      const publication = waiting.has(index) ? null : this.#client.message(index);
+      if (publication !== null) tap.done(this.definition.name, contentOf(publication), problems.get(index) ?? null);
+    }
+  }
+
+  /** Appends messages to the queue again. They keep their ids and their expiry. */
+  #requeue(deferred: readonly DeadMessage[], summary: string): void {
+    const { session } = this.#client;
+    const envelopes = deferred.flatMap(({ index, parts }) => {
+      const queued = this.#client.message(index);
+      if (queued === null) return [];
+      const publication = contentOf(queued);
+      const retry = unwrap(queued)?.retry ?? { id: this.#client.numberOf(index), modules: 0 };
+      return (parts ?? [{ retry, message: undefined }]).map(({ message, retry: point }) => {
+        const envelope = wrap(message === undefined ? publication : publicationFrom(publication, message), point);
+        envelope.messageExpiryInterval = publication.messageExpiryInterval;
+        return envelope;
+      });
+    });
+    for (const envelope of envelopes) session.takeOver(envelope, syntheticSubscription(session));
+    const { clock, logger } = this.#dependencies;
+    if (deferred.length === 0 || clock.now() - this.#deferralLoggedAt < deferralLogMilliseconds) return;
+    this.#deferralLoggedAt = clock.now();
+    logger.warn("flow moved messages to the end of its queue; retrying", {
+      flow: this.definition.name,
+      reason: summary,
+    });
+  }
+
+  #moveToDeadLetters(
+    dead: readonly DeadMessage[],
+    summary: string,
+    messageAt: (index: number) => QueuedMessage | undefined,
+  ): void {
+    const stored = dead.filter((message) => this.#addDeadLetters(message, messageAt(message.index))).length;
+    const dropped = dead.length - stored;
+    this.#dead += stored;
+    this.#deadDropped += dropped;
+    const { name: flow } = this.definition;
+    const { logger } = this.#dependencies;
+    if (stored > 0) logger.warn("flow moved messages to dead letters", { flow, messages: stored, reason: summary });
+    if (dropped > 0 && (stored > 0 || !this.#isDropping)) {
+      logger.error("flow dead-letter queue is full; dropping rejected messages", { flow, reason: summary });
+    }
+    this.#isDropping = dropped > 0;
+    if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters)) return;
+    this.pause("too many dead letters; retry or delete them, and resume the flow");
+    logger.error("flow paused: its dead letters have reached the limits of its queue", { flow, reason: summary });
+  }
+
+  /** Returns false if the dead-letter queue had no room for the message, or for one of its parts. */
+  #addDeadLetters(dead: DeadMessage, queued: QueuedMessage | undefined): boolean {
+    const { reason, parts } = dead;
+    if (queued === undefined) return true;
+    const { publication, retry } = unwrap(queued.publication) ?? {
+      ...queued,
+      retry: { id: queued.number, modules: 0 },
+    };
+    this.#pausePolicy.onDead(publication, dead);
+    for (const part of parts ?? [{ retry, reason }]) {
+      if (!this.#deadLetters.hasRoomFor(publication)) {
+        this.#deadLetters.drop(publication);
+        return false;
+      }
+      const content = part.message === undefined ? publication : publicationFrom(publication, part.message);
+      this.#deadLetters.add(wrap(content, part.retry), part.reason);
+    }
+    return true;
+  }
+
+  #pauseOnError(reason: string, last: DeadMessage | undefined): void {
+    this.#pausedBy = last;
+    this.pause(reason);
+    const { name: flow } = this.definition;
+    const { logger } = this.#dependencies;
+    logger.error("flow paused: too many consecutive dead letters", { flow, reason });
+  }
+}
+
+/** Returns why messages were not written, by index. */
+function problemsOf({ expired, dead }: Pick<BatchResult, "expired" | "dead">): Map<number, string> {
+  const problems = new Map(expired.map((index) => [index, "message expired"]));
+  for (const { index, reason } of dead) problems.set(index, reason);
+  return problems;
+}

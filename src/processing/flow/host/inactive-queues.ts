@@ -1,0 +1,270 @@
+// The queues and dead letters that no running flow reads: queues whose flow file is invalid or gone, and queues that
+// are being moved.
+import type { Logger } from "../../../foundation/base/mod.ts";
+import { DropReason, type LocalClient, type LocalSession } from "../../../mqtt/session/mod.ts";
+import { queueDefaults } from "../definition/flow-keys.ts";
+import { mayHaveCursor } from "../definition/stream-address.ts";
+import { DeadLetters } from "./dead-letters.ts";
+import { type FlowState, type FlowStatus, isAlmostFull } from "./flow.ts";
+import { type MoveNames, moveOf, QueueMove, type QueueMoveDependencies } from "./queue-move.ts";
+import { birthsClientIdOf } from "./stored-births.ts";
+
+/** What the flow files say about a name. `active`: a flow reads the queue, or is restarting and will read it. */
+export type QueueOwner =
+  | { readonly kind: "active" }
+  | { readonly kind: "invalid"; readonly problem: string }
+  | { readonly kind: "none"; readonly reason: string };
+
+/** The contents of a flow's queues. */
+export interface QueueCounts {
+  readonly messages: number;
+  readonly deadLetters: number;
+}
+
+/** Dependencies of {@link InactiveQueues}. */
+export interface InactiveQueuesDependencies extends QueueMoveDependencies {
+  readonly ownerOf: (name: string) => QueueOwner;
+  /** Called when a move has released the queues of both flows. */
+  readonly onMoved: (names: MoveNames) => void;
+  /** Returns true while orphaned flows must keep their positions in streams. */
+  readonly keepsPositions?: () => boolean;
+  readonly logger: Logger;
+}
+
+/** What is known about an inactive flow, until it runs again. */
+interface Inactive {
+  almostFull: boolean;
+  isLogged: boolean;
+  /** Arrival time of the oldest message in monotonic milliseconds; null until it has been read. */
+  oldest: number | null;
+  isReadingOldest: boolean;
+  /** A closed client of the queue. */
+  client: LocalClient | null;
+  deadLetters: DeadLetters | null;
+}
+
+const noDelivery = { windowMessages: 1, windowBytes: 1, receive: (): void => {} };
+
+/** Reports, moves and deletes inactive queues, and keeps orphaned queues from refusing publishers. */
+export class InactiveQueues {
+  readonly #dependencies: InactiveQueuesDependencies;
+  readonly #inactive = new Map<string, Inactive>();
+  readonly #moves = new Set<QueueMove>();
+
+  constructor(dependencies: InactiveQueuesDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Continues the moves that the previous process did not complete. Call before any flow opens. */
+  resumeMoves(): void {
+    const interrupted = Array.from(this.#dependencies.sessions.keys(), moveOf).filter((names) => names !== null);
+    for (const names of interrupted) void this.move(names).done;
+  }
+
+  /** True while the flow's queue is the source or the target of a move. */
+  isMoving(name: string): boolean {
+    return this.#moveWith(name) !== undefined;
+  }
+
+  countsOf(name: string): QueueCounts {
+    const { sessions } = this.#dependencies;
+    return {
+      messages: sessions.get(`$flow/${name}`)?.load ?? 0,
+      deadLetters: sessions.get(`$dead/${name}`)?.load ?? 0,
+    };
+  }
+
+  /** True if the store has a queue or dead-letter queue with this name, even an empty one. */
+  has(name: string): boolean {
+    return this.#names().has(name);
+  }
+
+  /** The status of the inactive flows. Empty orphaned queues are omitted. @param invalid names of invalid files */
+  read(invalid: Iterable<string>): FlowStatus[] {
+    return [...new Set([...invalid, ...this.#names()])].toSorted().flatMap((name) => this.#statusOf(name) ?? []);
+  }
+
+  /** Applies the owner's state to each queue, and logs changes. Call after a change and once per second. */
+  update(): void {
+    for (const name of this.#names()) {
+      const owner = this.#dependencies.ownerOf(name);
+      const session = this.#dependencies.sessions.get(`$flow/${name}`);
+      if (owner.kind === "active" || this.isMoving(name) || session?.online === true) continue;
+      const inactive = this.#inactiveOf(name);
+      if (owner.kind === "none") this.#orphan(name, inactive, owner.reason);
+      if (session === undefined) continue;
+      if (owner.kind === "invalid") this.#limit(name, session, inactive);
+      this.#readOldest(session, inactive);
+    }
+  }
+
+  /** The dead letters of an inactive flow; null if it has no dead-letter queue or is being moved. */
+  deadLettersOf(flow: string): DeadLetters | null {
+    const { sessions, openClient, ownerOf } = this.#dependencies;
+    const isClosing = sessions.get(`$flow/${flow}`)?.online === true;
+    if (!sessions.has(`$dead/${flow}`) || ownerOf(flow).kind === "active" || isClosing) return null;
+    if (this.isMoving(flow)) return null;
+    return (this.#inactiveOf(flow).deadLetters ??= new DeadLetters({ flow, messagesMax: Infinity, openClient }));
+  }
+
+  /** Must be called before a flow opens its queues. */
+  release(name: string): void {
+    this.#inactive.get(name)?.deadLetters?.close();
+    this.#inactive.delete(name);
+  }
+
+  /** Deletes a flow's queue and dead letters, which must be closed. Resolves when that is committed. */
+  async delete(name: string): Promise<void> {
+    const { sessions, logger } = this.#dependencies;
+    this.release(name);
+    logger.warn("orphaned flow queue deleted", { flow: name, ...this.countsOf(name) });
+    const clientIds = [`$flow/${name}`, `$dead/${name}`, birthsClientIdOf(name)];
+    const found = clientIds.flatMap((clientId) => sessions.get(clientId) ?? []);
+    const clients = found.map((session) => this.#open(session));
+    for (const client of clients) client.deleteSession();
+    await clients[0]?.committed();
+  }
+
+  /** Starts a move. `started` resolves when the move would continue after a crash, and `done` when it has ended. */
+  move(names: MoveNames): { readonly started: Promise<void>; readonly done: Promise<boolean> } {
+    this.release(names.from);
+    this.release(names.to);
+    const move = new QueueMove(names, this.#dependencies);
+    this.#moves.add(move);
+    this.#dependencies.logger.info("flow queue move started", { ...names, ...this.countsOf(names.from) });
+    return { started: move.committed(), done: this.#run(move) };
+  }
+
+  stop(): void {
+    for (const move of this.#moves) move.stop();
+    for (const name of this.#inactive.keys()) this.release(name);
+  }
+
+  async #run(move: QueueMove): Promise<boolean> {
+    if (!(await move.run())) return false;
+    this.#moves.delete(move);
+    this.#dependencies.logger.info("flow queue move completed", { ...move.names, duplicates: move.duplicates });
+    this.#dependencies.onMoved(move.names);
+    return true;
+  }
+
+  #moveWith(name: string): QueueMove | undefined {
+    return [...this.#moves].find(({ names }) => names.from === name || names.to === name);
+  }
+
+  #names(): Set<string> {
+    const stored = Array.from(this.#dependencies.sessions.keys(), (id) => /^\$(?:flow|dead)\/([^/]+)$/.exec(id)?.[1]);
+    const moving = Array.from(this.#moves, ({ names }) => [names.from, names.to]).flat();
+    return new Set([...stored.filter((name) => name !== undefined), ...moving]);
+  }
+
+  #inactiveOf(name: string): Inactive {
+    const inactive = this.#inactive.get(name) ?? {
+      almostFull: false,
+      isLogged: false,
+      oldest: null,
+      isReadingOldest: false,
+      client: null,
+      deadLetters: null,
+    };
+    this.#inactive.set(name, inactive);
+    return inactive;
+  }
+
+  #statusOf(name: string): FlowStatus | null {
+    const { sessions, ownerOf, clock } = this.#dependencies;
+    const owner = ownerOf(name);
+    const move = this.#moveWith(name);
+    const session = sessions.get(`$flow/${name}`);
+    const transfer = move?.names.to === name ? move.transfer : undefined;
+    const { messages, deadLetters } = this.countsOf(name);
+    let state: FlowState;
+    let error: string;
+    if (move !== undefined) [state, error] = ["moving", ""];
+    else if (owner.kind === "invalid") [state, error] = ["invalid", owner.problem];
+    else if (owner.kind === "none" && messages + deadLetters > 0) [state, error] = ["orphaned", owner.reason];
+    else return null;
+    const { oldest = null, almostFull = false } = this.#inactive.get(name) ?? {};
+    const expired = session?.dropped[DropReason.expired] ?? 0;
+    return {
+      name,
+      connection: "",
+      state,
+      error,
+      written: 0,
+      filtered: 0,
+      unparsable: 0,
+      unparsableSamples: [],
+      deadLettersFull: false,
+      dead: 0,
+      expired,
+      dropped: (session?.dropped.reduce((sum, count) => sum + count, 0) ?? 0) - expired,
+      errors: 0,
+      queuedMessages: messages + (transfer?.load ?? 0),
+      queuedBytes: (session?.queuedBytes ?? 0) + (transfer?.queuedBytes ?? 0),
+      oldestSeconds: oldest === null ? 0 : Math.max(0, clock.now() - oldest) / 1000,
+      // An orphaned queue receives no messages, so it cannot fill up.
+      queueFilled: state === "orphaned" ? 0 : Math.round((session?.filled ?? 0) * 1000) / 1000,
+      almostFull,
+      deadLetters,
+      ...(state === "orphaned" ? { orphanedMessages: messages + deadLetters } : {}),
+    };
+  }
+
+  /** Unsubscribes an orphaned queue, which would otherwise fill up and refuse publishers. */
+  #orphan(name: string, inactive: Inactive, reason: string): void {
+    const { sessions, openClient, keepsPositions, logger } = this.#dependencies;
+    const session = sessions.get(`$flow/${name}`);
+    inactive.almostFull = false;
+    const cursors = Array.from(session?.subscriptions ?? [], ({ node }) => node.filter).filter(mayHaveCursor);
+    const kept = cursors.length > 0 && keepsPositions?.() === true ? cursors : [];
+    const wasSubscribed =
+      session !== undefined && (session.subscriptions.size > kept.length || session.refusesWhenFull);
+    if (wasSubscribed) {
+      const client = openClient({ clientId: session.clientId, queueLimits: session.queueLimits, ...noDelivery });
+      client.subscribe(kept);
+      client.close();
+    }
+    if (inactive.isLogged) return;
+    inactive.isLogged = true;
+    const counts = this.countsOf(name);
+    if (counts.messages + counts.deadLetters > 0) {
+      const action = `akasa flows move ${name} NEW, or akasa flows delete ${name}`;
+      logger.warn("flow queue is orphaned; its messages are kept", { flow: name, reason, ...counts, action });
+    } else if (wasSubscribed) logger.info("flow removed; its queue was empty", { flow: name });
+  }
+
+  /** A flow whose file has been invalid since startup keeps queuing messages, within the default limits. */
+  #limit(flow: string, session: LocalSession, inactive: Inactive): void {
+    const { openClient, logger } = this.#dependencies;
+    // A flow that ran before its file became invalid keeps its previous limits.
+    if (session.queueLimits.queuedMessagesMax === Infinity) {
+      const { messages: queuedMessagesMax, bytes: queuedBytesMax } = queueDefaults;
+      const queueLimits = { queuedMessagesMax, storedMessagesMax: 0, queuedBytesMax };
+      openClient({ clientId: session.clientId, queueLimits, refusesWhenFull: true, ...noDelivery }).close();
+    }
+    const almostFull = isAlmostFull(session.filled, inactive);
+    if (almostFull && !inactive.almostFull) {
+      logger.warn("flow queue is almost full", { flow, percent: Math.floor(session.filled * 100) });
+    }
+    inactive.almostFull = almostFull;
+  }
+
+  #readOldest(session: LocalSession, inactive: Inactive): void {
+    if (inactive.oldest !== null || inactive.isReadingOldest || session.load === 0) return;
+    inactive.isReadingOldest = true;
+    inactive.client ??= this.#open(session);
+    inactive.client.close();
+    inactive.client.oldestArrival().then(
+      (oldest) => Object.assign(inactive, { oldest, isReadingOldest: false }),
+      () => {
+        // The store has been closed.
+      },
+    );
+  }
+
+  /** Opens a session without changing its limits. */
+  #open({ clientId, queueLimits, refusesWhenFull }: LocalSession): LocalClient {
+    return this.#dependencies.openClient({ clientId, queueLimits, refusesWhenFull, ...noDelivery });
+  }
+}

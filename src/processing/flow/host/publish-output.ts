@@ -1,0 +1,71 @@
+// Publishes the output of a flow on this broker.
+import type { Clock, Logger } from "../../../foundation/base/mod.ts";
+import { readBatch } from "../batch.ts";
+import { isDeadlocked } from "./deadlock.ts";
+import type { FlowTable } from "./flow-table.ts";
+import { Flow } from "./flow.ts";
+import type { IncomingFlow } from "./incoming-flow.ts";
+import { type PublishedMessage, publishedMessageOf, servesSeveralTenants } from "./published-message.ts";
+
+/** Dependencies of {@link publishOutput}. */
+export interface OutputDependencies {
+  /** See `FlowsDependencies.publish`. */
+  readonly publish: (
+    messages: readonly PublishedMessage[],
+    onImpossible: (message: { readonly topic: string }, reason: string) => void,
+    options?: { readonly mustTake?: (message: PublishedMessage) => boolean; readonly mayWait?: () => boolean },
+  ) => Promise<number>;
+  readonly logger: Logger;
+  readonly clock: Clock;
+  /** The flows of this shard. */
+  readonly flows: FlowTable;
+}
+
+/** The result of {@link publishOutput}. */
+export interface PublishedOutput {
+  /** The number of leading messages that were handled. */
+  readonly taken: number;
+  /** The indexes of the handled messages that a limit of their tenant has refused. */
+  readonly overLimit: readonly number[];
+}
+
+/** @param flow the batch's flow; undefined if it is closing */
+export async function publishOutput(
+  { publish, logger, clock, flows }: OutputDependencies,
+  flow: Flow | IncomingFlow | undefined,
+  bytes: Uint8Array,
+): Promise<PublishedOutput> {
+  const overLimit: number[] = [];
+  const isShared = flow !== undefined && servesSeveralTenants(flow.definition);
+  const messages = readBatch(bytes).map(({ publication }, index) => {
+    const message = publishedMessageOf(publication);
+    return isShared && message.tenant ? { ...message, onTenantLimit: () => overLimit.push(index) } : message;
+  });
+  const onImpossible = ({ topic }: { readonly topic: string }, reason: string): void => {
+    logger.warn("flow message permanently rejected by this broker", { topic, reason });
+  };
+  const startedAt = clock.now();
+  const mayWait = (): boolean => flow !== undefined && mayWaitForLinks(flows, flow, clock.now() - startedAt);
+  let taken = await publish(messages, onImpossible, { mayWait });
+  // Messages from a source wait at the source, so they cannot be part of a deadlock.
+  if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, overLimit };
+  const isInCycle = (message: PublishedMessage): boolean => {
+    const running = flows.all("running").map((open) => open.flow);
+    flow.refusedBy(running.filter((other): other is Flow => other instanceof Flow && other.refuses(message)));
+    return isDeadlocked(flow);
+  };
+  const refused = messages[taken];
+  if (refused !== undefined && isInCycle(refused) && flow.mayOverfill) {
+    // Each message published this way also leaves this flow's own queue.
+    taken += await publish(messages.slice(taken), onImpossible, { mustTake: isInCycle });
+  }
+  if (taken === messages.length) flow.refusedBy([]);
+  return { taken, overLimit };
+}
+
+/** A batch must leave before anything repeats it: an HTTP sender, the flow's next version, or a write timeout. */
+function mayWaitForLinks(flows: FlowTable, flow: Flow | IncomingFlow, waitedMilliseconds: number): boolean {
+  const { name, source, timeout_seconds: timeoutSeconds } = flow.definition;
+  const isRunning = flows.running(name)?.flow === flow && flow.pauseReason === null;
+  return source?.connection !== null && isRunning && waitedMilliseconds < (timeoutSeconds * 1000) / 2;
+}

@@ -1,0 +1,236 @@
+// Moves the queue of an orphaned flow into the queue of another flow, in order of arrival. A queue can only be appended
+// to, so the messages pass through a transfer queue:
+//
+//   merge   source + target -> transfer   the target is subscribed; ends when both are empty
+//   return  transfer -> target            the transfer queue is subscribed; ends when it is empty
+//
+// Each message is added to one queue and removed from the other in the same commit. The transfer queue's name and
+// subscriptions identify the move and its phase, so a move that a crash interrupted continues at the next start.
+import { hash } from "node:crypto";
+import { type Clock, nextTurn, pause } from "../../../foundation/base/mod.ts";
+import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
+import type { LocalClient, LocalClientOptions, LocalSession } from "../../../mqtt/session/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import { mayHaveCursor } from "../definition/stream-address.ts";
+import { unwrap, wrap } from "../retry-envelope.ts";
+import { birthsPublisher } from "../steps/decode-step.ts";
+import { syntheticSubscription } from "./dead-letters.ts";
+import { birthsClientIdOf } from "./stored-births.ts";
+
+/** The names of the flows in a move. */
+export interface MoveNames {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Dependencies of a {@link QueueMove}. */
+export interface QueueMoveDependencies {
+  readonly openClient: (options: LocalClientOptions) => LocalClient;
+  readonly sessions: ReadonlyMap<string, LocalSession>;
+  /** Converts a monotonic timestamp to milliseconds since 1970. */
+  readonly wallTimeOf: (timestamp: number) => number;
+  readonly clock: Clock;
+}
+
+/** The part of each queue that is in memory. */
+const window = { windowMessages: 2048, windowBytes: 4_000_000 };
+
+const unlimited = { queuedMessagesMax: Infinity, storedMessagesMax: 0, queuedBytesMax: Infinity };
+
+/** The wait for a read from the store, or for the target flow to close. */
+const pollMilliseconds = 2;
+
+/** How many recent source messages are compared with the target's messages. */
+const comparedMax = 32_768;
+
+/** Returns the move that a session is the transfer queue of, or null. Flow names cannot contain a slash. */
+export function moveOf(clientId: string): MoveNames | null {
+  const [, to, from] = /^\$flow\/([^/]+)\/from\/([^/]+)$/.exec(clientId) ?? [];
+  return from === undefined || to === undefined ? null : { from, to };
+}
+
+/** One move. Neither flow may open its queue until {@link run} has settled. */
+export class QueueMove {
+  readonly names: MoveNames;
+  /** Messages that both queues held, and that were kept once. */
+  duplicates = 0;
+  readonly #dependencies: QueueMoveDependencies;
+  readonly #clients: LocalClient[] = [];
+  readonly #transfer: LocalClient;
+  /** Number of recent source messages by fingerprint, oldest first. */
+  readonly #recent = new Map<string, number>();
+  /** Arrival time of the target's first message. */
+  #targetStart: number | null = null;
+  #isStopped = false;
+
+  constructor(names: MoveNames, dependencies: QueueMoveDependencies) {
+    this.names = names;
+    this.#dependencies = dependencies;
+    const refusesWhenFull = dependencies.sessions.get(`$flow/${names.to}`)?.refusesWhenFull ?? true;
+    this.#transfer = this.#open(`$flow/${names.to}/from/${names.from}`, refusesWhenFull);
+  }
+
+  /** The transfer queue, whose messages belong to the target flow. */
+  get transfer(): LocalSession {
+    return this.#transfer.session;
+  }
+
+  /** Resolves when everything that the move has done so far is committed. */
+  committed(): Promise<void> {
+    return this.#transfer.committed();
+  }
+
+  /** Resolves to true when the move is complete, or to false if it was stopped. */
+  async run(): Promise<boolean> {
+    const { from, to } = this.names;
+    const { sessions, clock } = this.#dependencies;
+    const isInUse = (name: string): boolean => sessions.get(`$flow/${name}`)?.online === true;
+    while (!this.#isStopped && (isInUse(from) || isInUse(to))) await pause(clock, pollMilliseconds);
+    if (this.#isStopped) return false;
+    const transfer = this.#transfer;
+    const target = this.#open(`$flow/${to}`);
+    if (this.transfer.subscriptions.size === 0) {
+      const [letters, targetLetters] = [this.#open(`$dead/${from}`), this.#open(`$dead/${to}`)];
+      const source = this.#open(`$flow/${from}`);
+      source.subscribe([]);
+      const step = (): number => append(letters, targetLetters) + this.#merge(source, target);
+      const hasMerged = await this.#drain([letters, source, target], step, () => {
+        handOverSubscriptions(target, transfer);
+        letters.deleteSession();
+        source.deleteSession();
+        if (sessions.has(birthsClientIdOf(from))) this.#open(birthsClientIdOf(from)).deleteSession();
+      });
+      if (!hasMerged) return false;
+    }
+    const step = (): number => append(transfer, target);
+    return this.#drain([transfer], step, () => {
+      handOverSubscriptions(transfer, target);
+      transfer.deleteSession();
+      this.stop();
+    });
+  }
+
+  /** Releases the queues. An incomplete move continues at the next start. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const client of this.#clients) client.close();
+  }
+
+  /**
+   * Repeats `step`, which returns the number of moved messages, until the queues are empty. Calls `onEmpty` before
+   * another message can arrive. Resolves to false if the move was stopped.
+   */
+  async #drain(queues: readonly LocalClient[], step: () => number, onEmpty: () => void): Promise<boolean> {
+    for (const queue of queues) queue.begin();
+    while (!this.#isStopped) {
+      const moved = step();
+      const isEmpty = queues.every(({ session }) => session.load === 0);
+      if (isEmpty) onEmpty();
+      // Waiting for each commit bounds the memory of uncommitted messages.
+      await this.committed();
+      if (isEmpty) return true;
+      await (moved > 0 ? nextTurn() : pause(this.#dependencies.clock, pollMilliseconds));
+    }
+    return false;
+  }
+
+  /** Appends the messages in memory to the transfer queue, oldest first. Returns their number. */
+  #merge(source: LocalClient, target: LocalClient): number {
+    const subscription = syntheticSubscription(this.transfer);
+    let [fromSource, fromTarget] = [0, 0];
+    for (;;) {
+      const [older, newer] = [source.message(fromSource), target.message(fromTarget)];
+      // The next message of a queue is still being read from the store.
+      if ((older === null && hasMore(source, fromSource)) || (newer === null && hasMore(target, fromTarget))) break;
+      if (older !== null && (newer === null || this.#timeOf(older) <= this.#timeOf(newer))) {
+        if (newer !== null) this.#remember(older);
+        this.transfer.takeOver(withId(older, source.numberOf(fromSource++)), subscription);
+      } else if (newer === null) {
+        break;
+      } else {
+        const id = target.numberOf(fromTarget++);
+        if (this.#isDuplicate(newer, older === null)) this.duplicates++;
+        else this.transfer.takeOver(withId(newer, id), subscription);
+      }
+    }
+    source.acknowledge(fromSource);
+    target.acknowledge(fromTarget);
+    return fromSource + fromTarget;
+  }
+
+  #remember(publication: Publication): void {
+    const key = this.#fingerprintOf(publication);
+    this.#recent.set(key, (this.#recent.get(key) ?? 0) + 1);
+    if (this.#recent.size < 2 * comparedMax) return;
+    for (const old of [...this.#recent.keys()].slice(0, comparedMax)) this.#recent.delete(old);
+  }
+
+  /** True if a message of the target is also in the source. Each source message matches once. */
+  #isDuplicate(publication: Publication, isSourceEmpty: boolean): boolean {
+    const time = this.#timeOf(publication);
+    this.#targetStart ??= time;
+    // If one queue ends in the millisecond in which the other starts, equal messages may have been published twice.
+    if (this.#recent.size === 0 || (isSourceEmpty && time === this.#targetStart)) return false;
+    const key = this.#fingerprintOf(publication);
+    const count = this.#recent.get(key) ?? 0;
+    if (count > 1) this.#recent.set(key, count - 1);
+    else this.#recent.delete(key);
+    return count > 0;
+  }
+
+  #fingerprintOf(publication: Publication): string {
+    const { topic, publisherId, payload, bytes, propertiesStart, propertiesEnd } = publication;
+    const properties = bytes.toString("base64", propertiesStart, propertiesEnd);
+    const head = JSON.stringify([this.#timeOf(publication), topic.name, publisherId, properties]);
+    return hash("sha256", Buffer.concat([Buffer.from(head), payload]), "base64");
+  }
+
+  /** The arrival time in whole milliseconds, as the store keeps it. */
+  #timeOf({ receivedAt }: Publication): number {
+    return Math.floor(this.#dependencies.wallTimeOf(receivedAt));
+  }
+
+  /** Opens a queue without changing its limits. */
+  #open(clientId: string, refuses?: boolean): LocalClient {
+    const { sessions, openClient } = this.#dependencies;
+    const { queueLimits = unlimited, refusesWhenFull = false } = sessions.get(clientId) ?? {};
+    const options = { clientId, queueLimits, refusesWhenFull: refuses ?? refusesWhenFull, ...window };
+    const client = openClient({ ...options, receive: () => {} });
+    this.#clients.push(client);
+    return client;
+  }
+}
+
+function hasMore({ session }: LocalClient, taken: number): boolean {
+  return session.load > taken;
+}
+
+/** Appends the messages that one queue has in memory to another queue. Returns their number. */
+function append(from: LocalClient, to: LocalClient): number {
+  const subscription = syntheticSubscription(to.session);
+  let count = 0;
+  for (let message = from.message(0); message !== null; message = from.message(++count)) {
+    to.session.takeOver(message, subscription);
+  }
+  from.acknowledge(count);
+  return count;
+}
+
+/** Subscribes first, so that other shards never stop forwarding. Positions in streams stay with their flow. */
+function handOverSubscriptions(from: LocalClient, to: LocalClient): void {
+  const filters = filtersOf(from);
+  to.subscribe([...filtersOf(to), ...filters.filter((filter) => !mayHaveCursor(filter))]);
+  from.subscribe(filters.filter(mayHaveCursor));
+}
+
+function filtersOf({ session }: LocalClient): TopicFilter[] {
+  return Array.from(session.subscriptions, ({ node }) => node.filter);
+}
+
+/** The sink may already have the message without having confirmed it, so the message must keep its id. */
+function withId(publication: Publication, id: number): Publication {
+  if (publication.publisherId === birthsPublisher || unwrap(publication) !== null) return publication;
+  const envelope = wrap(publication, { id, modules: 0 });
+  envelope.messageExpiryInterval = publication.messageExpiryInterval;
+  return envelope;
+}

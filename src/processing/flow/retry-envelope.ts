@@ -1,0 +1,119 @@
+// A dead letter remembers its id and how far it got through the steps. Both travel in an envelope that the store keeps
+// like any other message: a reserved publisher identifier, and two user properties after the message's own. Clients
+// cannot use the reserved identifier, so they cannot forge an envelope to skip steps or to choose an id.
+import { encodeForwardedProperties } from "../../foundation/codec/mod.ts";
+import { type Properties, type Qos, routedTopicName } from "../../foundation/protocol/mod.ts";
+import { Publication } from "../../storage/store/mod.ts";
+import { propertiesOf, withParts } from "./steps/step-message.ts";
+
+const envelopePublisher = "$dead/";
+const publisherProperty = "akasa-publisher";
+const retryProperty = "akasa-retry";
+
+/** Where a retry of a dead letter continues. */
+export interface RetryPoint {
+  /** The id that the message had when it was rejected. */
+  readonly id: number | bigint;
+  /** How many module steps the message has passed. A retry starts after the last of them. */
+  readonly modules: number;
+  /** The result of a `time` step before the last module, in RFC 3339 format. */
+  readonly time?: string;
+  /** The `for_each` parts that were rejected. Absent: the whole message. */
+  readonly parts?: readonly PartAddress[];
+}
+
+/** Identifies one `for_each` part of a message. */
+export interface PartAddress {
+  /** The index of the element in each `for_each` step, outermost first. */
+  readonly path: readonly number[];
+  readonly id: number | bigint;
+}
+
+/** The parts of a message that a module can change, copied so that they can be sent to another thread. */
+export interface PlainMessage {
+  readonly topic: string;
+  readonly payload: Uint8Array;
+  /** Encoded as in a PUBLISH, without their length. */
+  readonly properties: Buffer;
+  readonly qos: Qos;
+  readonly retain: boolean;
+}
+
+export function plainMessageOf(publication: Publication): PlainMessage {
+  const { topic, payload, bytes, propertiesStart, propertiesEnd, qos, retain } = publication;
+  const properties = Buffer.from(new Uint8Array(bytes.subarray(propertiesStart, propertiesEnd)).buffer);
+  return { topic: topic.name, payload: new Uint8Array(payload), properties, qos, retain };
+}
+
+/** The message that a module derived from `origin`. */
+export function publicationFrom(origin: Publication, message: PlainMessage): Publication {
+  const { topic, payload, properties, qos, retain } = message;
+  const parts = { payload, properties: Buffer.from(properties), qos, retain };
+  return withParts(origin, { ...parts, topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) } });
+}
+
+/** Puts a message into an envelope. */
+export function wrap(publication: Publication, retry: RetryPoint): Publication {
+  const own = propertiesOf(publication).userProperties ?? [];
+  const added = [
+    [publisherProperty, publication.publisherId],
+    [retryProperty, formatRetryPoint(retry)],
+  ] as const;
+  return withUserProperties(publication, [...own, ...added], envelopePublisher);
+}
+
+/** Returns null for a message without an envelope, which includes dead letters that older releases stored. */
+export function unwrap(
+  envelope: Publication,
+): { readonly publication: Publication; readonly retry: RetryPoint } | null {
+  if (envelope.publisherId !== envelopePublisher) return null;
+  const all = propertiesOf(envelope).userProperties ?? [];
+  const [publisher, point] = all.slice(-2);
+  const retry = parseRetryPoint(point?.[1] ?? "");
+  if (publisher?.[0] !== publisherProperty || point?.[0] !== retryProperty || retry === null) return null;
+  const publication = withUserProperties(envelope, all.slice(0, -2), publisher[1]);
+  // Unlike a dead letter, a message that was moved from another queue still expires.
+  publication.messageExpiryInterval = envelope.messageExpiryInterval;
+  return { publication, retry };
+}
+
+/** `ID/MODULES`, optionally followed by `@TIME`, and by ` PATH=ID` for each part. */
+function formatRetryPoint({ id, modules, time, parts = [] }: RetryPoint): string {
+  const head = time === undefined ? `${id}/${modules}` : `${id}/${modules}@${time}`;
+  return [head, ...parts.map((part) => `${part.path.join(".")}=${part.id}`)].join(" ");
+}
+
+function parseRetryPoint(text: string): RetryPoint | null {
+  const [, id, modules, time, rest = ""] = /^(\d+)\/(\d+)(?:@(\S+))?( .*)?$/.exec(text) ?? [];
+  if (id === undefined) return null;
+  const parts = Array.from(rest.matchAll(/ ([\d.]+)=(\d+)/g), ([, path = "", digits = ""]) => {
+    return { path: path.split(".").map(Number), id: parseId(digits) };
+  });
+  return {
+    id: parseId(id),
+    modules: Number(modules),
+    ...(time !== undefined && { time }),
+    ...(parts.length > 0 && { parts }),
+  };
+}
+
+function parseId(digits: string): number | bigint {
+  return Number.isSafeInteger(Number(digits)) ? Number(digits) : BigInt(digits);
+}
+
+/** The message itself, with or without an envelope. */
+export function contentOf(publication: Publication): Publication {
+  return unwrap(publication)?.publication ?? publication;
+}
+
+/** A copy with other user properties. It does not expire, because a dead letter waits for an operator. */
+export function withUserProperties(
+  publication: Publication,
+  userProperties: NonNullable<Properties["userProperties"]>,
+  publisherId: string = publication.publisherId,
+): Publication {
+  const { topic, payload, qos, retain, receivedAt, userName } = publication;
+  const head = { topic, payload, qos, retain, messageExpiryInterval: -1, receivedAt, publisherId, userName };
+  const properties = encodeForwardedProperties({ ...propertiesOf(publication), userProperties });
+  return new Publication({ ...head, properties });
+}

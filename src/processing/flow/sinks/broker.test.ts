@@ -1,0 +1,88 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { ManualClock } from "../../../foundation/base/mod.ts";
+import { readBatch } from "../batch.ts";
+import { batchOf } from "../../../../test/contract/flow/system-under-test.ts";
+import { FlowSteps } from "../steps/flow-steps.ts";
+import { FlowWriter } from "../worker/flow-writer.ts";
+import { broker, type BrokerSettings } from "./broker.ts";
+
+it("what the last select has made is published if no other payload is named", async () => {
+  const published: string[] = [];
+  const connection: BrokerSettings = {
+    isBridge: false,
+    publish(bytes) {
+      published.push(...readBatch(bytes).map(({ publication }) => publication.payload.toString()));
+      return Promise.resolve(1);
+    },
+  };
+  const target = { topic: "topic", payload: null, qos: null, max_hops: 1 };
+  const writer = new FlowWriter({
+    steps: new FlowSteps([{ select: { double: "payload * 2" } }], broker.expressions(target)),
+    open: (signal) => broker.open({ flow: "copy", connection, target, signal }),
+    timeoutMilliseconds: 1000,
+    clock: new ManualClock(),
+    onUpdate: () => {},
+  });
+  await writer.write(batchOf(["21"], 1));
+  assert.deepEqual(published, ['{"double":42}']);
+  await writer.close();
+});
+
+it("what this broker has refused comes again, in order, and what it has does not", async () => {
+  const published: string[] = [];
+  let refused = "2";
+  const connection: BrokerSettings = {
+    isBridge: false,
+    publish(bytes) {
+      const payloads = readBatch(bytes).map(({ publication }) => publication.payload.toString());
+      const taken = payloads.includes(refused) ? payloads.slice(0, payloads.indexOf(refused)) : payloads;
+      published.push(...taken);
+      refused = "";
+      return Promise.resolve(taken.length);
+    },
+  };
+  const target = { topic: "topic", payload: null, qos: null, max_hops: 1 };
+  const clock = new ManualClock();
+  const writer = new FlowWriter({
+    steps: new FlowSteps([], broker.expressions(target)),
+    open: (signal) => broker.open({ flow: "copy", connection, target, signal }),
+    timeoutMilliseconds: 1000,
+    clock,
+    onUpdate: () => queueMicrotask(() => clock.advance(100)),
+  });
+  assert.equal((await writer.write(batchOf(["1", "2", "3"], 1))).written, 3);
+  assert.deepEqual(published, ["1", "2", "3"]);
+  assert.equal((await writer.write(batchOf(["4"], 1))).written, 1);
+  assert.equal(published.at(-1), "4");
+  await writer.close();
+});
+
+/** What a flow of this name publishes of a batch; null: nothing. */
+async function publishedBy(flow: string, batch: Uint8Array): Promise<Uint8Array | null> {
+  const published: Uint8Array[] = [];
+  const connection: BrokerSettings = {
+    isBridge: false,
+    publish(bytes) {
+      published.push(bytes);
+      return Promise.resolve(1);
+    },
+  };
+  const target = { topic: "topic", payload: null, qos: null, max_hops: 1 };
+  const writer = new FlowWriter({
+    steps: new FlowSteps([], broker.expressions(target)),
+    open: (signal) => broker.open({ flow, connection, target, signal }),
+    timeoutMilliseconds: 1000,
+    clock: new ManualClock(),
+    onUpdate: () => {},
+  });
+  await writer.write(batch);
+  await writer.close();
+  return published[0] ?? null;
+}
+
+it("a flow processes what another flow has published here, but not its own output", async () => {
+  const split = (await publishedBy("split", batchOf(["1"], 1))) ?? assert.fail("nothing is published");
+  const alarm = (await publishedBy("alarms", split)) ?? assert.fail("nothing is published of what a flow has made");
+  assert.equal(await publishedBy("split", alarm), null);
+});

@@ -1,0 +1,143 @@
+import { isTenantName, systemClock, withSummary } from "../../../foundation/base/mod.ts";
+import { decodeForwardedProperties, encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
+import { isTopicName, localName, type Qos, tenantOf } from "../../../foundation/protocol/mod.ts";
+import { payloadOf } from "../../rules/mod.ts";
+import { Publication, type PublicationTopic } from "../../../storage/store/mod.ts";
+import { BatchWriter } from "../batch.ts";
+import { type Driver, type DriverSettings, PartlyWritten, type Refusal, type Row } from "../driver.ts";
+import { expressionKey } from "../definition/flow-keys.ts";
+import { topicIn } from "../steps/step-message.ts";
+import { isReservedClientId } from "../../../mqtt/session/mod.ts";
+import { countHop, hopKeys, loopRefusal, passFlow } from "./hops.ts";
+import type { Sink } from "./sink.ts";
+
+interface BrokerTarget {
+  readonly topic: string;
+  readonly payload: string | null;
+  readonly tenant?: string | null;
+  readonly qos: Qos | null;
+  readonly max_hops: number;
+}
+
+/** Services that the flow thread provides to this driver. */
+export interface BrokerSettings {
+  /**
+   * Publishes a batch. Resolves with the number of leading messages that are stored at their durability levels, or
+   * whose index was passed to `onTenantLimit` because a limit of their tenant has refused them.
+   */
+  readonly publish: (batch: Uint8Array, onTenantLimit?: (index: number) => void) => Promise<number>;
+  /** True if the messages come from another broker, so that they could loop back to it. */
+  readonly isBridge: boolean;
+}
+
+/** The sink that publishes on this broker. */
+export const broker: Sink<BrokerSettings, BrokerTarget> = {
+  connectionKeys: {},
+  targetKeys: {
+    topic: { ...expressionKey, default: "topic", description: "Topic on this broker." },
+    payload: {
+      type: ["string", "number", "boolean", "null"],
+      expects: "an expression, or null",
+      default: null,
+      description: "Payload. null: the output of the last step.",
+    },
+    tenant: {
+      type: ["string", "null"],
+      expects: "an expression, or null",
+      default: null,
+      description: "Tenant to publish in; an empty string is no tenant. null: the tenant of the message.",
+    },
+    qos: { enum: [0, 1, 2, null], default: null, description: "QoS of the messages. null: unchanged." },
+    ...hopKeys,
+  },
+  expressions: ({ topic, payload, tenant = null }) => ({
+    topic,
+    ...(payload === null ? {} : { payload }),
+    ...(tenant === null ? {} : { tenant }),
+  }),
+  open: (settings) => Promise.resolve(new BrokerDriver(settings)),
+  test: () => Promise.resolve(),
+};
+
+class BrokerDriver implements Driver {
+  readonly #flow: string;
+  readonly #settings: BrokerSettings;
+  readonly #target: BrokerTarget;
+
+  constructor({ flow, connection, target }: DriverSettings<BrokerSettings, BrokerTarget>) {
+    this.#flow = flow;
+    this.#settings = connection;
+    this.#target = target;
+  }
+
+  async write(rows: readonly Row[]): Promise<readonly Refusal[]> {
+    const refusals: Refusal[] = [];
+    const batch = new BatchWriter();
+    /** Indexes of the rows in the batch. */
+    const indexes: number[] = [];
+    for (const [index, row] of rows.entries()) {
+      const { topic: name } = row.values;
+      const tenant =
+        (this.#target.tenant ?? null) === null ? (tenantOf(row.message.topic.name) ?? "") : row.values["tenant"];
+      if (tenant !== "" && !isTenantName(tenant)) {
+        refusals.push({
+          row,
+          reason: `not a tenant name: ${String(tenant).slice(0, 200)}`,
+          summary: "not a tenant name",
+        });
+        continue;
+      }
+      const topic =
+        typeof name === "string" && isTopicName(name) ? topicIn(tenant === "" ? undefined : tenant, name) : null;
+      if (topic === null) {
+        refusals.push({ row, reason: `not a topic name: ${String(name).slice(0, 200)}`, summary: "not a topic name" });
+        continue;
+      }
+      const publication = this.#changed(row, topic);
+      if (publication === null) {
+        refusals.push(loopRefusal(row));
+        continue;
+      }
+      batch.add(publication, Number(row.id), row.message.receivedAt);
+      indexes.push(index);
+    }
+    const onTenantLimit = (at: number): void => {
+      const reason = "a quota or a queue of the message's tenant is full";
+      refusals.push({ row: rows[indexes[at] as number] as Row, reason, summary: reason });
+    };
+    const count = indexes.length === 0 ? 0 : await this.#settings.publish(batch.take(), onTenantLimit);
+    const left = indexes[count];
+    if (left === undefined) return refusals;
+    const error = withSummary(new Error("this broker is refusing messages: a limit is reached, or its store is full"));
+    // Rows after the refused row are retried, and would otherwise be reported twice.
+    const done = new Set(rows.slice(0, left));
+    const final = refusals.filter(({ row }) => done.has(row));
+    throw new PartlyWritten(error, done, final);
+  }
+
+  close(): void {
+    // There is no connection.
+  }
+
+  /** Returns null for a message that has reached the hop limit, or that this flow has already published. */
+  #changed({ message, values }: Row, topic: PublicationTopic): Publication | null {
+    const { qos, max_hops: maxHops } = this.#target;
+    const { bytes, propertiesStart, propertiesEnd, retain, receivedAt, publisherId, userName } = message;
+    const given = decodeForwardedProperties(bytes, propertiesStart, propertiesEnd);
+    const properties = this.#settings.isBridge ? countHop(given, maxHops) : passFlow(given, this.#flow);
+    if (properties === null) return null;
+    // In another tenant, the publisher's identifier would mean a different client.
+    const isSameClient = tenantOf(publisherId) === tenantOf(topic.name) || isReservedClientId(localName(publisherId));
+    return new Publication({
+      topic,
+      payload: values["payload"] === undefined ? message.payload : Buffer.from(payloadOf(values["payload"])),
+      properties: encodeForwardedProperties(properties),
+      qos: qos ?? message.qos,
+      retain,
+      messageExpiryInterval: message.secondsLeft(systemClock.wallTime()),
+      receivedAt,
+      publisherId: isSameClient ? publisherId : "",
+      userName,
+    });
+  }
+}

@@ -1,0 +1,34 @@
+import { withSummary } from "../../../foundation/base/mod.ts";
+import { isMapping } from "../../../foundation/config/mod.ts";
+import { SetupError } from "../driver.ts";
+
+/** A sink in plain JavaScript, whose results no compiler has checked. */
+interface UncheckedSink {
+  open(
+    settings: unknown,
+  ): Promise<{ write(rows: readonly unknown[], signal: AbortSignal): Promise<unknown>; close(): unknown }>;
+}
+
+/** Wraps a plugin's sink, so that a bug in its driver cannot crash the thread that all flows share. */
+export function checkedSink(sink: object): UncheckedSink {
+  return {
+    ...sink,
+    async open(settings) {
+      const driver = await (sink as UncheckedSink).open(settings);
+      return {
+        write: async (rows, signal) => checkRefusals((await driver.write(rows, signal)) ?? [], rows),
+        // The flow discards the driver even if closing fails.
+        close: () => void (async () => driver.close())().catch(() => {}),
+      };
+    },
+  };
+}
+
+/** An unclear result pauses the flow, because it may mean that rows were not stored. */
+function checkRefusals(result: unknown, rows: readonly unknown[]): unknown {
+  const isRefusal = (entry: unknown): boolean =>
+    isMapping(entry) && rows.includes(entry["row"]) && typeof entry["reason"] === "string";
+  if (Array.isArray(result) && result.every(isRefusal)) return result;
+  const text = "the plugin's write() must return nothing, or a list of { row, reason } with rows of the batch";
+  throw withSummary(new SetupError(text), text);
+}

@@ -1,0 +1,474 @@
+import { assert, defaultValuesMax, nextTurn, withSummary } from "../../../foundation/base/mod.ts";
+import {
+  bytesPerValue,
+  type Expression,
+  Expressions,
+  isTooManyValues,
+  type MessageNames,
+  plainValue,
+  presentValue,
+  type ShadowStats,
+  TimeReader,
+  UnknownUserName,
+  UnreadablePayload,
+  ValueLimit,
+} from "../../rules/mod.ts";
+import type { BatchMessage } from "../batch.ts";
+import type { Row } from "../driver.ts";
+import type { ExpressionText, StepDefinition } from "../definition/flow-definition.ts";
+import type { BeginWork } from "../worker/batch-mark.ts";
+import { birthsPublisher, DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
+import { unavailableNames } from "./flow-names.ts";
+import { ElementNames, metricPartsMax, partsMax, split } from "./for-each-step.ts";
+import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
+import { problemsOf, type StepFailure } from "./module-results.ts";
+import type { ModuleDependencies } from "./step-module.ts";
+import { StepMessage, StepRow } from "./step-message.ts";
+import { isMissingKey, problemIn, type Unparsable } from "./unparsable.ts";
+
+type Fields = readonly (readonly [name: string, value: Expression])[];
+
+/** `place` is the step's path in the flow file, such as `steps.0.where`. */
+type Step = { readonly place: string } & (
+  | { readonly kind: "decode"; readonly decode: DecodeStep }
+  | { readonly kind: "where"; readonly condition: Expression }
+  | { readonly kind: "select"; readonly fields: Fields }
+  | { readonly kind: "time"; readonly from: Expression; readonly reader: TimeReader }
+  | { readonly kind: "for_each"; readonly list: Expression; readonly names: ElementNames; readonly partsMax: number }
+  // `position` counts the modules of the flow, starting at 1.
+  | { readonly kind: "module"; readonly module: ModuleHost; readonly position: number }
+);
+
+/** The progress of a batch through the steps. */
+interface BatchRun {
+  readonly batch: readonly BatchMessage[];
+  readonly beginWork: BeginWork | undefined;
+  /** Number of additional messages that have been derived from each message, by batch index. */
+  readonly made: Map<number, number>;
+  /** Retried dead letters, by the number of modules that they have passed. */
+  readonly entering: Map<number, StepMessage[]>;
+  /** Messages that wait before a step, or before the expressions of the sink, innermost step last. */
+  readonly deferred: { readonly step: number; readonly messages: readonly StepMessage[] }[];
+}
+
+/**
+ * After this many parts, `for_each` defers the remaining messages of the batch, which bounds memory use. The parts of
+ * one message stay together, so their ids do not depend on the other messages in the batch.
+ */
+const slicePartsMax = 5000;
+
+/** A step that has decoded this much defers the remaining messages of the batch until its results are written. */
+const sliceBytesMax = defaultValuesMax * bytesPerValue;
+
+const absent = Symbol("absent");
+
+/** Why an expression failed for a message. */
+class Failure {
+  /** It may quote the payload. */
+  readonly reason: string;
+  readonly lacksField: boolean;
+
+  constructor(name: string, expression: Expression, error: unknown) {
+    this.reason = `${name}: ${expression.text}: ${problemIn(error)}`;
+    this.lacksField = isMissingKey(error) || error instanceof UnreadablePayload || isTooManyValues(error);
+  }
+
+  of(message: StepMessage): StepFailure {
+    return { message, reason: this.reason, lacksField: this.lacksField };
+  }
+}
+
+/** The output of the steps for one batch. */
+export interface StepsResult {
+  /** The rows to write, in order, each with the batch index of its input message. */
+  readonly rows: ReadonlyMap<Row, number>;
+  /** Why messages, or some of their parts, failed, by batch index. */
+  readonly problems: ReadonlyMap<number, string>;
+  /** Each message or part that failed, with its step, such as `steps.0.select`. A step cannot quote the payload. */
+  readonly failures: readonly (StepFailure & { readonly step: string })[];
+  /** The messages and parts that a `where` step could not evaluate. */
+  readonly unparsable: readonly Unparsable[];
+  /** Runs the steps on the rest of the batch. Null if the batch is complete. */
+  readonly next: (() => Promise<StepsResult>) | null;
+}
+
+/** State that modules hand over to the next version of their flow, keyed by module kind and ordinal. */
+export type StepStates = Readonly<Record<string, ModuleHandOver>>;
+
+/** Dependencies for running module steps. */
+export interface StepsOptions {
+  readonly dependencies: ModuleDependencies;
+  readonly states: StepStates;
+  /** Absent in a dry run. */
+  readonly live?: LiveDecoding;
+  /** The `max_values` of the flow. Absent: the default. */
+  readonly valuesMax?: number | undefined;
+  /** Called with the output of each step. */
+  readonly onStep?: (place: string, messages: readonly StepMessage[]) => void;
+  /** Called with shadow module statistics, by step index. If absent, shadow modules do not run. */
+  readonly onShadow?: (step: number, reading: ShadowStats) => void;
+}
+
+/** The steps of a flow, and the expressions of its target. */
+export class FlowSteps {
+  readonly #steps: readonly Step[];
+  readonly #values: Fields;
+  readonly #onStep: StepsOptions["onStep"];
+  readonly #limit: ValueLimit;
+
+  /**
+   * @param values the sink's expressions, by name
+   * @param options required to run module steps; without them, such steps are only validated
+   * @param origin whether the messages come from a `source`
+   * @throws TypeError if an expression is invalid
+   */
+  constructor(
+    steps: readonly StepDefinition[],
+    values: Readonly<Record<string, ExpressionText>>,
+    options: StepsOptions | null = null,
+    origin: { readonly hasSource: boolean } = { hasSource: false },
+  ) {
+    const unavailable = unavailableNames(origin);
+    const limit = new ValueLimit(options?.valuesMax);
+    this.#limit = limit;
+    let expressions = new Expressions({ unavailable, limit });
+    const compile = (place: string, text: ExpressionText, type?: "bool"): Expression =>
+      located(place, () => expressions.compile(String(text), type));
+    this.#onStep = options?.onStep;
+    const modules = new Map<string, number>();
+    let position = 0;
+    /** The variables that steps have defined, and the subset that outlasts a `select`. */
+    let names: readonly string[] = [];
+    let kept: readonly string[] = [];
+    const define = (...variables: readonly string[]): void => {
+      names = [...new Set(variables)];
+      expressions = new Expressions({ names, unavailable, limit });
+    };
+    this.#steps = steps.map((step, index): Step => {
+      if (step.where !== undefined) {
+        const place = `steps.${index}.where`;
+        return { place, kind: "where", condition: compile(place, step.where, "bool") };
+      }
+      if (step.decode !== undefined) {
+        const place = `steps.${index}.decode`;
+        const dependencies = options?.dependencies ?? null;
+        const decode = located(
+          place,
+          () => new DecodeStep(step, steps.slice(0, index), dependencies, options?.live ?? null),
+        );
+        define(...kept);
+        return { place, kind: "decode", decode };
+      }
+      if (step.for_each !== undefined) {
+        const place = `steps.${index}.for_each`;
+        const list = compile(place, step.for_each);
+        if (!/^(?:dyn|list|map|optional)/.test(list.type)) {
+          throw new TypeError(`${place}: expected an expression that returns a list or a map, got ${list.type}`);
+        }
+        const added = located(`steps.${index}.as`, () => new ElementNames(step.as));
+        kept = [...kept, ...added.all];
+        define(...names, ...added.all);
+        const maximum = decodesSparkplug(steps.slice(0, index)) ? metricPartsMax : partsMax;
+        return { place, kind: "for_each", list, names: added, partsMax: maximum };
+      }
+      if (step.time !== undefined) {
+        const place = `steps.${index}.time`;
+        const { from: text = "", ...timeOptions } = step.time;
+        const from = compile(`${place}.from`, text);
+        const reader = located(place, () => new TimeReader(timeOptions));
+        kept = [...kept, "at"];
+        define(...names, "at");
+        return { place, kind: "time", from, reader };
+      }
+      if (step.select === undefined) {
+        // A module can return any payload, so earlier selected names are no longer valid.
+        kept = kept.filter((name) => name === "at");
+        define(...kept);
+        const kind = step.wasm === undefined ? "module" : "wasm";
+        const number = (modules.get(kind) ?? 0) + 1;
+        modules.set(kind, number);
+        const name = `${kind} ${number}`;
+        const module = new ModuleHost(name, step, dependenciesOf(options, index), options?.states[name]);
+        return { place: `steps.${index}.${kind}`, kind: "module", module, position: ++position };
+      }
+      const place = `steps.${index}.select`;
+      const fields = Object.entries(step.select).map(
+        ([name, text]) => [name, compile(`${place}.${shownName(name)}`, text)] as const,
+      );
+      define(...kept, ...fields.map(([name]) => name));
+      return { place, kind: "select", fields };
+    });
+    this.#values = Object.entries(values).map(
+      ([name, text]) => [name, compile(`to.${shownName(name)}`, text)] as const,
+    );
+  }
+
+  /**
+   * Runs all steps on a batch. Failures of individual messages are part of the result.
+   * @param beginWork marks the batch while the steps run, but not while a module is loaded
+   * @throws Error if a module cannot be loaded, for example because its file is missing
+   */
+  async run(batch: readonly BatchMessage[], beginWork?: BeginWork): Promise<StepsResult> {
+    const modules = this.#modules();
+    // Only opening can throw. The caller then repeats the run, so no module may have seen the batch by then.
+    for (const step of this.#steps) if (step.kind === "decode") step.decode.open(this.#limit);
+    for (const module of modules) await module.open();
+    // A marker is not a message, even if the flow no longer has the Sparkplug step that reads it from the batch.
+    const messages = batch
+      .map((message, place) => stepMessageOf(message, place, this.#limit))
+      .filter(({ publication }) => publication.publisherId !== birthsPublisher);
+    // A retried dead letter enters after the last module that it has passed.
+    const entering = Map.groupBy(messages, ({ source }) => Math.min(source.checkpoint?.modules ?? 0, modules.length));
+    const first = entering.get(0) ?? [];
+    // A message keeps its parsed payload, so nothing may refer to it after its slice.
+    entering.delete(0);
+    return this.#runFrom(0, first, { batch, beginWork, made: new Map(), entering, deferred: [] });
+  }
+
+  /** Runs the steps from index `start` on. */
+  async #runFrom(start: number, input: readonly StepMessage[], run: BatchRun): Promise<StepsResult> {
+    const endWork = run.beginWork?.();
+    using _ = { [Symbol.dispose]: () => endWork?.() };
+    const { made, entering, deferred } = run;
+    const failures: StepsResult["failures"][number][] = [];
+    const failIn = (step: string) => (failure: StepFailure) => void failures.push({ ...failure, step });
+    const unparsable: Unparsable[] = [];
+    let messages = input;
+    for (const [index, step] of this.#steps.entries()) {
+      if (index < start) continue;
+      const [given, fail] = [messages, failIn(step.place)];
+      const mapSlice = (apply: (message: StepMessage) => StepMessage | null): StepMessage[] =>
+        Array.from(this.#sliceOf(given, index, run), apply).filter((message) => message !== null);
+      if (step.kind === "where") messages = mapSlice((one) => (isTrue(step, one, unparsable, fail) ? one : null));
+      else if (step.kind === "select") messages = mapSlice((one) => selected(step.fields, one, fail));
+      else if (step.kind === "time") messages = mapSlice((one) => timed(step, one, fail));
+      else if (step.kind === "decode") {
+        // Births must be applied in order, so the step does not see the messages that an earlier step has deferred.
+        const batch = run.batch.slice(0, deferred.at(-1)?.messages[0]?.source.place);
+        const { decoded, left } = step.decode.run(messages, batch, fail);
+        if (left.length > 0) deferred.push({ step: index, messages: left });
+        messages = decoded;
+      } else if (step.kind === "for_each") {
+        const parts: StepMessage[] = [];
+        for (const message of this.#sliceOf(messages, index, run, () => parts.length >= slicePartsMax)) {
+          const values = evaluated([["for_each", step.list]], message.names);
+          if (values instanceof Failure) fail(values.of(message));
+          else split(message, values["for_each"], step.names, { made, parts, partsMax: step.partsMax, fail });
+        }
+        // Later steps that derive ids or read the batch need all parts of a message together.
+        const mayDivide = this.#steps.slice(index + 1).every(({ kind }) => ["where", "select", "time"].includes(kind));
+        const [first = [], ...later] = mayDivide ? slicesOf(parts) : [parts];
+        for (const slice of later.toReversed()) deferred.push({ step: index + 1, messages: slice });
+        messages = first;
+      } else {
+        const { position } = step;
+        const output = await step.module.run(messages, { position, made });
+        output.failures.forEach(fail);
+        messages = merged(output.results, entering.get(position));
+        entering.delete(position);
+      }
+      this.#onStep?.(step.place, messages);
+    }
+    const rows = new Map<Row, number>();
+    for (const message of this.#sliceOf(messages, this.#steps.length, run)) {
+      const values = evaluated(this.#values, message.names);
+      if (values instanceof Failure) failures.push({ ...values.of(message), step: "an expression in `to`" });
+      else rows.set(new StepRow(message, values, run.batch[message.source.place]), message.source.place);
+    }
+    const next = deferred.length === 0 ? null : this.#continuationOf(run);
+    return { rows, problems: problemsOf(failures), failures, unparsable, next };
+  }
+
+  /** The caller may keep the function, so it must not refer to messages, which keep their parsed payloads. */
+  #continuationOf(run: BatchRun): () => Promise<StepsResult> {
+    return async () => {
+      await nextTurn();
+      const rest = run.deferred.pop();
+      assert(rest !== undefined, "each slice is continued once");
+      return this.#runFrom(rest.step, rest.messages, run);
+    };
+  }
+
+  /** Yields messages until a step has used its memory, and defers the rest. The parts of a message stay together. */
+  *#sliceOf(
+    messages: readonly StepMessage[],
+    step: number,
+    { deferred }: BatchRun,
+    isFull?: () => boolean,
+  ): Generator<StepMessage, undefined, undefined> {
+    const end = this.#limit.decodedBytes + sliceBytesMax;
+    for (let index = 0; index < messages.length; index++) {
+      const message = messages[index] as StepMessage;
+      const mayEnd = this.#limit.decodedBytes > end || isFull?.() === true;
+      if (mayEnd && message.source.place !== messages[index - 1]?.source.place) {
+        deferred.push({ step, messages: messages.slice(index) });
+        return;
+      }
+      yield message;
+    }
+  }
+
+  /** Number of completed module calls, which shows whether a long run is making progress. */
+  get completedCalls(): number {
+    return this.#modules().reduce((sum, module) => sum + module.completedCalls, 0);
+  }
+
+  /** Stops waiting for a pending module call, and repeats it with the same messages. */
+  repeatPendingCall(): void {
+    for (const module of this.#modules()) module.repeatPendingCall();
+  }
+
+  /** The step that decodes Sparkplug B, if any. */
+  get sparkplug(): DecodeStep | null {
+    for (const step of this.#steps) if (step.kind === "decode" && step.decode.births !== null) return step.decode;
+    return null;
+  }
+
+  /** True if there is a module or a similar step, in which case {@link run} may be slow or fail. */
+  get hasModules(): boolean {
+    return this.#steps.some((step) => step.kind === "module" || (step.kind === "decode" && step.decode.runsInOrder));
+  }
+
+  /**
+   * The form in which a flow keeps a held topic in memory. The parts from `for_each` may not fit, so such steps run
+   * again on the `messages`, which a module's state forbids. After a restart, held Sparkplug B data would be decoded
+   * with later births.
+   */
+  get holding(): "rows" | "messages" | "never" {
+    if (this.sparkplug !== null) return "never";
+    if (this.#steps.every(({ kind }) => kind !== "for_each")) return "rows";
+    return this.#modules().length === 0 ? "messages" : "never";
+  }
+
+  /** Checks the module files for changes immediately. Returns the errors of the modules that failed to load. */
+  async reload(): Promise<string[]> {
+    const problems = await Promise.all(this.#modules().map((module) => module.reload()));
+    return problems.filter((problem) => problem !== null);
+  }
+
+  /** Returns the state for the next version of this flow. */
+  handOver(): StepStates {
+    return Object.fromEntries(this.#modules().map((module) => [module.name, module.handOver()]));
+  }
+
+  close(): void {
+    for (const module of this.#modules()) module.close();
+    for (const step of this.#steps) if (step.kind === "decode") step.decode.close();
+  }
+
+  #modules(): ModuleHost[] {
+    return this.#steps.flatMap((step) => (step.kind === "module" ? [step.module] : []));
+  }
+}
+
+/** @throws TypeError with the place of the key in the flow file */
+function located<Result>(place: string, run: () => Result): Result {
+  try {
+    return run();
+  } catch (error) {
+    throw new TypeError(`${place}: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+  }
+}
+
+/** A missing space after a colon makes a value, which may be a secret, part of its key. */
+function shownName(name: string): string {
+  return name.includes(":") ? "*" : name;
+}
+
+function dependenciesOf(options: StepsOptions | null, step: number): ModuleDependencies | null {
+  if (options === null) return null;
+  const { dependencies, onShadow } = options;
+  return onShadow === undefined ? dependencies : { ...dependencies, onShadow: (reading) => onShadow(step, reading) };
+}
+
+function stepMessageOf({ number, publication, retry }: BatchMessage, place: number, limit: ValueLimit): StepMessage {
+  const id = retry?.id ?? number;
+  if (retry === undefined) return new StepMessage({ place, number, limit }, id, publication);
+  const { modules, parts } = retry;
+  const time = retry.time === undefined ? undefined : new TimeReader({}).read(retry.time, 0);
+  const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time } };
+  return new StepMessage(
+    { place, number, limit, time, ...checkpoint, ...(parts && { retried: parts }) },
+    id,
+    publication,
+  );
+}
+
+function merged(results: StepMessage[], retried: readonly StepMessage[] | undefined): StepMessage[] {
+  if (retried === undefined) return results;
+  return [...results, ...retried].toSorted((one, other) => one.source.place - other.source.place);
+}
+
+function selected(fields: Fields, message: StepMessage, fail: (failure: StepFailure) => void): StepMessage | null {
+  const values = evaluated(fields, message.names);
+  if (!(values instanceof Failure)) return message.select(values);
+  fail(values.of(message));
+  return null;
+}
+
+function timed(
+  { from, reader }: Extract<Step, { kind: "time" }>,
+  message: StepMessage,
+  fail: (failure: StepFailure) => void,
+): StepMessage | null {
+  try {
+    const value = presentValue(from.evaluate(message.names), absent);
+    // Without the optional field, `at` keeps its value.
+    if (value === absent) return message.at(message.source.time ?? new Date(message.receivedAt));
+    return message.at(reader.read(value, message.receivedAt));
+  } catch (error) {
+    fail(new Failure("time", from, error).of(message));
+    return null;
+  }
+}
+
+/** Only the parts of a large Sparkplug message need several slices. */
+function slicesOf(parts: readonly StepMessage[]): (readonly StepMessage[])[] {
+  const size = slicePartsMax + partsMax;
+  return Array.from({ length: Math.ceil(parts.length / size) }, (_, at) => parts.slice(at * size, (at + 1) * size));
+}
+
+/** A missing key counts as false: it is how a condition selects one kind of device. Other errors are recorded. */
+function isTrue(
+  { condition, place }: Extract<Step, { kind: "where" }>,
+  message: StepMessage,
+  failed: Unparsable[],
+  fail: (failure: StepFailure) => void,
+): boolean {
+  try {
+    const result = condition.evaluate(message.names);
+    if (typeof result === "boolean") return result;
+    throw withSummary(new TypeError("the condition is neither true nor false"));
+  } catch (error) {
+    // The condition might accept the message, so it is kept as a dead letter.
+    if (error instanceof UnknownUserName) fail({ message, reason: error.message });
+    else if (isTooManyValues(error)) fail(new Failure("where", condition, error).of(message));
+    else if (!isMissingKey(error)) failed.push({ message, step: place, error });
+    return false;
+  }
+}
+
+/** True for values that every sink accepts. Numbers and containers need a further check. */
+function isPlain(value: unknown): boolean {
+  // A duration from the payload may produce an invalid date.
+  if (value instanceof Date) return !Number.isNaN(value.getTime());
+  return typeof value === "string" || typeof value === "bigint" || typeof value === "boolean";
+}
+
+/**
+ * Returns the values by name, or the first failure. A number that cannot be serialized, such as 1.0 / 0.0, is an error
+ * here, because a driver would retry it forever.
+ */
+function evaluated(fields: Fields, names: MessageNames): Readonly<Record<string, unknown>> | Failure {
+  const values: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
+  for (const [name, expression] of fields) {
+    try {
+      const value = expression.evaluate(names);
+      if (!isPlain(value)) plainValue(value);
+      values[name] = value;
+    } catch (error) {
+      return new Failure(name, expression, error);
+    }
+  }
+  return values;
+}

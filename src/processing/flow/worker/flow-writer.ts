@@ -1,0 +1,584 @@
+import { setMaxListeners } from "node:events";
+import { assert, type Clock, nextTurn, type Random } from "../../../foundation/base/mod.ts";
+import type { BirthRecord } from "../../rules/mod.ts";
+import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
+import { type BatchMessage, readBatch } from "../batch.ts";
+import {
+  AmbiguousRejection,
+  type Driver,
+  PartlyWritten,
+  type Refusal,
+  refusalIn,
+  RetryLater,
+  type Row,
+  RowError,
+  type WriteOverlap,
+} from "../driver.ts";
+import type { FlowSteps, StepsResult } from "../steps/flow-steps.ts";
+import { isUnreachable, problemOf } from "../problem.ts";
+import { unwrap } from "../retry-envelope.ts";
+import { StepRow } from "../steps/step-message.ts";
+import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
+import type { BeginWork } from "./batch-mark.ts";
+import { BlockingRows, type SkipOutcome, type WritePhase } from "./blocking-rows.ts";
+import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
+import { type HeldMessage, HeldRows } from "./held-rows.ts";
+import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
+import { DeadlineExceeded, withDeadline } from "./with-deadline.ts";
+
+/** The final result of a batch. Each message is counted once. The unparsable fields are absent if there is none. */
+export interface BatchResult extends Partial<UnparsableCount> {
+  readonly written: number;
+  readonly filtered: number;
+  /** Indexes of the messages that expired before the sink accepted them. */
+  readonly expired: readonly number[];
+  readonly dead: readonly DeadMessage[];
+  /** Messages to append to the queue again. A message with several parts may also be in `dead`. Absent: none. */
+  readonly deferred?: readonly DeadMessage[];
+  /** Messages that stay queued, because their topics are held back, in ascending order. Absent: none. */
+  readonly held?: readonly HeldMessage[];
+  /** Why the first message is deferred. Safe for the log. */
+  readonly deferredSummary?: string;
+  /** Replaces the reason of the last dead message in the log and for viewers. Absent: there is no dead message. */
+  readonly deadSummary?: string;
+  /** Changes of the Sparkplug births, which must be stored when the batch is acknowledged. */
+  readonly births?: readonly BirthRecord[];
+  /** Present if no message counts as written, but the sink has stored parts of some. */
+  readonly isPartlyWritten?: true;
+}
+
+/** Callbacks for rows that are not written. */
+interface Outcome {
+  readonly expire: (row: Row) => void;
+  readonly refuse: (refusal: Refusal) => void;
+  /** Holds a row back if it has failed for `reason`, or if its topic is held back. Returns true if it does. */
+  readonly hold: (row: Row, reason?: string) => boolean;
+}
+
+/** The result of one write attempt. */
+interface Progress extends Pick<PartlyWritten, "refusals"> {
+  /** Rows that are still to be written. */
+  readonly left: readonly Row[];
+  /** The number of rows at the start of `left` that must be written in two halves. */
+  readonly suspects?: number;
+  /** A row that is not in `left`, because it is to be held back. */
+  readonly failing?: { readonly row: Row; readonly reason: string };
+}
+
+/** The writer's state. `paused`: a configuration error, which is retried only once a minute. */
+export type WriterUpdate =
+  | { readonly state: "running" }
+  | {
+      readonly state: "retrying" | "paused";
+      /** Safe for the log and for viewers. */
+      readonly error: string;
+      /** The full text, which may quote payloads. Absent: `error` is the full text. */
+      readonly detail?: string;
+      readonly nextTryMilliseconds: number;
+    };
+
+/** Settings and dependencies of a {@link FlowWriter}. */
+export interface FlowWriterOptions {
+  readonly steps: FlowSteps;
+  /** Opens a connection to the sink with the current secrets. */
+  readonly open: (signal: AbortSignal) => Promise<Driver>;
+  /** Timeout for connecting and for each write. */
+  readonly timeoutMilliseconds: number;
+  readonly clock: Clock;
+  /** Adds jitter to the backoff between retries. */
+  readonly random?: Random;
+  readonly onUpdate: (update: WriterUpdate) => void;
+  /** Removes the connection's secrets from an error text. Absent: it has none. */
+  readonly redact?: (text: string) => string;
+  /** Marks a batch while a step or the driver could crash on it. Waiting for the sink is not marked. */
+  readonly workOn?: ((batch: readonly BatchMessage[]) => BeginWork) | undefined;
+  /** Null or absent: one batch is in flight at a time. */
+  readonly overlap?: WriteOverlap | null;
+  /** True if a message that keeps failing holds back only its topic. It has no effect unless the steps allow it. */
+  readonly holdsTopics?: boolean;
+}
+
+const firstPauseMilliseconds = 100;
+const pauseMillisecondsMax = 30_000;
+
+/** Retry interval for configuration errors. More frequent attempts could make a server lock the account. */
+const setupRetryMilliseconds = 60_000;
+
+/** Upper limit for a delay that a sink requests. */
+const wantedMillisecondsMax = 3_600_000;
+
+/** The writer was closed during a write. */
+export class WriterClosed extends Error {
+  override readonly name = "WriterClosed";
+}
+
+/**
+ * Writes the batches of one flow sequentially, which preserves message order. Failed writes are retried with
+ * exponential backoff, forever unless the driver sets a limit. If the sink rejects data, the batch is bisected to
+ * isolate the bad row. With `overlap`, the first attempt of a batch may start early; results are returned in order.
+ */
+export class FlowWriter {
+  readonly held: HeldRows;
+  readonly #options: FlowWriterOptions;
+  readonly #closing = new AbortController();
+  readonly #overlapping: OverlappingWrites | null;
+  readonly #blocking = new BlockingRows();
+  #driver: Driver | null = null;
+  /** Marks the batch that is being written. */
+  #beginWork: BeginWork | undefined;
+  #failures = 0;
+  /** Maximum rows per write. Reduced after repeated timeouts. */
+  #rowsMax = Infinity;
+  /** Consecutive attempts that timed out. */
+  #consecutiveTimeouts = 0;
+  /** The row that the sink has been rejecting ambiguously, and since when. */
+  #rejected: { readonly row: Row | undefined; readonly since: number } | null = null;
+  /** Ends the current backoff. */
+  #wake: () => void = () => {};
+  /** The last queued write. The next write starts after it. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(options: FlowWriterOptions) {
+    this.#options = options;
+    const { overlap = null, open, clock, steps } = options;
+    const mayStart = (rows: readonly Row[]): boolean => {
+      const now = clock.wallTime();
+      return this.#failures === 0 && this.held.isEmpty && rows.every((row) => row.secondsLeft(now) !== 0);
+    };
+    const withTimeout = this.#withTimeout.bind(this);
+    this.#overlapping = overlap === null ? null : new OverlappingWrites({ overlap, open, withTimeout, mayStart });
+    const splittingSteps = steps.holding === "messages" ? steps : null;
+    this.held = new HeldRows({ open, withTimeout, clock, splittingSteps, redact: (text) => this.#redact(text) });
+    // Each write in flight listens to the signal.
+    if (overlap !== null) setMaxListeners(0, this.#closing.signal);
+  }
+
+  /** @throws WriterClosed */
+  write(batch: Uint8Array): Promise<BatchResult> {
+    const { steps, workOn } = this.#options;
+    const queued = readBatch(batch);
+    const beginWork = workOn?.(queued);
+    const messages = queued.map(this.held.isEmpty ? unwrapped : (message) => this.held.unshared(unwrapped(message)));
+    // Evaluate expressions now, while the previous batch is being written. Modules may be asynchronous, so they wait.
+    const prepared = steps.hasModules ? null : steps.run(messages, beginWork);
+    const pending = this.#overlapping?.add(prepared) ?? null;
+    const result = this.#last.then(() => {
+      this.#beginWork = beginWork;
+      return this.#writeBatch(messages, prepared, pending);
+    });
+    // Any other error crashes the thread, so the batch stays marked.
+    this.#last = result
+      .catch((error: unknown) => error instanceof WriterClosed || beginWork?.())
+      .then(() => this.#blocking.onBatchEnd());
+    return result;
+  }
+
+  /** Skips the current backoff, if any. */
+  tryNow(): void {
+    this.#wake();
+  }
+
+  /** Makes a dead letter of the message whose write keeps failing. */
+  skip(): Promise<SkipOutcome> {
+    const outcome = this.#blocking.skip();
+    if (this.#blocking.isSkipping) this.#wake();
+    return outcome;
+  }
+
+  /** Aborts pending writes. Resolves when the writer is idle. */
+  async close(): Promise<void> {
+    this.#closing.abort(new WriterClosed());
+    this.#overlapping?.close();
+    this.#closeDriver();
+    await this.#last;
+    this.#closeDriver();
+  }
+
+  async #writeBatch(
+    messages: readonly BatchMessage[],
+    prepared: Promise<StepsResult> | null,
+    pending: PendingBatch | null,
+  ): Promise<BatchResult> {
+    // A result acknowledges the oldest batch, so no batch may succeed after an aborted batch.
+    this.#closing.signal.throwIfAborted();
+    const rejections: Rejection[] = [];
+    const deferrals: (Rejection & { readonly row: Row })[] = [];
+    // The held messages by index, with the reason of those that have failed.
+    const holds = new Map<number, string | undefined>();
+    const expired = new Set<number>();
+    // The number of rows by message. A message may produce several rows, or none.
+    const written = new Map<number, number>();
+    const unparsable = new Set<number>();
+    let sampled = noUnparsable;
+    let storedRows = 0;
+    for (let slice: StepsResult | null = await (prepared ?? this.#runSteps(messages)); slice !== null;) {
+      const { rows, failures, next }: StepsResult = slice;
+      for (const { step, ...failure } of failures)
+        rejections.push(withoutValues({ ...failure, summary: `${step} failed` }));
+      for (const index of rows.values()) written.set(index, (written.get(index) ?? 0) + 1);
+      for (const { message } of slice.unparsable) unparsable.add(message.source.place);
+      sampled = addUnparsable(sampled, { unparsableSamples: samplesOf(slice.unparsable) });
+      storedRows += rows.size;
+      const outcome: Outcome = {
+        expire: (row) => {
+          storedRows--;
+          expired.add(rows.get(row) ?? 0);
+        },
+        hold: (row, reason) => {
+          const index = rows.get(row) ?? 0;
+          const message = messages[index] as BatchMessage;
+          if (reason === undefined && !this.held.holdsTopicOf(message)) return false;
+          storedRows--;
+          this.held.add(message, row);
+          holds.set(index, holds.get(index) ?? reason);
+          return true;
+        },
+        refuse: ({ row, isSkipped = false, isDeferred = false, ...why }) => {
+          assert(row instanceof StepRow, "a driver may refuse only rows that it was given");
+          storedRows--;
+          if (isSkipped) {
+            const index = rows.get(row) ?? 0;
+            const left = (written.get(index) ?? 0) - 1;
+            if (left > 0) written.set(index, left);
+            else written.delete(index);
+            return;
+          }
+          if (isDeferred) return void deferrals.push({ ...why, row, message: row.input });
+          // A sink may reject the null of an optional field.
+          const lacksField = Object.values(row.values).includes(null);
+          rejections.push(withoutValues({ ...why, message: row.input, lacksField }));
+        },
+      };
+      const isWritten = pending !== null && (await this.#wasWrittenEarly(pending, outcome));
+      if (!isWritten) await this.#writeRows([...rows.keys()], outcome);
+      if (next !== null) this.#closing.signal.throwIfAborted();
+      slice = next === null ? null : await this.#awaitSteps(next());
+    }
+    this.#overlapping?.finishOldest();
+    if (holds.size > 0) this.#markRecovered();
+    const reasons = Map.groupBy(rejections, ({ message }) => message.source.place);
+    const deferredParts = Map.groupBy(deferrals, ({ message }) => message.source.place);
+    // A held message takes its rejected and deferred parts along, because it is acknowledged as a whole.
+    const held = Array.from(holds, ([index, reason]) => {
+      const message = messages[index] as BatchMessage;
+      for (const { row } of deferredParts.get(index) ?? []) this.held.add(message, row);
+      return { index, ...this.held.complete(message, reasons.get(index) ?? [], reason) };
+    });
+    for (const index of holds.keys()) for (const parts of [reasons, deferredParts]) parts.delete(index);
+    const dead = Array.from(reasons, ([index, some]) =>
+      deadMessageOf(index, messages[index] as BatchMessage, some, (text) => this.#redact(text)),
+    );
+    dead.sort((one, other) => one.index - other.index);
+    const deferred = Array.from(deferredParts, ([index, some]) =>
+      deadMessageOf(index, messages[index] as BatchMessage, some, (text) => text),
+    );
+    const unwritten = new Set([...dead, ...deferred, ...held].map(({ index }) => index));
+    for (const index of unwritten) expired.delete(index);
+    // The parts of a message may have different outcomes. It counts as written only if nothing went wrong.
+    for (const index of [...unwritten, ...expired]) unparsable.delete(index);
+    for (const index of [...unwritten, ...expired, ...unparsable]) written.delete(index);
+    const births = this.#options.steps.sparkplug?.births?.takeChanges() ?? [];
+    const result: BatchResult = {
+      ...(births.length > 0 && { births }),
+      written: written.size,
+      filtered: messages.length - written.size - expired.size - unwritten.size - unparsable.size,
+      expired: [...expired],
+      dead,
+      ...(deferred.length > 0 && { deferred, deferredSummary: deferrals[0]?.summary ?? "" }),
+      ...(held.length > 0 && { held: held.toSorted((one, other) => one.index - other.index) }),
+      ...(sampled.unparsableSamples.length > 0 && { ...sampled, unparsable: unparsable.size }),
+      ...(written.size === 0 && storedRows > 0 && { isPartlyWritten: true }),
+    };
+    const last = reasons.get(dead.at(-1)?.index ?? -1)?.at(-1);
+    if (last === undefined) return result;
+    return { ...result, deadSummary: this.#redact(last.summary ?? "the sink rejected the message") };
+  }
+
+  /** Waits for the attempt that overlapped with earlier batches, if there was one. Backs off if it failed. */
+  async #wasWrittenEarly(pending: PendingBatch, { refuse }: Outcome): Promise<boolean> {
+    const attempt = (await this.#overlapping?.claim(pending)) ?? null;
+    if (attempt === null) return false;
+    if (attempt.ok) {
+      attempt.refusals.forEach(refuse);
+      return true;
+    }
+    this.#closing.signal.throwIfAborted();
+    if (attempt.isStale || refusalIn(attempt.error) !== null) return false;
+    this.#closeDriver();
+    await this.#backOff(attempt.error, attempt.phase);
+    return false;
+  }
+
+  /** Retries until all modules can be loaded. */
+  async #runSteps(messages: readonly BatchMessage[]): Promise<StepsResult> {
+    for (let failed = false; ; failed = true) {
+      this.#closing.signal.throwIfAborted();
+      try {
+        const result = await this.#awaitSteps(this.#options.steps.run(messages, this.#beginWork));
+        if (failed) this.#markRecovered();
+        return result;
+      } catch (error) {
+        this.#closing.signal.throwIfAborted();
+        await this.#backOff(error, "opening");
+      }
+    }
+  }
+
+  /**
+   * Waits for the steps without a deadline, because a second run would process every message twice. A call that exceeds
+   * the write timeout is reported, and resuming the flow then repeats only that call.
+   */
+  async #awaitSteps(running: Promise<StepsResult>): Promise<StepsResult> {
+    const { steps, clock, timeoutMilliseconds, onUpdate } = this.#options;
+    const { signal } = this.#closing;
+    const closed = Promise.withResolvers<never>();
+    const watch = { isLate: false, calls: steps.completedCalls };
+    const check = (): void => {
+      timer = clock.after(timeoutMilliseconds, check);
+      const isLate = steps.completedCalls === watch.calls;
+      watch.calls = steps.completedCalls;
+      if (isLate === watch.isLate) return;
+      watch.isLate = isLate;
+      if (!isLate) return this.#markRecovered();
+      this.#failures++;
+      const seconds = timeoutMilliseconds / 1000;
+      const error = `a module call has been running for more than ${seconds} s; still waiting`;
+      onUpdate({ state: "retrying", error, nextTryMilliseconds: Infinity });
+    };
+    let timer = clock.after(timeoutMilliseconds, check);
+    this.#wake = () => {
+      if (watch.isLate && steps.completedCalls === watch.calls) steps.repeatPendingCall();
+    };
+    const onClosed = (): void => closed.reject(signal.reason);
+    signal.addEventListener("abort", onClosed);
+    try {
+      const result = await Promise.race([running, closed.promise]);
+      if (watch.isLate) this.#markRecovered();
+      return result;
+    } finally {
+      timer.cancel();
+      signal.removeEventListener("abort", onClosed);
+      this.#wake = () => {};
+    }
+  }
+
+  async #writeRows(given: readonly Row[], outcome: Outcome): Promise<void> {
+    for (let rows = given; ;) {
+      // Check expiry before each attempt, because the sink may have been unavailable for a long time.
+      rows = this.#withoutExpired(rows, outcome);
+      if (!this.held.isEmpty) rows = rows.filter((row) => !outcome.hold(row));
+      if (rows.length === 0) return;
+      const some = rows.length > this.#rowsMax ? rows.slice(0, this.#rowsMax) : rows;
+      const result = await this.#try(some);
+      if (result instanceof RowError) {
+        await this.#writeHalves(some, result, outcome);
+        rows = rows.slice(some.length);
+      } else {
+        for (const refusal of result.refusals) outcome.refuse(refusal);
+        const { left, suspects = 0, failing } = result;
+        if (failing !== undefined) outcome.hold(failing.row, failing.reason);
+        if (suspects > 0) {
+          await this.#writeRows(left.slice(0, suspects >> 1), outcome);
+          await this.#writeRows(left.slice(suspects >> 1, suspects), outcome);
+        }
+        rows = [...left.slice(suspects), ...rows.slice(some.length)];
+      }
+    }
+  }
+
+  /** Bisects rows that the sink rejected, until the bad row is isolated and refused. */
+  async #writeHalves(rows: readonly Row[], refusal: RowError, outcome: Outcome): Promise<void> {
+    const [first, second] = rows;
+    if (first !== undefined && second === undefined) {
+      return outcome.refuse({ row: first, reason: refusal.message, summary: problemOf(refusal).summary });
+    }
+    const half = rows.length >> 1;
+    await this.#writeRows(rows.slice(0, half), outcome);
+    return this.#writeRows(rows.slice(half), outcome);
+  }
+
+  /** [MQTT-3.3.2-5] An expired message is not forwarded. */
+  #withoutExpired(rows: readonly Row[], { expire }: Outcome): readonly Row[] {
+    const now = this.#options.clock.wallTime();
+    const isExpired = (row: Row): boolean => row.secondsLeft(now) === 0;
+    if (!rows.some(isExpired)) return rows;
+    for (const row of rows) if (isExpired(row)) expire(row);
+    return rows.filter((row) => !isExpired(row));
+  }
+
+  /**
+   * Makes one write attempt. Returns the progress, after a backoff if the attempt failed. Returns a RowError if the
+   * sink rejected the data and wrote nothing.
+   */
+  async #try(rows: readonly Row[]): Promise<Progress | RowError> {
+    const { clock, timeoutMilliseconds } = this.#options;
+    this.#closing.signal.throwIfAborted();
+    const begin = clock.now();
+    if (this.#driver?.isLost === true) this.#closeDriver();
+    const attempt: { writing: ReturnType<Driver["write"]> | null } = { writing: null };
+    try {
+      const refusals = await this.#withTimeout(async (signal) => {
+        const driver = this.#driver ?? (await this.#open(signal));
+        const endWork = this.#beginWork?.();
+        try {
+          attempt.writing = driver.write(rows, signal);
+        } finally {
+          endWork?.();
+        }
+        return attempt.writing;
+      });
+      this.#markRecovered();
+      this.#consecutiveTimeouts = 0;
+      // Grow cautiously: twice the rows may take twice as long, and a write that times out may cause duplicates.
+      const isQuick = clock.now() - begin < timeoutMilliseconds / 2;
+      const more = isQuick ? rows.length : Math.ceil(rows.length / 8);
+      this.#rowsMax = Math.max(this.#rowsMax, rows.length + more);
+      return { left: [], refusals };
+    } catch (cause) {
+      const error = cause instanceof DeadlineExceeded ? await partialResultOr(attempt.writing, cause) : cause;
+      this.#closing.signal.throwIfAborted();
+      const refusal = refusalIn(error);
+      if (refusal !== null) {
+        this.#markRecovered();
+        return refusal;
+      }
+      const progress = error instanceof PartlyWritten ? progressOf(rows, error) : { left: rows, refusals: [] };
+      const overdue = this.#overdueIn(error);
+      if (overdue.length > 0) {
+        this.#markRecovered();
+        const rejected = new Set(overdue.map(({ row }) => row));
+        return {
+          left: progress.left.filter((row) => !rejected.has(row)),
+          refusals: [...progress.refusals, ...overdue],
+        };
+      }
+      const isStuck = progress.left.length === rows.length;
+      this.#consecutiveTimeouts = cause instanceof DeadlineExceeded && isStuck ? this.#consecutiveTimeouts + 1 : 0;
+      // Halve the write size, or the same rows would time out forever.
+      if (this.#consecutiveTimeouts > 1) this.#rowsMax = Math.max(1, rows.length >> 1);
+      this.#closeDriver();
+      // An HTTP sink connects during its write.
+      if (attempt.writing !== null && !(isStuck && isUnreachable(error)))
+        return this.#afterFailedWrite(error, rows, progress);
+      await this.#backOff(error, "opening");
+      return progress;
+    }
+  }
+
+  /** Backs off, unless the rows have failed too often. */
+  async #afterFailedWrite(error: unknown, rows: readonly Row[], progress: Progress): Promise<Progress> {
+    const holdsTopics = this.#options.holdsTopics === true && this.#options.steps.holding !== "never";
+    const wasSuspect = this.#blocking.isSuspect(progress.left[0]);
+    const verdict = this.#blocking.onFailure(
+      error,
+      progress.left,
+      holdsTopics ? this.held.retriesBeforeHold : Infinity,
+    );
+    // The search for the cause starts a new backoff, which grows again if the sink takes no other topic either.
+    if (holdsTopics && verdict.kind !== "retry" && !wasSuspect) this.#failures = Math.min(this.#failures, 1);
+    if (verdict.kind === "refuse") {
+      this.#markRecovered();
+      const { refusal } = verdict;
+      return { left: progress.left.filter((row) => row !== refusal.row), refusals: [...progress.refusals, refusal] };
+    }
+    if (verdict.kind === "bisect") return { ...progress, suspects: verdict.count };
+    // The sink is making progress, so reset the backoff.
+    if (progress.left.length < rows.length) this.#failures = 0;
+    await this.#backOff(error, "writing");
+    if (verdict.kind === "retry" || this.#blocking.isSkipping) return progress;
+    const failing = { row: verdict.row, reason: this.#redact(problemOf(error).text) };
+    return { ...progress, left: progress.left.filter((row) => row !== failing.row), failing };
+  }
+
+  /** Returns the ambiguously rejected rows whose grace period is over. Any other error restarts the period. */
+  #overdueIn(error: unknown): readonly Refusal[] {
+    const cause = error instanceof PartlyWritten ? error.cause : error;
+    if (!(cause instanceof AmbiguousRejection)) {
+      this.#rejected = null;
+      return [];
+    }
+    const now = this.#options.clock.now();
+    const row = cause.refusals[0]?.row;
+    if (this.#rejected === null || this.#rejected.row !== row) this.#rejected = { row, since: now };
+    return now - this.#rejected.since < cause.graceMilliseconds ? [] : cause.refusals;
+  }
+
+  /** Closes a driver that connects after the timeout, because another attempt or writer may have started. */
+  async #open(signal: AbortSignal): Promise<Driver> {
+    const driver = await this.#options.open(signal);
+    if (signal.aborted) driver.close();
+    signal.throwIfAborted();
+    this.#driver = driver;
+    return driver;
+  }
+
+  #markRecovered(): void {
+    if (this.#failures === 0) return;
+    this.#failures = 0;
+    this.#options.onUpdate({ state: "running" });
+  }
+
+  /** @param phase while opening, neither the sink nor a module has seen a message that it could quote */
+  async #backOff(cause: unknown, phase: WritePhase): Promise<void> {
+    this.#blocking.onBackoff(phase);
+    this.#overlapping?.onBackoff();
+    const { text, summary, isPermanent } = problemOf(cause);
+    const detail = this.#redact(text);
+    const error = phase === "opening" ? detail : this.#redact(summary);
+    const failure = cause instanceof PartlyWritten ? cause.cause : cause;
+    const wanted = failure instanceof RetryLater ? Math.min(failure.milliseconds, wantedMillisecondsMax) : 0;
+    const growing = backoffMilliseconds(
+      this.#failures,
+      [firstPauseMilliseconds, pauseMillisecondsMax],
+      this.#options.random,
+    );
+    const milliseconds = isPermanent ? setupRetryMilliseconds : Math.max(wanted, growing);
+    this.#failures++;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    const timer = this.#options.clock.after(milliseconds, resolve);
+    this.#closing.signal.addEventListener("abort", this.#wake);
+    this.#options.onUpdate({
+      state: isPermanent ? "paused" : "retrying",
+      error,
+      ...(detail === error ? {} : { detail }),
+      nextTryMilliseconds: milliseconds,
+    });
+    await promise;
+    timer.cancel();
+    this.#closing.signal.removeEventListener("abort", this.#wake);
+    this.#wake = () => {};
+  }
+
+  #withTimeout<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const { clock, timeoutMilliseconds: milliseconds } = this.#options;
+    return withDeadline(work, { clock, milliseconds, closing: this.#closing.signal });
+  }
+
+  #redact(text: string): string {
+    return this.#options.redact?.(text) ?? text;
+  }
+
+  #closeDriver(): void {
+    this.#driver?.close();
+    this.#driver = null;
+  }
+}
+
+function unwrapped(message: BatchMessage): BatchMessage {
+  const content = unwrap(message.publication);
+  return content === null ? message : { number: message.number, ...content };
+}
+
+function progressOf(rows: readonly Row[], { done, refusals }: PartlyWritten): Progress {
+  return { left: rows.filter((row) => !done.has(row)), refusals };
+}
+
+/** After a timeout, gives the aborted driver one turn to report partial progress. */
+function partialResultOr(writing: ReturnType<Driver["write"]> | null, late: DeadlineExceeded): Promise<unknown> {
+  const ended = writing?.then(
+    () => late,
+    (error: unknown) => (error instanceof PartlyWritten ? error : late),
+  );
+  return Promise.race([ended ?? late, nextTurn().then(() => late)]);
+}

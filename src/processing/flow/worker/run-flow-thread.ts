@@ -1,0 +1,381 @@
+import type { MessagePort } from "node:worker_threads";
+import {
+  type Clock,
+  FaultLogger,
+  type Logger,
+  systemClock,
+  unpredictableRandom,
+} from "../../../foundation/base/mod.ts";
+import { type Outcome, PendingCalls } from "../../../foundation/async/mod.ts";
+import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import { BatchWriter, readBatch } from "../batch.ts";
+import { isBridge, sourceBridgeOf } from "../bridge/mqtt-settings.ts";
+import { emptyRecord, type SessionRecord } from "../bridge/remote-subscriptions.ts";
+import { FlowSteps } from "../steps/flow-steps.ts";
+import { type TriedMessage, tryFlow } from "../steps/flow-trial.ts";
+import { localName } from "../../../foundation/protocol/mod.ts";
+import type { BatchMarker } from "./batch-mark.ts";
+import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
+import type { HeldRequest } from "./held-rows.ts";
+import { hasQueue } from "../definition/has-queue.ts";
+import { openSource } from "../sources/source-types.ts";
+import { problemOf } from "../problem.ts";
+import { ConnectionSecrets } from "../definition/connection-secrets.ts";
+import type { BrokerSettings } from "../sinks/broker.ts";
+import type { Source } from "../sources/source.ts";
+import { UnhandledErrorTracker } from "./unhandled-errors.ts";
+import { expressionsOf, holdsTopics, openDriver, overlapOf, testConnection } from "../sinks/mod.ts";
+import type { ConnectionTest, FromFlowThread, StepsTest, ToFlowThread } from "./thread-message.ts";
+import { ThreadBridges } from "./thread-bridges.ts";
+import type { ThreadHeartbeat } from "./thread-heartbeat.ts";
+import { withDeadline } from "./with-deadline.ts";
+
+type Published = Extract<ToFlowThread, { readonly kind: "published" }>;
+
+/** Timeout of a connection test. It is short because an operator is waiting. */
+const testMilliseconds = 5000;
+
+type OpenRequest = Extract<ToFlowThread, { kind: "open" }>;
+
+interface OpenFlow {
+  readonly request: OpenRequest;
+  readonly steps: FlowSteps;
+  readonly writer: FlowWriter;
+  /** Null if the flow has no external source or is paused. */
+  source: Source | null;
+}
+
+/** Attribute errors and crashes to their causes. */
+interface Trackers {
+  readonly unhandledErrors: UnhandledErrorTracker;
+  readonly marker?: BatchMarker;
+}
+
+const beatMilliseconds = 500;
+
+/** Runs the writers of all flows, controlled by messages on `port`. */
+export function runFlowThread(
+  port: MessagePort,
+  heartbeat: ThreadHeartbeat,
+  clock: Clock = systemClock,
+  trackers: Trackers = { unhandledErrors: new UnhandledErrorTracker(clock) },
+): void {
+  const thread = new FlowThread((message) => port.postMessage(message), heartbeat, clock, trackers);
+  const beat = (): void => {
+    heartbeat.beat();
+    clock.after(beatMilliseconds, beat);
+  };
+  beat();
+  port.on("message", (message: ToFlowThread) => {
+    switch (message.kind) {
+      case "open":
+        thread.open(message);
+        return;
+      case "bridge":
+        thread.bridges.receive(message);
+        return;
+      case "batch":
+        thread.write(message.flow, message.bytes);
+        return;
+      case "births":
+        thread.restoreBirths(message.flow, message.records);
+        return;
+      case "tryNow":
+        thread.tryNow(message.flow);
+        return;
+      case "skip":
+        void thread.skip(message.flow, message.request);
+        return;
+      case "held":
+        void thread.settleHeld(message.flow, message.request);
+        return;
+      case "reload":
+        void thread.reload(message.flow, message.test);
+        return;
+      case "pause":
+        thread.pause(message.flow);
+        return;
+      case "resume":
+        thread.resume(message.flow);
+        return;
+      case "test":
+        void thread.test(message);
+        return;
+      case "try":
+        void thread.try(message);
+        return;
+      case "published":
+        thread.published(message);
+        return;
+      case "close":
+        void thread.close(message.flow);
+        return;
+      case "stop":
+        void thread.closeAll().then(() => port.close());
+        return;
+      default:
+        message satisfies never;
+    }
+  });
+}
+
+class FlowThread {
+  readonly bridges: ThreadBridges;
+  readonly #post: (message: FromFlowThread) => void;
+  readonly #heartbeat: ThreadHeartbeat;
+  readonly #clock: Clock;
+  readonly #unhandledErrors: UnhandledErrorTracker;
+  readonly #marker: BatchMarker | undefined;
+  readonly #flows = new Map<number, OpenFlow>();
+  /** The latest records of remote sessions by flow, for a source that is paused and resumed. */
+  readonly #records = new Map<number, SessionRecord>();
+  /** Batches that are being published on this broker. */
+  readonly #publishing = new PendingCalls<Published>();
+  /** Flows with a running module, most recent last. Several can run while others are awaiting. */
+  readonly #running: number[] = [];
+  readonly #closing = new AbortController();
+
+  constructor(
+    post: (message: FromFlowThread) => void,
+    heartbeat: ThreadHeartbeat,
+    clock: Clock,
+    { unhandledErrors, marker }: Trackers,
+  ) {
+    this.bridges = new ThreadBridges((message) => {
+      post(message);
+      if (message.action === "event" && message.event.kind === "connected") this.#wakeWriters(message.name);
+    }, clock);
+    this.#post = post;
+    this.#heartbeat = heartbeat;
+    this.#clock = clock;
+    this.#unhandledErrors = unhandledErrors;
+    this.#marker = marker;
+  }
+
+  open(request: OpenRequest): void {
+    const { flow, definition, directory, states } = request;
+    const { name, connection, target, timeout_seconds: timeoutSeconds } = definition;
+    const secrets = new ConnectionSecrets(connection, { env: process.env, directory });
+    const isFromBroker = definition.source?.connection?.system === "mqtt";
+    const own: BrokerSettings = { publish: (...batch) => this.#publish(flow, ...batch), isBridge: isFromBroker };
+    const shared = isBridge(connection) ? { bridge: () => this.bridges.get(connection.name) } : {};
+    const onRun = (isRunning: boolean): void => {
+      if (isRunning) this.#running.push(flow);
+      else this.#running.splice(this.#running.lastIndexOf(flow), 1);
+      this.#heartbeat.flow = this.#running.at(-1) ?? 0;
+    };
+    const logger = new FaultLogger(this.#loggerOf(name), (faults) => this.#post({ kind: "faults", flow, faults }));
+    const dependencies = {
+      directory,
+      clock: this.#clock,
+      logger,
+      onRun,
+      runner: this.#unhandledErrors.runnerFor(logger),
+    };
+    const expressions = expressionsOf(connection.system, target);
+    const onShadow = (step: number, reading: ShadowStats): void => this.#post({ kind: "shadow", flow, step, reading });
+    const publish = (publication: Publication): void => {
+      const batch = new BatchWriter();
+      batch.add(publication, 0, publication.receivedAt);
+      void this.#publish(flow, batch.take());
+    };
+    const live = { filters: definition.source?.topics ?? definition.from, publish };
+    const steps = new FlowSteps(definition.steps, expressions, {
+      dependencies,
+      states,
+      onShadow,
+      live,
+      valuesMax: definition.max_values,
+    });
+    const writer = new FlowWriter({
+      holdsTopics: hasQueue(definition) && holdsTopics(connection.system, target),
+      steps,
+      open: (signal) => {
+        const settings = connection.system === "broker" ? { ...own } : { ...secrets.resolve(), ...shared };
+        return openDriver(connection.system, { flow: name, connection: settings, target, signal });
+      },
+      workOn: this.#marker?.workOn.bind(this.#marker, name),
+      overlap: overlapOf(connection.system, target),
+      redact: (text) => secrets.redact(text),
+      timeoutMilliseconds: timeoutSeconds * 1000,
+      random: unpredictableRandom(),
+      clock: this.#clock,
+      onUpdate: (update) => this.#post({ kind: "update", flow, update }),
+    });
+    const source = definition.paused ? null : this.#openSource(request, writer);
+    this.#flows.set(flow, { request, steps, writer, source });
+  }
+
+  write(flow: number, bytes: Uint8Array): void {
+    const open = this.#flows.get(flow);
+    if (open === undefined) return;
+    open.writer.write(bytes).then(
+      (result) => this.#post({ kind: "done", flow, result }),
+      (error: unknown) => {
+        // Any other error is a bug. It crashes the thread, and all flows restart.
+        if (!(error instanceof WriterClosed)) throw error;
+      },
+    );
+  }
+
+  restoreBirths(flow: number, records: readonly BirthRecord[]): void {
+    this.#flows.get(flow)?.steps.sparkplug?.restoreBirths(records);
+  }
+
+  tryNow(flow: number): void {
+    this.#flows.get(flow)?.writer.tryNow();
+  }
+
+  async skip(flow: number, request: number): Promise<void> {
+    const outcome = (await this.#flows.get(flow)?.writer.skip()) ?? "notBlocked";
+    this.#post({ kind: "skipped", flow, request, outcome });
+  }
+
+  async settleHeld(flow: number, { action, numbers }: HeldRequest): Promise<void> {
+    const held = this.#flows.get(flow)?.writer.held;
+    if (action === "forget") held?.forget(numbers);
+    else if (held !== undefined) this.#post({ kind: "held", flow, result: await held.write(numbers) });
+  }
+
+  async reload(flow: number, test: number | undefined): Promise<void> {
+    const [error] = (await this.#flows.get(flow)?.steps.reload()) ?? [];
+    if (test === undefined) return;
+    this.#post({ kind: "tested", test, outcome: error === undefined ? { ok: true } : { ok: false, error } });
+  }
+
+  /** Disconnects from the source, which redelivers unacknowledged messages later. */
+  pause(flow: number): void {
+    const open = this.#flows.get(flow);
+    if (open === undefined) return;
+    open.source?.close();
+    open.source = null;
+  }
+
+  /** Connects to the source immediately, skipping any backoff. */
+  resume(flow: number): void {
+    const open = this.#flows.get(flow);
+    if (open === undefined) return;
+    if (open.source === null) open.source = this.#openSource(open.request, open.writer);
+    else open.source.tryNow();
+    open.writer.tryNow();
+  }
+
+  /** Connects and authenticates as a flow would. */
+  async test({ test, connection, directory }: ConnectionTest): Promise<void> {
+    const secrets = new ConnectionSecrets(connection, { env: process.env, directory });
+    const connect = async (signal: AbortSignal): Promise<void> => {
+      const settings = { connection: secrets.resolve(), signal };
+      const testAlone = (): Promise<void> => testConnection(connection.system, settings);
+      await (isBridge(connection) ? this.bridges.test(connection.name, signal, testAlone) : testAlone());
+    };
+    const deadline = { clock: this.#clock, milliseconds: testMilliseconds, closing: this.#closing.signal };
+    const outcome = await withDeadline(connect, deadline).then(
+      (): Outcome => ({ ok: true }),
+      (error: unknown): Outcome => ({ ok: false, error: secrets.redact(problemOf(error).text) }),
+    );
+    this.#post({ kind: "tested", test, outcome });
+  }
+
+  async try({ test, definition, directory, messages }: StepsTest): Promise<void> {
+    const publications = readBatch(messages).map(({ publication }) => publication);
+    const failed = (error: unknown): readonly TriedMessage[] => {
+      const problem = error instanceof Error ? error.message : String(error);
+      return publications.map(({ topic, payload }) => {
+        return {
+          topic: localName(topic.name),
+          payload: Uint8Array.from(payload),
+          steps: [],
+          rows: [],
+          rowsJson: "[]",
+          problem,
+          log: [],
+        };
+      });
+    };
+    const running = [...this.#flows.values()].find(({ request }) => request.definition.name === definition.name);
+    const births = running?.steps.sparkplug?.births?.records();
+    const results = await tryFlow(definition, directory, publications, births).catch(failed);
+    this.#post({ kind: "tried", test, results });
+  }
+
+  published(result: Published): void {
+    this.#publishing.resolve(result.batch, result);
+  }
+
+  async close(flow: number): Promise<void> {
+    const open = this.#flows.get(flow);
+    open?.source?.close();
+    await open?.writer.close();
+    this.#flows.delete(flow);
+    this.#records.delete(flow);
+    const states = open?.steps.handOver() ?? {};
+    open?.steps.close();
+    this.#post({ kind: "closed", flow, states });
+  }
+
+  async closeAll(): Promise<void> {
+    this.#closing.abort(new Error("the broker is shutting down"));
+    await Promise.all([...[...this.#flows.keys()].map((flow) => this.close(flow)), this.bridges.closeAll()]);
+  }
+
+  /** Ends the backoff of the flows that write to a bridge. */
+  #wakeWriters(bridge: string): void {
+    for (const { request, writer } of this.#flows.values()) {
+      if (request.definition.connection.name === bridge) writer.tryNow();
+    }
+  }
+
+  /** A logger that forwards a flow's entries to the broker's log. */
+  #loggerOf(flow: string): Logger {
+    const forward =
+      (level: "debug" | "info" | "warn" | "error"): Logger["info"] =>
+      (message, fields = {}) =>
+        this.#post({ kind: "log", level, message, fields: { flow, ...fields } });
+    return { debug: forward("debug"), info: forward("info"), warn: forward("warn"), error: forward("error") };
+  }
+
+  async #publish(flow: number, bytes: Uint8Array, onTenantLimit?: (index: number) => void): Promise<number> {
+    const result = await this.#publishing.call((batch) => this.#post({ kind: "publish", flow, batch, bytes }));
+    for (const index of result.overLimit ?? []) onTenantLimit?.(index);
+    return result.taken;
+  }
+
+  /** Returns null for flows whose messages come from the shard: local topics, bridges and HTTP sources. */
+  #openSource({ flow, definition, directory, record }: OpenRequest, writer: FlowWriter): Source | null {
+    const { name, source } = definition;
+    const connection = source?.connection ?? null;
+    if (source === null || connection === null || sourceBridgeOf(definition) !== null) return null;
+    const secrets = new ConnectionSecrets(connection, { env: process.env, directory });
+    const redacted = (update: WriterUpdate): WriterUpdate =>
+      update.state === "running" ? update : { ...update, error: secrets.redact(update.error) };
+    let hasWarned = false;
+    const onIgnored = (topic: string): void => {
+      this.#post({ kind: "done", flow, result: { written: 0, filtered: 1, expired: [], dead: [] } });
+      if (hasWarned) return;
+      hasWarned = true;
+      this.#loggerOf(name).warn("flow source receives topics that are not in source.topics; ignoring them", { topic });
+    };
+    const onRejected = (reason: string): void => {
+      const result = { written: 0, filtered: 0, expired: [], dead: [{ index: 0, reason }], deadSummary: reason };
+      this.#post({ kind: "done", flow, result });
+    };
+    const save = (saved: SessionRecord): void => {
+      this.#records.set(flow, saved);
+      this.#post({ kind: "record", flow, record: saved });
+    };
+    return openSource(connection.system, {
+      record: { initial: this.#records.get(flow) ?? record ?? emptyRecord, save },
+      onRejected,
+      logger: this.#loggerOf(name),
+      onIgnored,
+      flow: name,
+      settings: () => secrets.resolve(),
+      topics: source.topics,
+      qos: source.qos,
+      clock: this.#clock,
+      take: async (batch) => this.#post({ kind: "done", flow, result: await writer.write(batch) }),
+      onUpdate: (update) => this.#post({ kind: "update", flow, update: redacted(update) }),
+    });
+  }
+}

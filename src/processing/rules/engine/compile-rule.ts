@@ -1,0 +1,252 @@
+// Validates the options of a rule and compiles its expressions.
+import { basename, resolve } from "node:path";
+
+import { configuredValuesMax } from "../../../foundation/base/mod.ts";
+import { ReasonCode, type TopicFilter } from "../../../foundation/protocol/mod.ts";
+import { Decoder } from "../decoders/decoder.ts";
+import { formatsOf, protoFilesOf } from "../decoders/formats.ts";
+import { ValueLimit } from "../decoders/value-limit.ts";
+import { type Expression, Expressions } from "../expressions/expressions.ts";
+import { type NamesOrigin, textBytesMax } from "../expressions/message-names.ts";
+import {
+  checkNames,
+  filterOption,
+  numberOption,
+  OptionError,
+  refuse,
+  type Refused,
+  type RuleFailure,
+  ruleOptionNames,
+  type RuleOptions,
+} from "../../../mqtt/hooks/mod.ts";
+import type { GuestGateOptions } from "./guest-gate.ts";
+
+/** Compiled expressions by output key. */
+export type ExpressionMap = readonly (readonly [key: string, Expression])[];
+
+/** A validated rule. Options that are not set are null. */
+export interface CompiledRule {
+  readonly name: string;
+  /** SHA-256 of the rule's file; empty for a rule that is inline in the configuration. */
+  readonly digest: string;
+  readonly filters: readonly TopicFilter[];
+  readonly decoder: Decoder | null;
+  /** The `.proto` files of `decode`, as written. */
+  readonly protoFiles: readonly string[];
+  readonly where: Expression | null;
+  readonly refuseUnless: Expression | null;
+  readonly refusal: Refused;
+  readonly dropUnless: Expression | null;
+  readonly guest: GuestGateOptions | null;
+  readonly shadow: GuestGateOptions | null;
+  readonly select: Expression | ExpressionMap | null;
+  readonly set: ExpressionMap | null;
+  readonly topic: Expression | null;
+  readonly qos: Expression | null;
+  readonly retain: Expression | null;
+  readonly userProperties: ExpressionMap | null;
+  /** True if the rule has a condition. */
+  readonly hasCondition: boolean;
+  /** True if the rule has `refuse_unless` or `drop_unless`. */
+  readonly hasGuard: boolean;
+  /** True if the rule changes messages with expressions. */
+  readonly hasChanges: boolean;
+  readonly onError: RuleFailure;
+  /** What happens to a message for which `where` fails although the message has the data: see `isDataAbsent`. */
+  readonly onWhereError: "apply" | "skip" | "fail";
+  /** Evaluation settings shared by all messages. */
+  readonly origin: NamesOrigin;
+}
+
+/**
+ * @param from base directory for file paths
+ * @param protoFiles the only `.proto` files that the rule may read; null for any
+ * @throws TypeError if an option is invalid
+ */
+export function compileRule(
+  options: RuleOptions,
+  from: string,
+  protoFiles: readonly string[] | null = null,
+): CompiledRule {
+  checkNames(options, ruleOptionNames);
+  const limit = valueLimitOf(options);
+  const expressions = new Expressions({
+    limit,
+    unavailable: { id: "only flows number their messages. For a key of the payload, write payload.id" },
+  });
+  const compile = (name: string, value: unknown, type?: "bool" | "string" | "int"): Expression => {
+    if (!["string", "number", "boolean"].includes(typeof value)) {
+      throw new OptionError(name, `${name}: expected an expression, such as payload.celsius > 80`);
+    }
+    try {
+      return expressions.compile(String(value), type);
+    } catch (error) {
+      const text = error instanceof Error ? error.message : String(error);
+      throw new OptionError(name, `${name}: ${text}`, error);
+    }
+  };
+  const one = (name: keyof RuleOptions, type?: "bool" | "string" | "int"): Expression | null =>
+    options[name] === undefined ? null : compile(name, options[name], type);
+  const several = (name: keyof RuleOptions): ExpressionMap | null => {
+    const map: unknown = options[name];
+    if (map === undefined) return null;
+    if (typeof map !== "object" || map === null || Array.isArray(map)) {
+      throw new OptionError(name, `${name}: expected a map of expressions, such as { celsius: payload.t }`);
+    }
+    return Object.entries(map).map(([key, value]) => [key, inKey(name, key, () => compile(name, value))] as const);
+  };
+  if (options.select !== undefined && options.set !== undefined) {
+    throw new OptionError("set", "set: cannot be combined with select, which replaces the payload");
+  }
+  // Only a literal can be checked now. The result of an expression is checked per message.
+  if (options.qos !== undefined) numberOption("qos", typeof options.qos === "number" ? options.qos : 0, [0, 2], 0);
+  const filters = filtersOf(options.filter);
+  const guest = guestOf(options, from);
+  return {
+    name: nameOf(options, filters),
+    digest: "",
+    filters,
+    decoder: decoderOf(options, from, protoFiles, limit),
+    protoFiles: protoFilesOf(options.decode),
+    where: one("where", "bool"),
+    refuseUnless: one("refuse_unless", "bool"),
+    refusal: refusalOf(options),
+    dropUnless: one("drop_unless", "bool"),
+    guest,
+    shadow: shadowOf(options, guest, from),
+    select: typeof options.select === "object" ? several("select") : one("select"),
+    set: several("set"),
+    topic: one("topic", "string"),
+    qos: one("qos", "int"),
+    retain: one("retain", "bool"),
+    userProperties: several("user_properties"),
+    hasCondition: conditionOptions.some((name) => options[name] !== undefined),
+    hasGuard: options.refuse_unless !== undefined || options.drop_unless !== undefined,
+    hasChanges: changeOptions.some((name) => options[name] !== undefined),
+    onError: failureOf(options.on_error),
+    onWhereError: whereFailureOf(options),
+    origin: { at: 0, textBytesMax: textLimitOf(options), limit },
+  };
+}
+
+function decoderOf(
+  options: RuleOptions,
+  directory: string,
+  allowed: readonly string[] | null,
+  limit: ValueLimit,
+): Decoder | null {
+  const { decode } = options;
+  if (decode === undefined) return null;
+  const bytesMax = textLimitOf(options);
+  try {
+    const added = protoFilesOf(decode).find((path) => allowed !== null && !allowed.includes(path));
+    if (added !== undefined) throw new TypeError(`${added} is not a .proto file that this rule already uses`);
+    return new Decoder(formatsOf(decode), { directory, bytesMax, limit });
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    throw new OptionError("decode", `decode: ${error.message}`, error);
+  }
+}
+
+function valueLimitOf({ max_values: given }: RuleOptions): ValueLimit {
+  return new ValueLimit(given === undefined ? given : numberOption("max_values", given, [1, configuredValuesMax], 0));
+}
+
+function textLimitOf(options: Readonly<Partial<Record<"max_text_bytes" | "text_bytes_max", number>>>): number {
+  const name = options.text_bytes_max === undefined ? "max_text_bytes" : "text_bytes_max";
+  if (name === "text_bytes_max" && options.max_text_bytes !== undefined) {
+    throw new OptionError(name, `${name}: deprecated alias of max_text_bytes; set only max_text_bytes`);
+  }
+  return numberOption(name, options[name], [1, 268_435_455], textBytesMax);
+}
+
+/** Options that are conditions. */
+const conditionOptions = ["where", "refuse_unless", "drop_unless"] as const;
+
+/** Options that change a message with expressions. */
+const changeOptions = ["select", "set", "topic", "qos", "retain", "user_properties"] as const;
+
+function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
+  const { wasm, data, fuel, memory_mb, thread = false } = options;
+  if (typeof thread !== "boolean") throw new OptionError("thread", "thread: expected true or false");
+  const limits = {
+    fuel: fuel === undefined ? null : numberOption("fuel", fuel, [1000, thread ? 100_000_000_000 : 1_000_000_000], 0),
+    memoryMegabytes: numberOption("memory_mb", memory_mb, [1, 4096], thread ? 256 : 16),
+    hasThread: thread,
+  };
+  if (wasm === undefined) {
+    const alone = (["fuel", "memory_mb", "shadow", "data", "thread"] as const).find(
+      (name) => options[name] !== undefined,
+    );
+    if (alone !== undefined) throw new OptionError(alone, `${alone}: requires wasm`);
+    return null;
+  }
+  if (typeof wasm !== "string" || wasm === "") throw new OptionError("wasm", "wasm: expected the path of a module");
+  if (options.decode !== undefined) {
+    throw new OptionError(
+      "decode",
+      "decode: cannot be combined with wasm; decode in an earlier rule with select: payload",
+    );
+  }
+  const conflicting = changeOptions.find((name) => options[name] !== undefined);
+  if (conflicting !== undefined) {
+    throw new OptionError(
+      conflicting,
+      `${conflicting}: cannot be combined with wasm; add a second rule after this one`,
+    );
+  }
+  if (data !== undefined && (typeof data !== "string" || data === "")) {
+    throw new OptionError("data", "data: expected the path of a file");
+  }
+  return { file: resolve(from, wasm), dataFile: data === undefined ? data : resolve(from, data), ...limits };
+}
+
+function shadowOf({ shadow }: RuleOptions, guest: GuestGateOptions | null, from: string): GuestGateOptions | null {
+  if (shadow === undefined || guest === null) return null;
+  if (guest.hasThread) throw new OptionError("shadow", "shadow: cannot be combined with thread");
+  if (typeof shadow === "string" && shadow !== "") return { ...guest, file: resolve(from, shadow) };
+  throw new OptionError("shadow", "shadow: expected the path of a module");
+}
+
+function inKey<Result>(name: string, key: string, run: () => Result): Result {
+  try {
+    return run();
+  } catch (error) {
+    if (!(error instanceof OptionError)) throw error;
+    throw new OptionError(
+      name,
+      error.message.replace(`${name}: `, () => `${name}: ${key}: `),
+      error,
+    );
+  }
+}
+
+function filtersOf(filter: unknown): readonly TopicFilter[] {
+  const list: readonly unknown[] = Array.isArray(filter) ? filter : [filter ?? "#"];
+  if (list.length === 0) throw new OptionError("filter", "filter: expected at least one topic filter");
+  return list.map((entry) => filterOption("filter", entry));
+}
+
+function nameOf({ name, wasm }: RuleOptions, filters: readonly TopicFilter[]): string {
+  if (name === undefined) return typeof wasm === "string" ? basename(wasm, ".wasm") : filters.join(" ");
+  if (typeof name === "string" && /^[\w. -]{1,100}$/u.test(name)) return name;
+  throw new OptionError("name", "name: expected 1 to 100 letters, digits, dots, hyphens, underscores or spaces");
+}
+
+function refusalOf({ reason = "a rule has refused the message", reason_code }: RuleOptions): Refused {
+  if (typeof reason !== "string") throw new OptionError("reason", "reason: expected a string");
+  const fallback = ReasonCode.implementationSpecificError;
+  return refuse(numberOption("reason_code", reason_code, [0x80, 0xff], fallback) as ReasonCode, reason);
+}
+
+/** A guard is never skipped. A rule that only changes messages rejects them only if `on_error` asks for that. */
+function whereFailureOf(options: RuleOptions): CompiledRule["onWhereError"] {
+  if ([options.refuse_unless, options.drop_unless, options.wasm].some((guard) => guard !== undefined)) return "apply";
+  return options.on_error === undefined || options.on_error === "pass" ? "skip" : "fail";
+}
+
+function failureOf(value: unknown): RuleFailure {
+  if (value === undefined) return "refuse";
+  if (value === "refuse" || value === "drop" || value === "pass") return value;
+  throw new OptionError("on_error", "on_error: expected refuse, drop or pass");
+}

@@ -1,0 +1,531 @@
+import { existsSync } from "node:fs";
+
+import {
+  type CheckedFile,
+  checkOnly,
+  errorSummary,
+  previousOf,
+  replaceChecked,
+  type Timer,
+  WatchedFile,
+} from "../../../foundation/base/mod.ts";
+import { filterCovers, ReasonCode, type TopicName } from "../../../foundation/protocol/mod.ts";
+import { BirthTable } from "../decoders/birth-table.ts";
+import type { Decoder } from "../decoders/decoder.ts";
+import { watchProtoFiles } from "../decoders/watch-proto-files.ts";
+import type { Expression } from "../expressions/expressions.ts";
+import { TooManySteps } from "../expressions/step-budget.ts";
+import type { MessageNames } from "../expressions/message-names.ts";
+import {
+  type CountingHooks,
+  drop,
+  type Dropped,
+  type HookBroker,
+  type Message,
+  noRuleCounts,
+  OptionError,
+  refuse,
+  type Refused,
+  type RuleChange,
+  type RuleCounts,
+  type RuleFile,
+  type RuleOptions,
+  type RuleReport,
+  type TopicChanges,
+  type TrialMessage,
+} from "../../../mqtt/hooks/mod.ts";
+import { ClientMessageNames } from "./client-message-names.ts";
+import { type CompiledRule, compileRule } from "./compile-rule.ts";
+import type { GuestGate, GuestState } from "./guest-gate.ts";
+import type { GuestVerdict } from "./guest-verdict.ts";
+import { applyChanges, changesOf } from "./message-changes.ts";
+import { MessageSamples } from "./message-samples.ts";
+import { contentVariables, decodedMessage, RuleDecoding } from "./rule-decoding.ts";
+import { type ExpressionsFile, expressionsFileOf, readExpressions, readExpressionsFile } from "./rule-file.ts";
+import { RuleHealth } from "./rule-health.ts";
+import { RuleNotes } from "./rule-notes.ts";
+import { clientControlOf, predictRuleTopic } from "./rule-topic.ts";
+import { changeRuleFile } from "./rule-upload.ts";
+import { RuleVersion } from "./rule-version.ts";
+import { isClearing, isDataAbsent } from "./expression-failure.ts";
+
+type Verdict = Refused | Dropped | null;
+
+/** One in this many messages is timed. A power of two. */
+const timedEvery = 64;
+
+/** Implements one rule as a `beforePublish` hook, with its counters, file watching and shadow module. */
+export class RuleHooks implements CountingHooks {
+  #version: RuleVersion;
+  /** The rule's expression file; null for an inline rule. */
+  readonly #source: ExpressionsFile | null;
+  readonly #notes = new RuleNotes();
+  readonly #health = new RuleHealth();
+  readonly #samples = new MessageSamples();
+  readonly #decoding = new RuleDecoding();
+  #protoWatch: Timer | null = null;
+  #watched: WatchedFile<RuleVersion> | null = null;
+  #name: string;
+  #counts: RuleCounts = noRuleCounts();
+  #calls = 0;
+  #isStopped = false;
+  #reportsAll = false;
+  #onFilters: () => void = () => {};
+
+  private constructor(version: RuleVersion, source: ExpressionsFile | null) {
+    this.#version = version;
+    this.#source = source;
+    this.#name = version.rule.name;
+  }
+
+  /**
+   * @param from base directory for file paths
+   * @throws TypeError if an option or a file is invalid
+   */
+  static async open(options: RuleOptions, from: string): Promise<RuleHooks> {
+    const source = expressionsFileOf(options, from);
+    if (source === null) return new RuleHooks(await RuleVersion.open(compileRule(options, from)), null);
+    try {
+      return new RuleHooks(await RuleVersion.ofFile(readExpressionsFile(source), source.path), source);
+    } catch (error) {
+      throw new OptionError("file", `file: ${textOf(error)}`, error);
+    }
+  }
+
+  /**
+   * Compiles a draft of the rule file at `path`. Returns null for a draft with a module, unless `loadsModule` is set.
+   * @throws AkasaError if the draft is invalid
+   */
+  static async ofExpressions(
+    text: string,
+    path: string,
+    { loadsModule }: { readonly loadsModule?: boolean },
+  ): Promise<RuleHooks | null> {
+    // Use a fixed name: if the configuration names the rule, the file name need not be a valid rule name.
+    const file = { path, name: "trial" };
+    const rule = readExpressions(text, { ...file, protoFiles: protoFilesIn(file) });
+    if (rule.guest !== null && loadsModule !== true) return null;
+    return new RuleHooks(await RuleVersion.ofFile(rule, path), null);
+  }
+
+  async start(broker: HookBroker): Promise<void> {
+    const source = this.#source;
+    await this.#version.start(broker);
+    if (source !== null) {
+      const options = {
+        path: source.path,
+        name: "rule file",
+        read: () => this.#reload(source, broker),
+        fields: () => ({}),
+        stays: "the previous contents",
+      };
+      this.#watched = await WatchedFile.open(options, broker).catch((error: unknown) => {
+        this.stop();
+        throw error;
+      });
+    }
+    // A rule file may get a `.proto` file later.
+    if (source !== null || this.#rule.protoFiles.length > 0) {
+      this.#protoWatch = watchProtoFiles(() => this.#rule.decoder, broker, { rule: this.#name });
+    }
+  }
+
+  /** Activates the contents of the rule's file between two messages. @throws AkasaError if they are invalid */
+  async #reload(source: ExpressionsFile, broker: HookBroker): Promise<RuleVersion> {
+    const before = this.#version;
+    const next = await RuleVersion.ofFile(readExpressionsFile(source), source.path, before);
+    await next.start(broker, before);
+    if (this.#isStopped) {
+      next.stop(before);
+      return before;
+    }
+    if (next.gate !== before.gate) next.gate?.takeOver(before.gate?.handOver() ?? null);
+    this.#version = next;
+    before.stop(next);
+    this.#onFilters();
+    return next;
+  }
+
+  stop(): void {
+    this.#protoWatch?.cancel();
+    this.#watched?.close();
+    this.#version.stop();
+    this.#health.clear();
+    this.#isStopped = true;
+  }
+
+  async ready(): Promise<void> {
+    for (const gate of this.#version.gates()) await gate.ready();
+  }
+
+  handOver(): GuestState | BirthTable {
+    if (this.#rule.decoder !== null) return this.#decoding.births;
+    return this.#version.gate?.handOver() ?? null;
+  }
+
+  takeOver(state: unknown): void {
+    if (state instanceof Uint8Array || state instanceof Promise) this.#version.gate?.takeOver(state);
+    if (state instanceof BirthTable) this.#decoding.births = state;
+  }
+
+  // These are accessors, because every own property of a hooks object must be a hook point.
+  get ruleName(): string {
+    return this.#name;
+  }
+
+  set ruleName(name: string) {
+    this.#name = name;
+  }
+
+  get onFilters(): () => void {
+    return this.#onFilters;
+  }
+
+  set onFilters(listener: () => void) {
+    this.#onFilters = listener;
+  }
+
+  get topicChanges(): TopicChanges {
+    return {
+      clientControlled: () => clientControlOf(this.#rule),
+      predict: (topic, client) =>
+        this.matchesTopic(topic) ? predictRuleTopic(this.#rule, topic, client) : { kind: "known", topic },
+    };
+  }
+
+  matchesTopic(topic: string): boolean {
+    for (const filter of this.#rule.filters) if (filterCovers(filter, topic as TopicName)) return true;
+    return false;
+  }
+
+  reportAll(): void {
+    this.#reportsAll = true;
+  }
+
+  countIn(counts: RuleCounts): void {
+    this.#counts = counts;
+  }
+
+  samples(): readonly TrialMessage[] {
+    return this.#samples.take();
+  }
+
+  report(): RuleReport {
+    const rule = this.#rule;
+    const dataFile = rule.guest?.dataFile;
+    const ofGate = (gate: GuestGate | null): RuleFile | null =>
+      gate === null ? null : { ...fileReport(gate.options.file, gate.digest), isText: false };
+    return {
+      name: this.#name,
+      filters: rule.filters,
+      file:
+        this.#source === null
+          ? ofGate(this.#version.gate)
+          : { ...fileReport(this.#source.path, rule.digest), isText: true },
+      module: ofGate(this.#version.gate),
+      data:
+        dataFile === undefined
+          ? null
+          : { ...fileReport(dataFile, this.#version.gate?.dataDigest ?? ""), isText: false },
+      shadow: ofGate(this.#version.shadow?.gate ?? null),
+      comparison: this.#version.shadow?.read() ?? null,
+      counts: { ...this.#counts },
+      problem: this.#notes.problem,
+      last: this.#notes.take(),
+    };
+  }
+
+  async change(change: RuleChange): Promise<void> {
+    await changeRuleFile({ name: this.#name, source: this.#source, version: this.#version }, change, replaceChecked);
+    await this.loadChanges();
+  }
+
+  check(change: RuleChange): Promise<CheckedFile> {
+    return changeRuleFile({ name: this.#name, source: this.#source, version: this.#version }, change, checkOnly);
+  }
+
+  async loadChanges(): Promise<void> {
+    await Promise.all([this.#watched?.reload(), ...this.#version.gates().map((gate) => gate.reload())]);
+  }
+
+  beforePublish(message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    if (!this.matchesTopic(message.topic)) return null;
+    const rule = this.#rule;
+    if (this.#samples.isSampling) this.#samples.note(message, broker.clock.wallTime());
+    this.#calls = (this.#calls + 1) % timedEvery;
+    const verdict =
+      this.#calls === 0 ? this.#evaluateTimed(rule, message, broker) : this.#evaluate(rule, message, broker);
+    return verdict instanceof Promise ? this.#notedLater(message, verdict) : this.#noted(message, verdict);
+  }
+
+  async #notedLater(message: Message, verdict: Promise<Verdict>): Promise<Verdict> {
+    return this.#noted(message, await verdict);
+  }
+
+  #noted(message: Message, verdict: Verdict): Verdict {
+    if (this.#notes.isSampling) this.#notes.note(message, verdict);
+    return verdict;
+  }
+
+  #evaluateTimed(rule: CompiledRule, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const shadow = this.#version.shadow;
+    if (shadow !== null) shadow.elapsedMilliseconds = 0;
+    const begin = broker.clock.now();
+    const verdict = this.#evaluate(rule, message, broker);
+    const count = (): void => {
+      this.#counts.timed++;
+      this.#counts.timedMilliseconds += broker.clock.now() - begin - (shadow?.elapsedMilliseconds ?? 0);
+    };
+    if (verdict instanceof Promise) return verdict.finally(count);
+    count();
+    return verdict;
+  }
+
+  get #rule(): CompiledRule {
+    return this.#version.rule;
+  }
+
+  #evaluate(rule: CompiledRule, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const gate = this.#version.gate;
+    if (gate !== null && !rule.hasCondition) return this.#runModule(gate, message, broker);
+    // An empty payload is valid in some formats, so a guard gets the decoded value if there is one.
+    if (rule.decoder !== null && (rule.hasGuard || !clearsRetained(message)))
+      return this.#decodeAndApply(rule, rule.decoder, message, broker);
+    return this.#apply(rule, new ClientMessageNames(message, rule.origin, broker.clock), message, broker);
+  }
+
+  #decodeAndApply(
+    rule: CompiledRule,
+    decoder: Decoder,
+    message: Message,
+    broker: HookBroker,
+  ): Verdict | Promise<Verdict> {
+    let names: MessageNames;
+    try {
+      const decoded = this.#decoding.decode(decoder, message, broker);
+      names = new ClientMessageNames(
+        message,
+        { ...rule.origin, decoded },
+        broker.clock,
+        decodedMessage(message, decoded),
+      );
+    } catch (error) {
+      if (!clearsRetained(message)) return this.#undecodable(rule, error, message, broker);
+      names = new ClientMessageNames(message, rule.origin, broker.clock);
+    }
+    return this.#apply(rule, names, message, broker);
+  }
+
+  #undecodable(rule: CompiledRule, error: unknown, message: Message, broker: HookBroker): Verdict {
+    const { where, refuseUnless, dropUnless, onError } = rule;
+    if (where !== null && !where.variables.some((name) => contentVariables.has(name))) {
+      if (this.#scopeOf(rule, new ClientMessageNames(message, rule.origin, broker.clock), broker) === "skip")
+        return null;
+    }
+    if (onError !== "pass" || (refuseUnless === null && dropUnless === null)) return this.#failed(error, broker);
+    // A malformed payload must not bypass a condition.
+    this.#report(error, broker);
+    this.#counts[refuseUnless === null ? "dropped" : "refused"]++;
+    return refuseUnless === null ? drop : rule.refusal;
+  }
+
+  #apply(rule: CompiledRule, names: MessageNames, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const gate = this.#version.gate;
+    const counts = this.#counts;
+    const scope = this.#scopeOf(rule, names, broker);
+    if (scope === "skip") return null;
+    if (scope === "fail") return this.#afterFailure("a rule has failed: its where condition cannot be evaluated");
+    if (rule.refuseUnless !== null && !this.#isTrue(rule.refuseUnless, names, broker)) {
+      counts.refused++;
+      return rule.refusal;
+    }
+    if (rule.dropUnless !== null && !this.#isTrue(rule.dropUnless, names, broker)) {
+      counts.dropped++;
+      return drop;
+    }
+    if (gate !== null) return this.#runModule(gate, message, broker);
+    if (!rule.hasChanges) {
+      counts.passed++;
+      return null;
+    }
+    try {
+      applyChanges(changesOf(rule, names, message), message);
+      counts.changed++;
+      return null;
+    } catch (error) {
+      if (rule.onError !== "pass") this.#health.fail(this.#name, error, broker);
+      return this.#failed(error, broker);
+    }
+  }
+
+  #runModule(gate: GuestGate, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const mustWait = gate.mustWait(message, broker) && this.#skippedFor(gate, message, broker) === null;
+    return mustWait ? this.#callModuleLater(gate, message, broker) : this.#callModule(gate, message, broker);
+  }
+
+  /** Other clients' failures must not cost a message, so only `on_error: pass` skips a whole size class. */
+  #skippedFor(gate: GuestGate, message: Message, broker: HookBroker): "client" | "size" | null {
+    const scope = gate.disabledFor(message, broker);
+    return scope === "size" && this.#rule.onError !== "pass" ? null : scope;
+  }
+
+  async #callModuleLater(gate: GuestGate, message: Message, broker: HookBroker): Promise<Verdict> {
+    try {
+      return await gate.wait(message, broker, () => this.#callModule(gate, message, broker));
+    } catch (error) {
+      return this.#moduleFailed(error, gate, message, broker);
+    }
+  }
+
+  #callModule(gate: GuestGate, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const counts = this.#counts;
+    if (this.#skippedFor(gate, message, broker) !== null) {
+      counts.skipped++;
+      return this.#afterFailure("the rule's module is disabled after repeated failures");
+    }
+    try {
+      const verdict = gate.run(message, broker);
+      if (verdict instanceof Promise) return this.#awaitModule(verdict, gate, message, broker);
+      this.#version.shadow?.compare(verdict, message, { broker, counts, rule: this.ruleName });
+      return this.#applyVerdict(verdict, message);
+    } catch (error) {
+      return this.#moduleFailed(error, gate, message, broker);
+    }
+  }
+
+  async #awaitModule(
+    verdict: Promise<GuestVerdict>,
+    gate: GuestGate,
+    message: Message,
+    broker: HookBroker,
+  ): Promise<Verdict> {
+    try {
+      return this.#applyVerdict(await verdict, message);
+    } catch (error) {
+      return this.#moduleFailed(error, gate, message, broker);
+    }
+  }
+
+  #applyVerdict(verdict: GuestVerdict, message: Message): Verdict {
+    const counts = this.#counts;
+    if (verdict === null) {
+      counts.passed++;
+      return null;
+    }
+    if (verdict === "dropped") {
+      counts.dropped++;
+      return drop;
+    }
+    if ("refusedWith" in verdict) {
+      counts.refused++;
+      return refuse(verdict.refusedWith as ReasonCode, this.#rule.refusal.reason);
+    }
+    applyChanges(verdict, message);
+    counts.changed++;
+    return null;
+  }
+
+  #moduleFailed(error: unknown, gate: GuestGate, message: Message, broker: HookBroker): Verdict {
+    this.#health.fail(this.#name, error, broker);
+    const failed = this.#failed(error, broker);
+    const scope = this.#skippedFor(gate, message, broker);
+    if (scope !== null) {
+      broker.logger.error("rule module failed repeatedly; disabled for 60 s", {
+        rule: this.ruleName,
+        scope,
+        clientId: message.publisherId,
+        payloadBytes: message.payloadBytes,
+        problem: errorSummary(error),
+        restrictedDetail: textOf(error),
+      });
+    }
+    return failed;
+  }
+
+  /** Evaluates `where`. */
+  #scopeOf(
+    { where, onWhereError, decoder, hasGuard }: CompiledRule,
+    names: MessageNames,
+    broker: HookBroker,
+  ): CompiledRule["onWhereError"] {
+    if (where === null) return "apply";
+    try {
+      return resultOf(where, names) ? "apply" : "skip";
+    } catch (error) {
+      // A payload that cannot be decoded must not bypass a guard.
+      if (isClearing(error, names)) return decoder !== null && hasGuard ? "apply" : "skip";
+      this.#report(error, broker);
+      return onWhereError === "skip" || isDataAbsent(error, where, names) ? "skip" : onWhereError;
+    }
+  }
+
+  /** A guard that cannot be evaluated counts as false, and as a failure. */
+  #isTrue(condition: Expression, names: MessageNames, broker: HookBroker): boolean {
+    try {
+      return resultOf(condition, names);
+    } catch (error) {
+      this.#report(error, broker);
+      return false;
+    }
+  }
+
+  #failed(error: unknown, broker: HookBroker): Verdict {
+    this.#report(error, broker);
+    return this.#afterFailure(`a rule has failed: ${textOf(error)}`, `a rule has failed: ${errorSummary(error)}`);
+  }
+
+  #afterFailure(reason: string, summary: string = reason): Verdict {
+    const { onError } = this.#rule;
+    if (onError === "pass") {
+      this.#counts.passed++;
+      return null;
+    }
+    if (onError === "drop") {
+      this.#counts.dropped++;
+      return drop;
+    }
+    this.#counts.refused++;
+    return { ...refuse(ReasonCode.implementationSpecificError, reason), summary };
+  }
+
+  #report(error: unknown, broker: HookBroker): void {
+    // Other errors of a condition are the normal result of validating a malformed message.
+    if (error instanceof TooManySteps) this.#health.fail(this.#name, error, broker);
+    this.#counts.failed++;
+    this.#notes.problem = textOf(error);
+    if (!this.#notes.isNewCause(error) && !this.#reportsAll) return;
+    const fields = { rule: this.ruleName, problem: errorSummary(error), restrictedDetail: textOf(error) };
+    broker.logger.warn("rule failed on a message; further failures are counted but not logged", fields);
+  }
+}
+
+function clearsRetained({ retain, payloadBytes }: Message): boolean {
+  return retain && payloadBytes === 0;
+}
+
+function resultOf(condition: Expression, names: MessageNames): boolean {
+  const result = condition.evaluate(names);
+  if (typeof result === "boolean") return result;
+  throw new TypeError(`expected true or false from ${condition.text}`);
+}
+
+/** The `.proto` files that a rule file uses now. */
+function protoFilesIn(file: ExpressionsFile): readonly string[] {
+  try {
+    return readExpressionsFile(file).protoFiles;
+  } catch {
+    // A missing or invalid file allows none.
+    return [];
+  }
+}
+
+function fileReport(path: string, sha256: string): Omit<RuleFile, "isText"> {
+  return { path, sha256, hasPrevious: existsSync(previousOf(path)) };
+}
+
+/** The `message` of a CEL error includes a multi-line source excerpt; its `summary` is just the description. */
+function textOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const text = "summary" in error && typeof error.summary === "string" ? error.summary : error.message;
+  return text.slice(0, 500);
+}

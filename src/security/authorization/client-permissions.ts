@@ -1,0 +1,100 @@
+import { allowed, type Decision, type Permissions } from "../authentication/mod.ts";
+import type { FilterTarget, TopicName } from "../../foundation/protocol/mod.ts";
+import { ClientRules, type Fallback } from "./client-rules.ts";
+import { type BoundRule, withOwnRules } from "./rule.ts";
+import type { RuleSet } from "./rule-set.ts";
+import type { Subject } from "./subject.ts";
+
+/** The current rules and default, which a reload replaces. */
+export interface RuleSource {
+  readonly rules: RuleSet;
+  readonly fallback: Fallback;
+}
+
+/** A client and the rules from its credentials, which are evaluated first. */
+export interface BoundClient {
+  readonly subject: Subject;
+  readonly own: readonly BoundRule[];
+}
+
+/** Size of the per-client decision cache, in topics. */
+const cachedTopicsMax = 64;
+/** Maximum length of a cached topic, so that 64 KB names cannot fill memory. */
+const topicCharactersMax = 256;
+
+const publishKnown = 1;
+const publishAllowed = 2;
+const receiveKnown = 4;
+const receiveAllowed = 8;
+const hiddenKnown = 16;
+const hidden = 32;
+
+const deniedConnect: Decision = { allowed: false, reason: "the access rules do not allow this client to connect" };
+const deniedPublish: Decision = { allowed: false, reason: "the access rules do not allow publishing to this topic" };
+const deniedSubscribe: Decision = {
+  allowed: false,
+  reason: "the access rules do not allow subscribing to this filter",
+};
+
+/** Evaluates the rules for one client. Topic decisions are cached until the rules change. */
+export class ClientPermissions implements Permissions {
+  readonly #source: RuleSource;
+  readonly #client: BoundClient;
+  /** The set that `#rules` were taken from. */
+  #set: RuleSet | null = null;
+  #rules: ClientRules;
+  #cache: Map<TopicName, number> | null = null;
+
+  constructor(source: RuleSource, client: BoundClient) {
+    this.#source = source;
+    this.#client = client;
+    this.#rules = new ClientRules([], null, source.fallback);
+  }
+
+  mayConnect(): Decision {
+    return this.#current().connect().allowed ? allowed : deniedConnect;
+  }
+
+  mayPublish(topic: TopicName): Decision {
+    return this.#decideCached(topic, publishKnown, publishAllowed) ? allowed : deniedPublish;
+  }
+
+  maySubscribe(target: FilterTarget): Decision {
+    return this.#current().subscribe(target).allowed ? allowed : deniedSubscribe;
+  }
+
+  mayReceive(topic: TopicName): boolean {
+    return this.#decideCached(topic, receiveKnown, receiveAllowed);
+  }
+
+  hides(topic: TopicName): boolean {
+    return this.#decideCached(topic, hiddenKnown, hidden);
+  }
+
+  #decideCached(topic: TopicName, known: number, allows: number): boolean {
+    const rules = this.#current();
+    // A managed access file starts empty, and must cost neither a lookup per message nor a cache per client.
+    if (rules.isEmpty) return known !== hiddenKnown && this.#source.fallback === "allow";
+    const bits = this.#cache?.get(topic) ?? 0;
+    if ((bits & known) !== 0) return (bits & allows) !== 0;
+    const isAllowed =
+      known === hiddenKnown
+        ? rules.hides(topic)
+        : (known === publishKnown ? rules.publish(topic) : rules.receive(topic)).allowed;
+    if (topic.length > topicCharactersMax) return isAllowed;
+    const cache = (this.#cache ??= new Map());
+    if (cache.size >= cachedTopicsMax) cache.clear();
+    cache.set(topic, bits | known | (isAllowed ? allows : 0));
+    return isAllowed;
+  }
+
+  #current(): ClientRules {
+    const { rules } = this.#source;
+    if (rules === this.#set) return this.#rules;
+    const { subject, own } = this.#client;
+    this.#set = rules;
+    this.#rules = new ClientRules(withOwnRules(rules.bind(subject), own), rules.shared, this.#source.fallback);
+    this.#cache = null;
+    return this.#rules;
+  }
+}

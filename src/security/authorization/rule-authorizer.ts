@@ -1,0 +1,252 @@
+// The authorizer for access rules, including the reload of the access file.
+
+import type { AccessAnswer, AccessQuestion, Authorizer, Permissions, Principal } from "../authentication/mod.ts";
+import { type Clock, finishInSlices, type Logger, TruncationGuard, WatchedFile } from "../../foundation/base/mod.ts";
+import type { RulesConfig } from "../../foundation/config/mod.ts";
+import { ClientPermissions, type RuleSource } from "./client-permissions.ts";
+import { ClientRules, type Fallback } from "./client-rules.ts";
+import { judge, withoutRule } from "./explain.ts";
+import { ForbiddingPermissions } from "./forbidding-permissions.ts";
+import { grantRules } from "./grant-rules.ts";
+import { type BoundRule, forbidRank, withOwnRules } from "./rule.ts";
+import { logDifference } from "./rule-difference.ts";
+import { loadRuleFile, type RuleFormat } from "./rule-file.ts";
+import type { RuleSet } from "./rule-set.ts";
+import { noRules } from "./rule-text.ts";
+import { conditions, type Subject } from "./subject.ts";
+
+/** Where the rules of a {@link RuleAuthorizer} come from. */
+export interface RuleAuthorizerOptions {
+  /** Null: only the rules in client credentials apply. */
+  readonly file: string | null;
+  readonly format: RuleFormat;
+  /** The decision if no rule matches. Null: deny, except for clients that have no rules at all. */
+  readonly fallback: Fallback | null;
+  /** True: `%c` and `%u` in allow rules also stand for names that contain `/`. */
+  readonly allowsSlash?: boolean;
+  /** True: a `fallback` of allow does not apply to clients with rules in their credentials. */
+  readonly isStrict?: boolean;
+  /** The authenticators whose rights override `deny` rules, for a warning. Default: none. */
+  readonly overriddenBy?: readonly string[];
+}
+
+interface Services {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Called after new rules have taken effect. */
+  readonly onChange?: () => void;
+}
+
+/** Converts the `acl` section of the broker or of a listener. */
+export function ruleOptionsOf(acl: RulesConfig): RuleAuthorizerOptions {
+  const { file, format, default: fallback, allow_slash_in_names: allowsSlash, strict_client_rules: isStrict } = acl;
+  return { file, format, fallback, allowsSlash, isStrict };
+}
+
+const none = noRules();
+
+/**
+ * Authorizes clients by the rules in their credentials, then by the rules in a file. The file is polled every second.
+ * Changes are logged before they take effect; an invalid file is reported and the previous rules stay in effect.
+ */
+export class RuleAuthorizer implements Authorizer {
+  readonly #file: WatchedFile<RuleSet> | null;
+  /** Path of the file, for explanations. */
+  readonly #path: string | null;
+  readonly #fallback: Fallback;
+  /** True if clients without any rules may do everything. */
+  readonly #open: boolean;
+  readonly #allowsSlash: boolean;
+  readonly #services: Services;
+  readonly #source: RuleSource;
+  /** The authorizers of listeners that have their own rules, by listener name. */
+  readonly #byListener = new Map<string, RuleAuthorizer>();
+  /** By options. An authorizer stays open after its listener has changed, because connected clients still use it. */
+  readonly #byOptions = new Map<string, RuleAuthorizer>();
+  /** For clients with external access rights, which a default of `allow` would make meaningless. */
+  readonly #explicitSource: RuleSource;
+  /** For clients with rules in their credentials. */
+  readonly #grantedSource: RuleSource;
+  /** Only the `forbid` rules. */
+  readonly #forbiddingSource: RuleSource;
+
+  private constructor(file: WatchedFile<RuleSet> | null, options: RuleAuthorizerOptions, services: Services) {
+    const { fallback: wanted } = options;
+    const fallback = wanted ?? "deny";
+    this.#file = file;
+    this.#path = options.file;
+    this.#fallback = fallback;
+    this.#open = file === null && wanted !== "deny";
+    this.#allowsSlash = options.allowsSlash ?? false;
+    this.#services = services;
+    this.#source = {
+      get rules(): RuleSet {
+        return file === null ? none : file.content;
+      },
+      fallback,
+    };
+    this.#explicitSource = {
+      get rules(): RuleSet {
+        return file === null ? none : file.content;
+      },
+      fallback: "deny",
+    };
+    this.#forbiddingSource = {
+      get rules(): RuleSet {
+        return file?.content.forbidding ?? none;
+      },
+      fallback: "allow",
+    };
+    this.#grantedSource = options.isStrict === true ? this.#explicitSource : this.#source;
+  }
+
+  /**
+   * Reads the file, if there is one.
+   *
+   * @throws AkasaError `file_missing`, `file_unreadable`, or `file_malformed` with the number of the bad line
+   */
+  static async open(wanted: RuleAuthorizerOptions, services: Services): Promise<RuleAuthorizer> {
+    const { file, format, fallback, overriddenBy } = wanted;
+    const { logger } = services;
+    if (file === null) return new RuleAuthorizer(null, wanted, services);
+    const guard = new TruncationGuard(file);
+    let current: RuleSet | null = null;
+    const read = async (path: string): Promise<RuleSet> => {
+      const next = await loadRuleFile(path, { format, fallback, logger, overriddenBy }, guard);
+      if (current !== null) await finishInSlices(logDifference(current, next, { logger, file: path }));
+      current = next;
+      return next;
+    };
+    const fields = ({ size }: RuleSet): { rules: number } => ({ rules: size });
+    const options = {
+      path: file,
+      name: "access file",
+      read,
+      fields,
+      stays: "the previous rules",
+      onChange: () => services.onChange?.(),
+    };
+    return new RuleAuthorizer(await WatchedFile.open(options, services), wanted, services);
+  }
+
+  /**
+   * Sets the rules for a listener's future clients.
+   *
+   * @param options null: the listener has no rules of its own
+   * @throws AkasaError as {@link RuleAuthorizer.open}
+   */
+  async setListenerRules(listener: string, options: RuleAuthorizerOptions | null): Promise<void> {
+    if (options === null) {
+      this.#byListener.delete(listener);
+      return;
+    }
+    const key = JSON.stringify(options);
+    const authorizer = this.#byOptions.get(key) ?? (await RuleAuthorizer.open(options, this.#services));
+    this.#byOptions.set(key, authorizer);
+    this.#byListener.set(listener, authorizer);
+  }
+
+  permissionsOf(principal: Principal): Permissions | null {
+    const ofListener = this.#byListener.get(principal.listener);
+    if (ofListener !== undefined) return this.#guarded(principal, ofListener.permissionsOf(principal));
+    const { identity } = principal;
+    if (identity.externalAccess !== undefined) {
+      const client = { subject: this.#subjectOf(principal), own: [] };
+      return this.#guarded(
+        principal,
+        identity.externalAccess.extend(new ClientPermissions(this.#explicitSource, client)),
+      );
+    }
+    const grants = identity.acl;
+    if (this.#open && grants === undefined) return null;
+    const subject = this.#subjectOf(principal);
+    const own = grants === undefined ? [] : grantRules(grants, subject);
+    const source = grants === undefined ? this.#source : this.#grantedSource;
+    if (typeof own !== "string") return new ClientPermissions(source, { subject, own });
+    // Deny everything: applying only some of the client's rules could grant too much or too little.
+    this.#services.logger.warn("invalid access rules in the client's credentials", {
+      clientId: principal.clientId,
+      problem: own,
+    });
+    return new ClientPermissions({ rules: none, fallback: this.#fallback }, { subject, own: [denyAll] });
+  }
+
+  /** Puts this file's `forbid` rules before permissions that do not come from this file. */
+  #guarded(principal: Principal, inner: Permissions | null): Permissions | null {
+    if (this.#file === null) return inner;
+    const guard = new ClientPermissions(this.#forbiddingSource, { subject: this.#subjectOf(principal), own: [] });
+    return inner === null ? guard : new ForbiddingPermissions(guard, inner);
+  }
+
+  explain(principal: Principal, question: AccessQuestion): AccessAnswer {
+    const { rules: forbidding } = this.#forbiddingSource;
+    const guard = new ClientRules(forbidding.bind(this.#subjectOf(principal)), forbidding.shared, "allow");
+    const { rule: forbidden } = judge(guard, question);
+    if (forbidden !== null) return this.#explainRule(forbidden);
+    const ofListener = this.#byListener.get(principal.listener);
+    if (ofListener !== undefined) return ofListener.explain(principal, question);
+    const { externalAccess } = principal.identity;
+    if (externalAccess === undefined || question.action === "connect") return this.#explainRules(principal, question);
+    const { rules } = this.#source;
+    const explicit = new ClientRules(rules.bind(this.#subjectOf(principal)), rules.shared, "deny");
+    return judge(explicit, question).allowed
+      ? this.#explainRules(principal, question)
+      : externalAccess.explain(question);
+  }
+
+  #explainRules(principal: Principal, question: AccessQuestion): AccessAnswer {
+    const grants = principal.identity.acl;
+    if (this.#open && grants === undefined) return { allowed: true, explanation: "there are no access rules" };
+    const subject = this.#subjectOf(principal);
+    const own = grants === undefined ? [] : grantRules(grants, subject);
+    if (typeof own === "string") {
+      return { allowed: false, explanation: `the rules in the client's credentials are invalid: ${own}` };
+    }
+    const { rules: set, fallback } = grants === undefined ? this.#source : this.#grantedSource;
+    const rules = new ClientRules(withOwnRules(set.bind(subject), own), set.shared, fallback);
+    const { allowed, rule } = judge(rules, question);
+    if (rule === null) return { allowed, explanation: withoutRule(question, fallback) };
+    return this.#explainRule(rule);
+  }
+
+  #explainRule({ rule: { effect, rank, line, text } }: BoundRule): AccessAnswer {
+    const allowed = effect === "allow";
+    const origin = line === 0 ? "a rule in the client's credentials" : `${this.#path}:${line}`;
+    const summary = `${origin} ${allowed ? "allows" : "denies"} it`;
+    return {
+      allowed,
+      explanation: `${summary}: ${text}`,
+      summary,
+      rule: `${origin}: ${text}`,
+      isFinal: rank === forbidRank,
+    };
+  }
+
+  /** Checks the files immediately, and reloads those that have changed. */
+  async reload(): Promise<void> {
+    await Promise.all([this.#file?.reload(), ...Array.from(this.#byOptions.values(), (one) => one.reload())]);
+  }
+
+  close(): void {
+    this.#file?.close();
+    for (const authorizer of this.#byOptions.values()) authorizer.close();
+  }
+
+  #subjectOf({ clientId, identity, peer, listener, tenant }: Principal): Subject {
+    const { userName, groups = [] } = identity;
+    return { clientId, userName, groups, address: peer.address, listener, tenant, allowsSlash: this.#allowsSlash };
+  }
+}
+
+const denyAll: BoundRule = {
+  rule: {
+    effect: "deny",
+    actions: 15,
+    topics: null,
+    who: conditions({}),
+    rank: 0,
+    line: 0,
+    text: "the rules in the client's credentials are invalid",
+  },
+  pattern: null,
+};

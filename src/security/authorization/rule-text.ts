@@ -1,0 +1,43 @@
+import {
+  assert,
+  finishNow,
+  type LinedText,
+  lenientLinesOf,
+  malformedLine,
+  type Steps,
+  type TextLine,
+} from "../../foundation/base/mod.ts";
+import { parseRuleLine } from "./rule-line.ts";
+import { type ReadRule, RuleCollector, type RuleSet } from "./rule-set.ts";
+
+/**
+ * Parses an access file in Akasa's format.
+ *
+ * @param onInvalid called for each line that is not UTF-8
+ * @throws AkasaError `file_malformed` with the number of the first bad line
+ */
+export function* parseRuleText(text: LinedText, file: string, onInvalid?: (line: TextLine) => void): Steps<RuleSet> {
+  const rules = new RuleCollector(text, reparseRule);
+  for (const line of lenientLinesOf(text, file)) {
+    yield;
+    const parsed = parseRuleLine(line.text, line.number);
+    if (parsed.kind === "malformed") throw malformedLine(file, line, parsed.wrong);
+    if (parsed.kind === "rule") rules.add(parsed.rule, line);
+    if (line.latin1Text === undefined) continue;
+    onInvalid?.(line);
+    const guessed = parseRuleLine(line.latin1Text, line.number);
+    if (guessed.kind === "rule") rules.addLatin1Reading(guessed.rule);
+  }
+  return rules.finish();
+}
+
+const reparseRule: ReadRule = ({ text, number }) => {
+  const parsed = parseRuleLine(text, number);
+  assert(parsed.kind === "rule", "only lines with rules are listed");
+  return parsed.rule;
+};
+
+/** Returns an empty rule set, for a broker without an access file. */
+export function noRules(): RuleSet {
+  return finishNow(parseRuleText("", ""));
+}

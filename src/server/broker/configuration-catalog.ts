@@ -1,0 +1,223 @@
+// Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
+import { existsSync } from "node:fs";
+import { basename, join, resolve, sep } from "node:path";
+import { scramUserOfLine, userKeyOfLine, userOfLine } from "../../security/authentication/mod.ts";
+import { AkasaError, noUsersLine } from "../../foundation/base/mod.ts";
+import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
+import {
+  clientListeners,
+  type Config,
+  deviceCaFolderOf,
+  deviceListsIn,
+  type HookReference,
+  isWebAssembly,
+  managedFolder,
+  type ModuleOption,
+  moduleOptions,
+  modulePathOf,
+  namedAuthenticators,
+  ruleFilesIn,
+} from "../../foundation/config/mod.ts";
+import {
+  flowDocumentsIn,
+  flowPathFor,
+  folderSignature,
+  foreignConnectionProblem,
+  foreignFlowProblem,
+} from "../../processing/flow/mod.ts";
+import { serialOfLine } from "../../network/listener/mod.ts";
+
+const passwordLines: LineFormat = {
+  nameOf: userOfLine,
+  keyOf: userKeyOfLine,
+  isAdditive: false,
+  whenEmpty: noUsersLine,
+};
+const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
+/** Several keys can have the same name. */
+const keyLines: LineFormat = {
+  nameOf: (line) => /^\s*([^#:\s]+):/.exec(line)?.[1] ?? null,
+  isAdditive: true,
+  isInterdependent: true,
+};
+/** A login has another name in each role, and the last admin must stay. */
+const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
+const certificateLines: LineFormat = { nameOf: serialOfLine, isAdditive: false };
+
+const flowPrefix = "flows/";
+const flowModulePrefix = "flow-modules/";
+const rulePrefix = "rules-dir/";
+const modulePrefix = "rule-modules/";
+
+/** The configuration files of this node. */
+export class ConfigurationCatalog implements DocumentCatalog {
+  readonly #directory: string | null;
+  readonly #config: Pick<Config, "data_dir" | "rules_dir" | "api_offers">;
+  readonly #accessFiles: readonly DocumentFile[];
+  #ruleFiles: readonly DocumentFile[];
+  #directoryRules: readonly DocumentFile[] = [];
+  #flows: { readonly signature: string; readonly files: readonly DocumentFile[] } = { signature: "", files: [] };
+
+  constructor(config: Config) {
+    this.#directory = config.flows_dir === null ? null : resolve(config.flows_dir);
+    this.#config = config;
+    this.#accessFiles = accessFilesOf(config);
+    this.#ruleFiles = ruleFilesOf(config.hooks);
+  }
+
+  /** Call after the hook modules have been replaced. */
+  setHooks(hooks: readonly HookReference[]): void {
+    this.#ruleFiles = ruleFilesOf(hooks);
+  }
+
+  list(): readonly DocumentFile[] {
+    const all = [
+      ...this.#accessFiles,
+      ...this.#ruleFiles,
+      ...this.#rulesOfDirectory(),
+      ...this.#flowFiles(),
+      ...this.#deviceLists(),
+    ];
+    // A file that is referenced several times is one document.
+    return Array.from(Map.groupBy(all, ({ path }) => path).values(), ([first]) => first as DocumentFile);
+  }
+
+  creatable(id: string): DocumentFile | null {
+    const pathIn = (prefix: string, folder: string | null, end?: number): string | null =>
+      folder === null || !id.startsWith(prefix) ? null : flowPathFor(folder, id.slice(prefix.length, end));
+    const rule = pathIn(rulePrefix, this.#config.rules_dir);
+    if (rule !== null) return directoryRule(id, rule);
+    const option = moduleOptions.find((each) => id.endsWith(`.${each}`));
+    const named = pathIn(modulePrefix, this.#config.rules_dir, id.lastIndexOf("."));
+    if (named !== null && option !== undefined) return directoryModule(named, option);
+    const directory = this.#directory;
+    if (directory === null) return null;
+    const connection = pathIn("connections/", join(directory, "connections"));
+    if (connection !== null) return this.#connectionFile(id, connection, directory);
+    const flow = pathIn(flowPrefix, directory);
+    return flow === null ? null : flowFile(id, flow);
+  }
+
+  isManaged(id: string): boolean {
+    const file = this.list().find((each) => each.id === id) ?? this.creatable(id);
+    const path = file?.path ?? (id.startsWith(flowModulePrefix) ? this.#directory : null);
+    return path !== null && resolve(path).startsWith(resolve(this.#config.data_dir, managedFolder) + sep);
+  }
+
+  #connectionFile(id: string, path: string, directory: string): DocumentFile {
+    const policy = { directory, offers: this.#config.api_offers };
+    const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
+      foreignConnectionProblem(content, current, policy);
+    return { id, path, isPrivate: true, isRemovable: true, refusalOf };
+  }
+
+  /** The device CA can be added while the node runs. */
+  #deviceLists(): DocumentFile[] {
+    const folder = deviceCaFolderOf(this.#config.data_dir);
+    const lists = existsSync(folder) ? Object.entries(deviceListsIn(folder)) : [];
+    return lists.map(([name, path]) => ({ id: `device-certificates/${name}`, path, lines: certificateLines }));
+  }
+
+  #rulesOfDirectory(): readonly DocumentFile[] {
+    try {
+      const files = ruleFilesIn(this.#config.rules_dir);
+      this.#directoryRules = files.flatMap(({ name, path }) => [
+        ...moduleOptions.map((option) => directoryModule(path, option)).filter((file) => existsSync(file.path)),
+        directoryRule(`${rulePrefix}${name}`, path),
+      ]);
+    } catch (error) {
+      // The shards report an unreadable directory, and keep their previous rules too.
+      if (!(error instanceof AkasaError)) throw error;
+    }
+    return this.#directoryRules;
+  }
+
+  #flowFiles(): readonly DocumentFile[] {
+    const directory = this.#directory;
+    if (directory === null) return [];
+    try {
+      const signature = folderSignature(directory);
+      if (signature === this.#flows.signature) return this.#flows.files;
+      const files = flowDocumentsIn(directory).map(({ kind, name, path }): DocumentFile => {
+        if (kind === "flow") return flowFile(`${flowPrefix}${name}`, path);
+        if (kind === "module") return moduleFile(`${flowModulePrefix}${name}`, path);
+        return this.#connectionFile(`connections/${name}`, path, directory);
+      });
+      this.#flows = { signature, files };
+    } catch (error) {
+      // The flows report an unreadable directory, and keep their previous files too.
+      if (!(error instanceof Error && "syscall" in error)) throw error;
+    }
+    return this.#flows.files;
+  }
+}
+
+function accessFilesOf(config: Config): DocumentFile[] {
+  const fileOf = (id: string, path: string | null | undefined, lines?: LineFormat): DocumentFile[] =>
+    typeof path === "string" ? [{ id, path: resolve(path), ...(lines === undefined ? {} : { lines }) }] : [];
+  const users = namedAuthenticators(config).flatMap(({ name, from }) => {
+    if (from === "original_scram") return [];
+    if (from === "auth") return fileOf(`users/${name}`, config.auth.password_file, passwordLines);
+    return [
+      ...fileOf(`users/${name}`, from.password_file?.file, passwordLines),
+      ...fileOf(`scram-users/${name}`, from.scram?.file, scramLines),
+    ];
+  });
+  const ofListeners = clientListeners(config.listeners).flatMap(({ name, settings }) => [
+    ...fileOf(`access/${name}`, settings.acl?.file),
+    ...fileOf(`pre-shared-keys/${name}`, "psk_file" in settings ? settings.psk_file : null).map((file) => ({
+      ...file,
+      isPrivate: true,
+    })),
+  ]);
+  const { http } = config.listeners;
+  return [
+    ...users,
+    ...fileOf("anonymous-access", config.anonymous_file),
+    ...fileOf("access", config.acl.file),
+    ...ofListeners,
+    ...fileOf("api-keys", http?.keys_file, keyLines),
+    ...fileOf("dashboard-users", http?.users_file, loginLines),
+  ];
+}
+
+/** A rule's files are identified by the rule's name or, without a name, by their file names. */
+function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
+  const files: DocumentFile[] = [];
+  for (const { module, options, from } of hooks) {
+    if (module !== "akasa:rule") continue;
+    const { name, ...keys } = options;
+    for (const key of ["file", ...moduleOptions] as const) {
+      const file = keys[key];
+      if (typeof file !== "string") continue;
+      let id = typeof name === "string" ? `rules/${name}/${key}` : `rules/${basename(file)}`;
+      if (files.some((other) => other.id === id)) id = `${id}/${files.length}`;
+      const path = resolve(from, file);
+      files.push(key === "file" ? { id, path, keepsPrevious: true } : binaryFile(id, path, key));
+    }
+  }
+  return files;
+}
+
+function flowFile(id: string, path: string): DocumentFile {
+  return { id, path, keepsPrevious: true, isRemovable: true, refusalOf: foreignFlowProblem };
+}
+
+function directoryRule(id: string, path: string): DocumentFile {
+  return { id, path, keepsPrevious: true, isRemovable: true };
+}
+
+function directoryModule(ruleFile: string, option: ModuleOption): DocumentFile {
+  const path = modulePathOf(ruleFile, option);
+  return { ...binaryFile(`${modulePrefix}${basename(path)}`, path, option), isRemovable: true };
+}
+
+function binaryFile(id: string, path: string, option: ModuleOption): DocumentFile {
+  return option === "data" ? { id, path, isBinary: true, keepsPrevious: true } : moduleFile(id, path);
+}
+
+function moduleFile(id: string, path: string): DocumentFile {
+  const refusalOf = (content: Buffer): string | null =>
+    isWebAssembly(content) ? null : "the new version is not a WebAssembly module";
+  return { id, path, isBinary: true, keepsPrevious: true, refusalOf };
+}

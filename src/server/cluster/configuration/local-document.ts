@@ -1,0 +1,283 @@
+// Keeps one local file up to date with its document in etcd, and distinguishes manual edits from outdated files.
+import { AkasaError, type Clock, decodeText, type Logger, systemReason } from "../../../foundation/base/mod.ts";
+import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
+import {
+  digestOf,
+  type DocumentChange,
+  type DocumentFile,
+  type FilePreview,
+  type FileReport,
+  type Head,
+  removedContent,
+} from "./document.ts";
+import { type DocumentDisk, isReadOnlyError, privateDigestOf } from "./document-disk.ts";
+import { type DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
+import { digestOfLines, withEntries } from "./entries.ts";
+
+/** Dependencies of a {@link LocalDocument}. */
+export interface LocalDocumentOptions extends Pick<DocumentStoreOptions, "finish"> {
+  readonly store: DocumentStore;
+  readonly disk: DocumentDisk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** What a node remembers about a file across restarts. */
+interface FileState {
+  readonly epoch: string;
+  /** The latest version that was applied. */
+  readonly version: number;
+  /** The file's digest when the node last read or wrote it. */
+  readonly digest: string;
+  /** True if another program has changed the file, so that it may disagree with the applied version. */
+  readonly isEdited: boolean;
+  /** Digests of the lines or files that the cluster has replaced. They identify an outdated file. */
+  readonly superseded: readonly string[];
+}
+
+/** A failed attempt to apply a version. */
+interface Failure {
+  readonly problem: string;
+  readonly isReadOnly: boolean;
+  readonly version: number;
+  readonly retryAt: number;
+}
+
+/** The result of applying a version to the file's content. */
+interface Update {
+  /** Null if the file already has this content. */
+  readonly content: Buffer | null;
+  readonly superseded: readonly string[];
+  /** The users or keys that the version removes. */
+  readonly removed: readonly string[];
+  /** The users or keys whose lines change, each with whether the file had the name before. */
+  readonly changed: ReadonlyMap<string, boolean>;
+}
+
+const noState: FileState = { epoch: "", version: 0, digest: "", isEdited: false, superseded: [] };
+const noUpdate: Update = { content: null, superseded: [], removed: [], changed: new Map() };
+const supersededMax = 10_000;
+const retryMilliseconds = { readOnly: 10_000, other: 1000 } as const;
+
+/** How long a repeated rollback counts as part of the same script. After that, it undoes the first rollback. */
+const repeatedRollbackMilliseconds = 60_000;
+
+/** One configuration file of this node. */
+export class LocalDocument {
+  readonly file: DocumentFile;
+  readonly #options: LocalDocumentOptions;
+  /** Null until the file has been read for the first time. */
+  #state: FileState | null = null;
+  #signature = "";
+  #failure: Failure | null = null;
+  /** Names that were removed through another node, and whose removal has not been requested from this node yet. */
+  readonly #removedElsewhere = new Set<string>();
+  /** When a rollback that was requested from another node was applied. */
+  #rolledBackAt = -Infinity;
+
+  constructor(file: DocumentFile, options: LocalDocumentOptions) {
+    this.file = file;
+    this.#options = options;
+  }
+
+  get report(): FileReport {
+    const { version, digest, epoch } = this.#state ?? noState;
+    const failure = this.#failure;
+    return {
+      version: epoch === this.#head?.epoch ? version : 0,
+      digest,
+      ...(failure === null
+        ? {}
+        : { failedVersion: failure.version, problem: failure.problem, isReadOnly: failure.isReadOnly }),
+    };
+  }
+
+  /** True if the file may disagree with its document because another program has written it. */
+  get mayDisagree(): boolean {
+    return this.#state?.isEdited === true || this.#failure?.isReadOnly === true;
+  }
+
+  /** True if etcd has a version that the file lacks, and no attempt to apply it has failed. */
+  get isBehind(): boolean {
+    const version = this.#head?.version ?? 0;
+    return this.report.version !== version && this.#failure?.version !== version;
+  }
+
+  /** Returns true once for each removal through another node, so that a script can repeat it on every node. */
+  takeRemoval(name: string): boolean {
+    return this.#removedElsewhere.delete(name);
+  }
+
+  /** Like {@link takeRemoval}, for a rollback. */
+  takeRollback(): boolean {
+    const isRecent = this.#options.clock.now() - this.#rolledBackAt < repeatedRollbackMilliseconds;
+    this.#rolledBackAt = -Infinity;
+    return isRecent;
+  }
+
+  /**
+   * Detects edits and applies the current version. Returns true if the file has a new version. File errors go into the
+   * {@link report}.
+   * @throws EtcdUnavailable, EtcdError, SegmentReplaced
+   */
+  async update(): Promise<boolean> {
+    const { disk, clock, logger } = this.#options;
+    const head = this.#head;
+    const version = head?.version ?? 0;
+    const signature = await disk.signature(this.file);
+    const isDue = this.isBehind || clock.now() >= (this.#failure?.retryAt ?? Infinity);
+    if (signature === this.#signature && !isDue) return false;
+    try {
+      const isUpdated = await this.#update(head, signature);
+      this.#failure = null;
+      return isUpdated;
+    } catch (error) {
+      if (error instanceof EtcdUnavailable || error instanceof EtcdError || error instanceof SegmentReplaced)
+        throw error;
+      const isSystemError = error instanceof Error && "syscall" in error;
+      const problem = isSystemError ? `${this.file.path}: ${systemReason(error)}` : (error as Error).message;
+      if (problem !== this.#failure?.problem || version !== this.#failure.version) {
+        logger.error("cannot apply the cluster configuration to a file", { document: this.file.id, problem });
+      }
+      const isReadOnly = isReadOnlyError(error);
+      const retryAt = clock.now() + retryMilliseconds[isReadOnly ? "readOnly" : "other"];
+      this.#failure = { problem, isReadOnly, version, retryAt };
+      this.#signature = signature;
+      return false;
+    }
+  }
+
+  /** Applies all versions to the file's content, without writing anything. @throws like {@link update} */
+  async preview(): Promise<FilePreview> {
+    const head = this.#head;
+    const before = await this.#options.disk.read(this.file);
+    const { content } = head === undefined ? noUpdate : await this.#compare(head, before, 0);
+    const own = await this.#digestOf(before);
+    const updated = content === null ? own : await this.#digestOf(content);
+    return { own, updated, hasLines: this.file.lines !== undefined };
+  }
+
+  /** The change that makes the document agree with the file, or null if they already agree. */
+  async retirement(head: Head): Promise<DocumentChange | null> {
+    const { content, changed } = await this.#compare(head, await this.#options.disk.read(this.file), 0);
+    const names = [...changed.keys()];
+    if (content !== null) return { kind: "retire", names, tombstones: names.filter((name) => !changed.get(name)) };
+    await this.#remember({ ...(this.#state ?? noState), isEdited: false });
+    return null;
+  }
+
+  get #head(): Head | undefined {
+    const { id, isPrivate, isRemovable } = this.file;
+    return isPrivate === true && isRemovable !== true ? undefined : this.#options.store.heads.get(id);
+  }
+
+  #isRemoval(content: Buffer | null): boolean {
+    return this.file.isRemovable === true && content?.equals(removedContent) === true;
+  }
+
+  async #update(head: Head | undefined, signature: string): Promise<boolean> {
+    const { disk, logger } = this.#options;
+    const { file } = this;
+    const before = await disk.read(file);
+    const digest = await this.#digestOf(before);
+    const known = this.#state ?? (await this.#stateAtStartup(head, before, digest));
+    const state = { ...known, digest, isEdited: known.isEdited || (known.version > 0 && digest !== known.digest) };
+    this.#signature = signature;
+    const applied = head?.epoch === state.epoch && state.version <= head.version ? state.version : 0;
+    if (head === undefined || applied === head.version) {
+      await this.#remember(state);
+      return false;
+    }
+    this.#state = state;
+    const { content, superseded, removed } = await this.#updateOf(head, before, applied);
+    if (content !== null) {
+      // Only a version that came from the cluster can be overwritten without a copy.
+      if (file.lines === undefined && before !== null && (applied === 0 || state.isEdited)) {
+        const copy = await disk.keep(file, before);
+        logger.info("saved a local file before replacing it with the cluster's version", { file: file.path, copy });
+      }
+      await (this.#isRemoval(content) ? disk.remove(file) : disk.replace(file, content, before));
+      logger.info("applied the cluster configuration", { document: file.id, version: head.version });
+      // Forces another read, which detects an edit that was made right after this write.
+      this.#signature = "";
+    }
+    for (const name of removed.slice(0, supersededMax - this.#removedElsewhere.size)) this.#removedElsewhere.add(name);
+    this.#rolledBackAt = head.isRollback === true ? this.#options.clock.now() : -Infinity;
+    await this.#remember({
+      epoch: head.epoch,
+      version: head.version,
+      digest: content === null ? digest : await this.#digestOf(content),
+      isEdited: state.isEdited && file.lines !== undefined,
+      superseded: [...state.superseded, ...superseded].slice(-supersededMax),
+    });
+    return true;
+  }
+
+  /**
+   * A file that has changed while the node was stopped is a manual edit, unless it has content that the cluster has
+   * replaced before. Such a file is an old copy, and all versions are applied again.
+   */
+  async #stateAtStartup(head: Head | undefined, content: Buffer | null, digest: string): Promise<FileState> {
+    const state = parseState(await this.#options.disk.readState(this.file));
+    if (head === undefined || state.version === 0 || state.digest === digest) return state;
+    const known = new Set(state.superseded);
+    const { superseded } = await this.#compare(head, content, 0);
+    const isLost = content === null && this.file.lines !== undefined;
+    if (!isLost && !superseded.some((each) => known.has(each))) return state;
+    this.#options.logger.warn("configuration file is an old copy; updating it", { file: this.file.path });
+    return { ...state, version: 0 };
+  }
+
+  /** @throws AkasaError if the catalog refuses the content */
+  async #updateOf(head: Head, before: Buffer | null, applied: number): Promise<Update> {
+    const update = await this.#compare(head, before, applied);
+    if (this.#isRemoval(update.content)) return update;
+    const refusal = update.content === null ? null : (this.file.refusalOf?.(update.content, before) ?? null);
+    if (refusal !== null) throw new AkasaError("config_invalid", `${this.file.path}: ${refusal}`);
+    return update;
+  }
+
+  /** Applies the versions after `applied` to the content, without writing the result. */
+  async #compare({ segments }: Head, before: Buffer | null, applied: number): Promise<Update> {
+    const { store, finish } = this.#options;
+    const { id, lines } = this.file;
+    if (lines !== undefined) {
+      const entries = await store.entriesAfter(id, segments, applied);
+      const { content, superseded, changed } = await finish(withEntries(before, entries, lines));
+      const removed = entries.flatMap((entry) => (entry.lines.length === 0 ? [entry.name] : []));
+      return { content, superseded: superseded.slice(-supersededMax).map(digestOf), changed, removed };
+    }
+    const [segment] = segments;
+    const content = segment === undefined || segment.version <= applied ? null : await store.read(id, segment);
+    if (content === null || (before === null ? this.#isRemoval(content) : before.equals(content))) return noUpdate;
+    return { ...noUpdate, content, superseded: before === null ? [] : [await this.#digestOf(before)] };
+  }
+
+  async #digestOf(content: Buffer | null): Promise<string> {
+    const { id, lines, isBinary, isPrivate } = this.file;
+    if (content === null || this.#isRemoval(content)) return "";
+    if (lines !== undefined) return this.#options.finish(digestOfLines(content));
+    if (isBinary === true) return digestOf(content);
+    const text = decodeText(content).replaceAll(/\r\n?/g, "\n").trimEnd();
+    return isPrivate === true ? privateDigestOf(text, id) : digestOf(text);
+  }
+
+  async #remember(state: FileState): Promise<void> {
+    const before = this.#state;
+    this.#state = state;
+    const fields = ["epoch", "version", "digest", "isEdited"] as const;
+    if (state.version === 0 || fields.every((field) => state[field] === before?.[field])) return;
+    await this.#options.disk.writeState(this.file, JSON.stringify(state)).catch(() => {
+      // The directory is read-only. Without a state, the next start applies all versions again.
+    });
+  }
+}
+
+function parseState(text: string | null): FileState {
+  try {
+    return { ...noState, ...(JSON.parse(text ?? "{}") as Partial<FileState>) };
+  } catch {
+    // Without a state, all versions are applied again.
+    return noState;
+  }
+}

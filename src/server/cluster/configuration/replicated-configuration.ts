@@ -1,0 +1,363 @@
+// Replicates changes to configuration files; docs/internals/replicated-configuration.md describes the protocol.
+import { AkasaError, type Clock, type Logger, pause, type Random } from "../../../foundation/base/mod.ts";
+import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
+import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
+import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
+import type { DocumentCatalog, DocumentChange, DocumentFile, Head, Member, NodeReport } from "./document.ts";
+import type { DocumentDisk } from "./document-disk.ts";
+import { CommitUncertain, DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
+import { driftIn } from "./drift.ts";
+import { lackingFile, type LackingFile } from "./lacking-file.ts";
+import { LocalDocument } from "./local-document.ts";
+
+/** Dependencies of a {@link ReplicatedConfiguration}. */
+export interface ReplicatedConfigurationOptions extends Omit<DocumentStoreOptions, "token"> {
+  /** This node's name. */
+  readonly node: string;
+  readonly catalog: DocumentCatalog;
+  readonly disk: DocumentDisk;
+  /** Reads the node list from etcd. */
+  readonly members: () => Promise<readonly Member[]>;
+  /** Makes the broker load the files that have changed. */
+  readonly reload: () => Promise<void>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** Computes a change from the up-to-date local file, or returns null for no change. May be called several times. */
+export type Edit = (local: LocalDocument) => Promise<DocumentChange | null>;
+
+const pollMilliseconds = 200;
+
+/** Interval at which local files are checked for edits. */
+const scanMilliseconds = 1000;
+
+/** How long a change waits for running nodes to apply it, and how often it checks. */
+const applyMilliseconds = 10_000;
+const applyPollMilliseconds = 25;
+
+/** How long a hung shard can delay the replication. */
+const reloadMilliseconds = 30_000;
+
+/** Drift that lasts for a shorter time, such as during a rollout of files, is not logged. */
+const driftLogMilliseconds = 2000;
+
+const attemptsMax = 50;
+const conflictBackoff = [2, 200] as const;
+
+/** Applies the cluster's configuration documents to this node's files, commits changes, and detects drift. */
+export class ReplicatedConfiguration {
+  /** True once this node's files have been brought up to date for the first time. */
+  #hasSynchronized = false;
+  readonly #options: ReplicatedConfigurationOptions;
+  readonly #store: DocumentStore;
+  readonly #documents = new Map<string, LocalDocument>();
+  /** Serializes access to the local files. */
+  #queue: Promise<unknown> = Promise.resolve();
+  /** Serializes this node's changes. An edit can be slow, so it must not hold up the changes of other nodes. */
+  #changes: Promise<unknown> = Promise.resolve();
+  #scannedAt = -Infinity;
+  /** When {@link noteRevision} was last called. */
+  #notedAt = -Infinity;
+  /** Ends the current pause between two polls. */
+  #pollNow: () => void = () => {};
+  /** True from a change to a file until the broker has loaded it. */
+  #needsReload = false;
+  /** The current drift by node and document, each with the time at which to log it; Infinity once it is logged. */
+  #driftLog = new Map<string, number>();
+  #closed = false;
+
+  constructor(options: ReplicatedConfigurationOptions) {
+    this.#options = options;
+    const token = (): string => Array.from({ length: 3 }, () => options.random.below(2 ** 30).toString(36)).join("");
+    this.#store = new DocumentStore({ ...options, token });
+  }
+
+  /** Applies everything that was committed before this call. @throws EtcdUnavailable, EtcdError */
+  async synchronize(): Promise<void> {
+    this.#scannedAt = -Infinity;
+    await this.#exclusively(() => this.#pass());
+  }
+
+  /**
+   * The managed files that a node with a new disk needs from other nodes. Changes and reports nothing.
+   * @throws EtcdUnavailable, EtcdError, SegmentReplaced
+   */
+  async lackingFiles(): Promise<LackingFile[]> {
+    const { catalog, members, node } = this.#options;
+    const names = new Set((await members()).map(({ name }) => name));
+    await this.#store.refresh();
+    const reports = new Map([...this.#store.reports].filter(([name]) => names.has(name)));
+    const documents = this.#listDocuments();
+    const lacking: LackingFile[] = [];
+    for (const id of new Set([...reports.values()].flatMap((report) => Object.keys(report)))) {
+      if (!catalog.isManaged(id)) continue;
+      const file = documents.find((local) => local.file.id === id)?.file ?? catalog.creatable(id);
+      const preview = file === null ? null : await this.#localOf(file).preview();
+      const found = lackingFile({ id, node, preview, head: this.#store.heads.get(id) }, reports);
+      if (found !== null) lacking.push(found);
+    }
+    return lacking;
+  }
+
+  /** Polls etcd and the local files until {@link close}. Never rejects. */
+  async run(): Promise<void> {
+    const { clock, logger } = this.#options;
+    while (!this.#closed) {
+      try {
+        if (this.#hasSynchronized && (await this.#exclusively(() => this.#pass()))) await this.#review();
+      } catch (error) {
+        logger.debug("configuration replication failed", { error: String(error) });
+      }
+      const isNotified = clock.now() - this.#notedAt < scanMilliseconds;
+      const untilScan = isNotified ? Math.ceil(this.#scannedAt + scanMilliseconds - clock.now()) + 1 : 0;
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = clock.after(Math.max(pollMilliseconds, untilScan), resolve);
+      this.#pollNow = resolve;
+      await promise;
+      timer.cancel();
+    }
+  }
+
+  /**
+   * Takes the revision of the latest change from a read that the node makes anyway. While these calls arrive, etcd is
+   * polled only after a change and for each scan of the files.
+   */
+  noteRevision(revision: number): void {
+    this.#notedAt = this.#options.clock.now();
+    const isBehind = [...this.#documents.values()].some((local) => local.isBehind);
+    if (revision > this.#store.revision || isBehind) this.#pollNow();
+  }
+
+  close(): void {
+    this.#closed = true;
+  }
+
+  /** The files that the catalog had at the latest poll. None after {@link close}. */
+  *files(): Generator<DocumentFile> {
+    for (const { file } of this.#documents.values()) if (!this.#closed) yield file;
+  }
+
+  /** The drift among these nodes, from their latest reports. */
+  driftAmong(nodes: readonly string[]): readonly ConfigurationDrift[] {
+    const { reports, heads } = this.#store;
+    return driftIn(new Map([...reports].filter(([node]) => nodes.includes(node))), heads);
+  }
+
+  /**
+   * Commits a change, and waits until the running nodes have applied it. Returns the nodes that have not.
+   * @throws AkasaError `broker_unreachable`, `usage`, or the error of `edit`
+   */
+  async change(file: DocumentFile, edit: Edit): Promise<readonly string[]> {
+    const committing = this.#changes.then(() => this.#commit(file, edit));
+    this.#changes = committing.catch(() => {});
+    const version = await committing.catch((error: unknown) => {
+      throw explained(error);
+    });
+    return version === null ? [] : this.#awaitNodes(file.id, version);
+  }
+
+  /** Removes a user or key that the local file does not have from the files of the other nodes. */
+  async removeElsewhere(file: DocumentFile, name: string): Promise<RemovalOutcome> {
+    const digests = (): string[] => Array.from(this.#store.reports.values(), (report) => report[file.id]?.digest ?? "");
+    let before: readonly string[] = [];
+    let isRepeated: boolean | null = null;
+    const unapplied = await this.change(file, (local) => {
+      before = digests();
+      isRepeated ??= local.takeRemoval(name);
+      const mayExist = !isRepeated && before.some((digest) => digest !== local.report.digest);
+      return Promise.resolve(mayExist ? { kind: "entries", entries: [{ name, lines: [] }] } : null);
+    });
+    return { isRemoved: Boolean(isRepeated) || digests().join() !== before.join(), unapplied };
+  }
+
+  #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  /** Returns the committed version, or null if the edit has changed nothing. */
+  async #commit(file: DocumentFile, edit: Edit): Promise<number | null> {
+    const { clock, random } = this.#options;
+    const local = this.#localOf(file);
+    let change: DocumentChange | null = null;
+    let base: Head | undefined;
+    for (let attempt = 0; attempt < attemptsMax; attempt++) {
+      try {
+        await this.#store.refresh();
+        const head = this.#store.heads.get(file.id);
+        if (change === null || (await this.#conflicts(file, change, base, head))) {
+          await this.#exclusively(() => this.#update(local));
+          const { problem, isReadOnly } = local.report;
+          // New content replaces an outdated file, but a change to single lines depends on the other lines.
+          if (problem !== undefined && (isReadOnly === true || file.lines !== undefined))
+            throw new AkasaError("file_unwritable", `${problem}; nothing was changed`);
+          change = await edit(local);
+          if (change === null) return null;
+        }
+        base = head;
+        const version = await this.#store.commit(file.id, head, change);
+        if (version !== null) return await this.#applyOwn(local, change, version);
+      } catch (error) {
+        if (!(error instanceof SegmentReplaced)) throw error;
+      }
+      await pause(clock, random.below(backoffMilliseconds(attempt, conflictBackoff)));
+    }
+    throw new AkasaError("broker_unreachable", "too many concurrent changes on other nodes; nothing was changed");
+  }
+
+  /** True if a change that was computed from `base` has to be computed again. */
+  async #conflicts({ id, lines }: DocumentFile, change: DocumentChange, base?: Head, head?: Head): Promise<boolean> {
+    if (change.kind !== "entries" || lines?.isInterdependent === true) return true;
+    const names = new Set(change.entries.map(({ name }) => name));
+    const newer = await this.#store.entriesAfter(id, head?.segments ?? [], base?.version ?? 0);
+    return newer.some(({ name }) => names.has(name));
+  }
+
+  /** Applies this node's own commit before the next local change reads the file. */
+  async #applyOwn(local: LocalDocument, change: DocumentChange, version: number): Promise<number> {
+    await this.#exclusively(() => this.#pass()).catch(() => {
+      // The change is committed. The polling loop applies it, and the caller learns that this node has not yet.
+    });
+    local.takeRollback();
+    if (change.kind === "entries") for (const { name } of change.entries) local.takeRemoval(name);
+    return version;
+  }
+
+  async #awaitNodes(id: string, version: number): Promise<readonly string[]> {
+    const { clock, members, node, logger } = this.#options;
+    const { reports } = this.#store;
+    const until = clock.now() + applyMilliseconds;
+    let nodes: readonly Member[] = [...new Set([node, ...reports.keys()])].map((name) => ({ name, isRunning: true }));
+    for (let listedAt = -Infinity; ;) {
+      try {
+        if (clock.now() - listedAt >= scanMilliseconds) [nodes, listedAt] = [await members(), clock.now()];
+        await this.#store.refresh();
+      } catch {
+        // The change is committed, so it must not be reported as failed. The nodes count as unapplied.
+      }
+      const unapplied = nodes.filter(({ name }) => (reports.get(name)?.[id]?.version ?? 0) < version);
+      const isPending = ({ name, isRunning }: Member): boolean =>
+        isRunning && (reports.get(name)?.[id]?.failedVersion ?? 0) < version;
+      if (!unapplied.some(isPending) || clock.now() >= until || this.#closed) {
+        const names = unapplied.map(({ name }) => name);
+        const fields = { document: id, version, nodes: names.join(" ") };
+        if (names.length > 0) logger.warn("configuration change is committed, but not applied on all nodes", fields);
+        return names;
+      }
+      await pause(clock, applyPollMilliseconds);
+    }
+  }
+
+  /** Applies new versions and publishes this node's report. Returns true if it has also checked all files for edits. */
+  async #pass(): Promise<boolean> {
+    for (;;) {
+      await this.#store.refresh();
+      try {
+        return await this.#applyAndReport();
+      } catch (error) {
+        if (!(error instanceof SegmentReplaced)) throw error;
+        await pause(this.#options.clock, applyPollMilliseconds);
+      }
+    }
+  }
+
+  async #applyAndReport(): Promise<boolean> {
+    const { clock, node, reload } = this.#options;
+    const isScan = clock.now() - this.#scannedAt >= scanMilliseconds;
+    const documents = this.#listDocuments();
+    for (const local of documents) if (isScan || local.isBehind) await this.#update(local);
+    if (isScan) this.#scannedAt = clock.now();
+    if (this.#needsReload) {
+      const timeout = Promise.withResolvers<void>();
+      const timer = clock.after(reloadMilliseconds, timeout.resolve);
+      await Promise.race([reload(), timeout.promise]).finally(() => timer.cancel());
+      this.#needsReload = false;
+    }
+    this.#hasSynchronized = true;
+    const report: NodeReport = Object.fromEntries([
+      ...Array.from(this.#store.heads, ([id, { version }]) => [id, { version: 0, digest: "", failedVersion: version }]),
+      ...documents.map((local) => [local.file.id, local.report]),
+    ]) as NodeReport;
+    if (JSON.stringify(report) === JSON.stringify(this.#store.reports.get(node))) return isScan;
+    await this.#store.report(node, report).catch(() => {
+      // The next pass retries. A node must be able to start while etcd is full, because it helps to free space.
+    });
+    return isScan;
+  }
+
+  async #update(local: LocalDocument): Promise<void> {
+    if (await local.update()) this.#needsReload = true;
+  }
+
+  #listDocuments(): LocalDocument[] {
+    const { catalog } = this.#options;
+    const files = new Map(catalog.list().map((file) => [file.id, file]));
+    for (const id of this.#store.heads.keys()) {
+      const file = files.get(id) ?? catalog.creatable(id);
+      if (file !== null) files.set(id, file);
+    }
+    for (const id of this.#documents.keys()) if (!files.has(id)) this.#documents.delete(id);
+    return Array.from(files.values(), (file) => this.#localOf(file));
+  }
+
+  #localOf(file: DocumentFile): LocalDocument {
+    const known = this.#documents.get(file.id);
+    if (known?.file.path === file.path) return known;
+    const local = new LocalDocument(file, { ...this.#options, store: this.#store });
+    this.#documents.set(file.id, local);
+    return local;
+  }
+
+  /** Logs drift, and retires documents that the same manual edit has superseded on all nodes. */
+  async #review(): Promise<void> {
+    const { reports, heads } = this.#store;
+    const edited = [...this.#documents.values()].filter((local) => local.mayDisagree && heads.has(local.file.id));
+    const mayHaveDrift = this.#driftLog.size > 0 || this.driftAmong([...reports.keys()]).length > 0;
+    if (edited.length === 0 && !mayHaveDrift) return;
+    const members = await this.#options.members();
+    this.#logDrift(members.flatMap(({ name, isRunning }) => (isRunning ? [name] : [])));
+    for (const local of edited) await this.#exclusively(() => this.#retireIfSuperseded(local, members));
+  }
+
+  /** Without this, a node that joins later would revert the edit to the last change that was made through the API. */
+  async #retireIfSuperseded(local: LocalDocument, members: readonly Member[]): Promise<void> {
+    const { id } = local.file;
+    const { reports, heads } = this.#store;
+    const head = heads.get(id);
+    const isUnanimous = members.every(({ name }) => {
+      const report = reports.get(name)?.[id];
+      return report?.digest === local.report.digest && (report.version === head?.version || report.isReadOnly === true);
+    });
+    const change = head !== undefined && isUnanimous ? await local.retirement(head) : null;
+    if (change === null || (await this.#store.commit(id, head, change)) === null) return;
+    this.#options.logger.info("adopted a file that was edited on all nodes", { document: id });
+  }
+
+  #logDrift(nodes: readonly string[]): void {
+    const { clock, logger } = this.#options;
+    const before = this.#driftLog;
+    this.#driftLog = new Map();
+    for (const { node, document, reason } of this.driftAmong(nodes)) {
+      const key = `${node} ${document}`;
+      const logAt = before.get(key) ?? clock.now() + driftLogMilliseconds;
+      const isDue = clock.now() >= logAt;
+      if (isDue) logger.warn("configuration drift detected", { other: node, document, reason });
+      this.#driftLog.set(key, isDue ? Infinity : logAt);
+    }
+    if (this.#driftLog.size === 0 && [...before.values()].includes(Infinity))
+      logger.info("configuration drift resolved");
+  }
+}
+
+function explained(error: unknown): unknown {
+  if (error instanceof CommitUncertain) {
+    const advice = "the change will apply on all nodes or on none; repeat it when the cluster has a quorum";
+    return new AkasaError("broker_unreachable", `etcd stopped responding during the commit: ${advice}`);
+  }
+  if (!(error instanceof EtcdUnavailable || error instanceof EtcdError)) return error;
+  const cause = error instanceof EtcdError ? "etcd rejected the change" : "etcd has no quorum or is unreachable";
+  return new AkasaError("broker_unreachable", `${cause}; nothing was changed (${error.message})`);
+}

@@ -1,0 +1,134 @@
+// Chooses the etcd version of the local member. A member must run its cluster's minor version or the next one: a newer
+// member commits Raft entries that crash the other members at every start.
+import { AkasaError, type Clock } from "../../../foundation/base/mod.ts";
+import { sendHttpRequest } from "../../../foundation/async/mod.ts";
+import type { NodeTls } from "../peer/relay.ts";
+import { currentMinor, type EtcdProgram, minorOf, oldestMinor } from "./etcd-programs.ts";
+
+/** What another node's etcd peer URL reports about versions. */
+export type PeerVersion =
+  /** Minor versions. `cluster` is null until the members have agreed on it; 3.6 and later then migrate their data. */
+  | {
+      readonly kind: "member";
+      readonly server: number;
+      readonly cluster: number | null;
+      readonly isMigrating?: boolean;
+    }
+  /** A node that waits to bootstrap. `installed` is null if it runs an earlier release of Akasa. */
+  | { readonly kind: "empty"; readonly installed: readonly number[] | null }
+  | { readonly kind: "silent" };
+
+/** The minor versions that a member's directory records; null if unknown. */
+export interface DataVersion {
+  /** The version that last opened the data. No older version may open it. */
+  readonly server: number | null;
+  readonly cluster: number | null;
+}
+
+const probeMilliseconds = 1000;
+
+/** Reads the versions at an etcd peer URL, which responds even without a quorum. */
+export async function probeVersion(
+  peer: string,
+  { tls, clock }: { readonly tls: NodeTls | null; readonly clock: Clock },
+): Promise<PeerVersion> {
+  try {
+    const { body } = await sendHttpRequest({
+      url: new URL("/version", peer),
+      connection: { ...tls, agent: false },
+      timeout: { clock, milliseconds: probeMilliseconds },
+    });
+    const response = JSON.parse(body.toString()) as Readonly<Record<string, unknown>>;
+    const { etcdserver, etcdcluster, storage = etcdcluster, installed } = response;
+    const server = minorOf(etcdserver);
+    const cluster = minorOf(etcdcluster);
+    if (server !== null)
+      return { kind: "member", server, cluster, isMigrating: server === cluster && minorOf(storage) !== cluster };
+    if (Array.isArray(installed)) return { kind: "empty", installed: installed.map(Number) };
+    return Array.isArray(response) ? { kind: "empty", installed: null } : { kind: "silent" };
+  } catch {
+    return { kind: "silent" };
+  }
+}
+
+/**
+ * The program for a member of an existing cluster.
+ * @throws AkasaError `config_invalid` if no installed version is compatible
+ */
+export function programForMember(
+  programs: readonly EtcdProgram[],
+  data: DataVersion,
+  peers: readonly PeerVersion[],
+): EtcdProgram {
+  const members = peers.filter((peer) => peer.kind === "member");
+  const agreed = [data, ...members].flatMap(({ cluster }) => cluster ?? []);
+  const servers = members.map(({ server }) => server);
+  const known = agreed.length > 0 ? Math.max(...agreed) : servers.length > 0 ? Math.min(...servers) : null;
+  // Without any evidence, the oldest version is the only one that cannot harm other members.
+  const wanted = Math.max(known ?? 0, data.server ?? 0) || (programs[0]?.minor ?? oldestMinor);
+  const tolerated = Math.min(Math.max(wanted, (known ?? 0) + 1), ...servers.map((server) => server + 1));
+  // A peer that was restored from before an upgrade must not keep the upgraded members from starting.
+  const newest = Math.max(tolerated, known ?? 0);
+  const program = programs.find(({ minor }) => minor >= wanted && minor <= newest);
+  if (program !== undefined) return program;
+  if (wanted > newest) {
+    throw refusal(`the local member needs etcd 3.${wanted}, but other members run 3.${Math.min(...servers)}`);
+  }
+  const advice = `put etcd 3.${wanted} in the PATH; to change the version, use akasa cluster upgrade-etcd`;
+  throw refusal(`the cluster uses etcd 3.${wanted}, but this node has only ${namesOf(programs)}: ${advice}`);
+}
+
+/**
+ * The program for an initial member of a new cluster: the newest version that all waiting nodes have.
+ * @throws AkasaError `config_invalid` if there is none
+ */
+export function programForFounder(programs: readonly EtcdProgram[], peers: readonly PeerVersion[]): EtcdProgram {
+  if (peers.some(({ kind }) => kind === "member"))
+    return programForMember(programs, { server: null, cluster: null }, peers);
+  const waiting = peers.filter((peer) => peer.kind === "empty");
+  const common = programs.filter(({ minor, isDefault }) =>
+    waiting.every(({ installed }) => installed?.includes(minor) ?? isDefault),
+  );
+  const program = common.findLast(({ minor }) => minor <= currentMinor) ?? common[0];
+  if (program !== undefined) return program;
+  const advice = "install the same version on all storage nodes";
+  throw refusal(`the nodes have no etcd version in common, and this node has ${namesOf(programs)}: ${advice}`);
+}
+
+/** Collects the versions of the nodes that bootstrap together. A node is briefly silent while it starts its member. */
+export class FounderVersions {
+  readonly #programs: readonly EtcdProgram[];
+  readonly #options: Parameters<typeof probeVersion>[1];
+  readonly #peers = new Map<string, PeerVersion>();
+
+  constructor(programs: readonly EtcdProgram[], options: Parameters<typeof probeVersion>[1]) {
+    this.#programs = programs;
+    this.#options = options;
+  }
+
+  /** The minor versions of this node. */
+  get installed(): readonly number[] {
+    return this.#programs.map(({ minor }) => minor);
+  }
+
+  async probe(peers: readonly string[]): Promise<void> {
+    const probes = peers.map(async (peer) => {
+      const version = await probeVersion(peer, this.#options);
+      if (version.kind !== "silent") this.#peers.set(peer, version);
+    });
+    await Promise.all(probes);
+  }
+
+  /** See {@link programForFounder}. */
+  choose(): EtcdProgram {
+    return programForFounder(this.#programs, [...this.#peers.values()]);
+  }
+}
+
+function namesOf(programs: readonly EtcdProgram[]): string {
+  return programs.map(({ version }) => version).join(", ");
+}
+
+function refusal(reason: string): AkasaError {
+  return new AkasaError("config_invalid", `etcd was not started: ${reason}`);
+}

@@ -1,0 +1,298 @@
+import { readdir, stat, utimes } from "node:fs/promises";
+import { join } from "node:path";
+import { type Clock, type Logger, pause, AkasaError, withoutSystemEntries } from "../../../foundation/base/mod.ts";
+import { saveDocuments } from "../configuration/document-store.ts";
+import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
+import { type ClusterState, readClusterState } from "../node/membership.ts";
+import { EtcdClient } from "../etcd/etcd-client.ts";
+import { newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
+import { homesOf } from "../node/slot-homes.ts";
+import { hasPartialSnapshot } from "./catch-up.ts";
+import { NodeLog } from "./node-log.ts";
+import { ReplicatedWriter } from "./replicated-writer.ts";
+import { etcdUrls, nodeName } from "../../../foundation/config/mod.ts";
+import {
+  formatFile,
+  isDataFolder,
+  DiskStore,
+  type LogPosition,
+  noEntries,
+  StoreWriter,
+  skipFlowNumbers,
+} from "../../../storage/store/mod.ts";
+import { ownName, readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
+import type { ClusterNodeConfig } from "../node/incarnation.ts";
+import { membersFolder } from "../etcd/member-config.ts";
+import { keepProcessAlive } from "../node/retry.ts";
+import { RecoveryEtcd } from "./recovery-etcd.ts";
+
+/** Describes the data from which a cluster would be recovered. */
+export interface RecoveryReport {
+  /** The surviving node. */
+  readonly node: string;
+  /** Nodes that the recovery removes from the cluster. */
+  readonly lost: readonly string[];
+  readonly sessions: number;
+  readonly queuedMessages: number;
+  readonly retainedMessages: number;
+  /** Time of the last write to the data, in milliseconds since 1970. */
+  readonly changedAt: number;
+  /** True if etcd still has this cluster's log. Records that the node has not applied yet are then recovered too. */
+  readonly hasLog: boolean;
+}
+
+/** Dependencies of {@link ClusterRecovery}. */
+export interface RecoveryDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Summary of a data directory. */
+interface FolderSummary extends Pick<RecoveryReport, "sessions" | "queuedMessages" | "retainedMessages" | "changedAt"> {
+  readonly position: LogPosition;
+  /** Upper bound (exclusive) of the slots that occur in the data. */
+  readonly slots: number;
+}
+
+/** The surviving state. */
+interface Found {
+  readonly client: EtcdClient;
+  readonly etcd: RecoveryEtcd | null;
+  readonly folder: FolderSummary;
+  /** Null if etcd contains no cluster. */
+  readonly state: ClusterState | null;
+}
+
+const pollMilliseconds = 250;
+
+/** Margin beyond the lease duration for a restarted etcd to expire the leases of dead nodes. */
+const leaseMarginMilliseconds = 10_000;
+
+/**
+ * Disaster recovery: rebuilds a cluster from one surviving node after etcd has permanently lost its quorum. The node
+ * must be stopped. An external etcd must be empty or have been restarted with `--force-new-cluster`.
+ */
+export class ClusterRecovery {
+  readonly report: RecoveryReport;
+  readonly #config: ClusterNodeConfig;
+  readonly #client: EtcdClient;
+  /** Null if the cluster uses an external etcd. */
+  readonly #etcd: RecoveryEtcd | null;
+  readonly #dependencies: RecoveryDependencies;
+  readonly #folder: FolderSummary;
+  readonly #state: ClusterState | null;
+
+  private constructor(config: ClusterNodeConfig, dependencies: RecoveryDependencies, found: Found, node: string) {
+    this.#config = config;
+    this.#dependencies = dependencies;
+    this.#client = found.client;
+    this.#etcd = found.etcd;
+    this.#folder = found.folder;
+    this.#state = found.state;
+    const { position: _, slots: __, ...counts } = found.folder;
+    const names = found.state?.list.flatMap(({ name, hasLeft }) => (hasLeft ? [] : [name]));
+    const lost = (names ?? config.cluster.nodes.map(nodeName)).filter((name) => name !== node);
+    this.report = { ...counts, node, lost, hasLog: found.state?.log === found.folder.position.log };
+  }
+
+  /**
+   * Inspects the surviving state without changing it.
+   * @throws AkasaError `config_invalid` if the data does not belong to this cluster; `usage` if other nodes are running
+   * or another user owns the data; `broker_unreachable` if etcd does not respond; `store_locked` and others
+   */
+  static async open(config: ClusterNodeConfig, dependencies: RecoveryDependencies): Promise<ClusterRecovery> {
+    const { cluster, data_dir: path } = config;
+    const node = await ownName(cluster);
+    await checkOwner(path);
+    const folder = await readFolder(path, dependencies);
+    const tls = readClusterTls(cluster);
+    const client = new EtcdClient({
+      urls: etcdUrls(cluster),
+      login: readEtcdLogin(cluster),
+      clock: dependencies.clock,
+      tls,
+    });
+    let etcd: RecoveryEtcd | null = null;
+    try {
+      const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };
+      if (cluster.etcd.length === 0) etcd = await keepProcessAlive(() => RecoveryEtcd.open(options));
+      // An inspection must not count as a write.
+      await restoreTimes(path, folder.changedAt);
+      const hasState = (await etcd?.inspectOld()) ?? true;
+      const state = hasState
+        ? await keepProcessAlive(() => stateWithoutNodes(client, config, dependencies.clock))
+        : null;
+      await etcd?.checkAlone(storageNodeNames(state?.list ?? []));
+      if (state !== null && state.log !== folder.position.log && state.slots.size > 0) {
+        throw new AkasaError(
+          "config_invalid",
+          "cluster.etcd: contains a different cluster; expected the cluster of this data directory, or an empty etcd",
+        );
+      }
+      return new ClusterRecovery(config, dependencies, { client, etcd, folder, state }, node);
+    } catch (error) {
+      client.close();
+      await etcd?.close();
+      throw error;
+    }
+  }
+
+  /** Makes this node the only node of the cluster. Afterwards it can be started, and other nodes can join. */
+  async begin(): Promise<void> {
+    const { data_dir: path } = this.#config;
+    if (this.report.hasLog) await keepProcessAlive(() => this.#replayLog(path));
+    const bans = this.report.hasLog ? (await readSharedBans(this.#client)).text : "";
+    const writeDocuments = this.report.hasLog ? await saveDocuments(this.#client) : null;
+    await this.#etcd?.replaceMember();
+    await writeDocuments?.();
+    if (bans !== "") await changeSharedBans(this.#client, () => bans);
+    const log = newLogId();
+    const names = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);
+    if (!names.includes(this.report.node)) names.push(this.report.node);
+    const nodes = names.map((name) => ({ name, hasLeft: name !== this.report.node }));
+    // Every slot in the data must exist, so that this node takes over its sessions.
+    const known = this.#state?.homes ?? homesOf({ nodes });
+    const homes = Array.from({ length: Math.max(known.length, this.#folder.slots) }, (_, slot) => known[slot] ?? null);
+    const position = await replaceNodeList(this.#client, { log: `${log}`, nodes, homes });
+    const store = await DiskStore.open(path);
+    try {
+      // The lost part of the log may have reserved numbers that flows have used.
+      await skipFlowNumbers(store.database);
+      await store.moveTo({ log, position });
+    } finally {
+      await store.close();
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#client.close();
+    await this.#etcd?.close();
+  }
+
+  /** Applies the log records that the database lacks. */
+  async #replayLog(path: string): Promise<void> {
+    const { clock, logger } = this.#dependencies;
+    const log = new NodeLog({ client: this.#client, node: 0, clock });
+    const store = await DiskStore.open(path);
+    const replica = new StoreWriter(store, { storeBytesMax: this.#config.max_store_bytes }, { pace: clock, logger });
+    const frames = { sent: () => [], arrived: () => null };
+    const services = { clock, logger, onFenced: () => {} };
+    const options = { ...services, log, logId: this.#folder.position.log, replica, run: "recovery", frames };
+    const writer = await ReplicatedWriter.open(options, path);
+    try {
+      await writer.follow((reason) => {
+        logger.warn("the log cannot be replayed; recovering from the local database only", { reason });
+      });
+    } catch {
+      // Logged above. The database is still consistent.
+    } finally {
+      await writer.close();
+    }
+  }
+}
+
+/** @throws AkasaError `config_invalid`, `store_locked` and others */
+async function readFolder(path: string, { clock, logger }: RecoveryDependencies): Promise<FolderSummary> {
+  if (!(await isDataFolder(path))) throw new AkasaError("config_invalid", `data_dir: ${path} contains no broker data`);
+  const changedAt = await lastChange(path);
+  const store = await DiskStore.open(path);
+  const replica = new StoreWriter(store, { storeBytesMax: Infinity }, { pace: clock, logger });
+  try {
+    const position = await store.position();
+    if (position === null) throw new AkasaError("config_invalid", `data_dir: ${path} contains no cluster data`);
+    if (await hasPartialSnapshot(store)) {
+      const advice = "recover from another storage node";
+      throw new AkasaError("config_invalid", `data_dir: ${path} contains only a part of a snapshot; ${advice}`);
+    }
+    const sessions = new Set<number>();
+    let [queuedMessages, retainedMessages, slots] = [0, 0, 1];
+    const noteSlot = (slot: number | null): void => {
+      slots = Math.max(slots, (slot ?? 0) + 1);
+    };
+    await replica.scan(
+      {
+        ...noEntries,
+        ofSession: (session) => void sessions.add(session),
+        queue: ({ messages }) => void (queuedMessages += messages),
+        retained: () => void retainedMessages++,
+        forwarded: ({ shardIndex }) => noteSlot(shardIndex),
+        delayed: (shardIndex) => noteSlot(shardIndex),
+      },
+      () => {},
+    );
+    await replica.presences((_, slot) => noteSlot(slot));
+    return { position, slots, sessions: sessions.size, queuedMessages, retainedMessages, changedAt };
+  } finally {
+    await replica.close();
+    await restoreTimes(path, changedAt);
+  }
+}
+
+async function lastChange(path: string): Promise<number> {
+  const times = await Promise.all((await entriesOf(path)).map(async (entry) => (await stat(entry)).mtimeMs));
+  return Math.max(0, ...times);
+}
+
+/**
+ * Restores modification times. Opening the store touches its files, but a later inspection must still show the broker's
+ * last write.
+ */
+async function restoreTimes(path: string, changedAt: number): Promise<void> {
+  for (const entry of await entriesOf(path)) {
+    if ((await stat(entry)).mtimeMs <= changedAt) continue;
+    await utimes(entry, changedAt / 1000, changedAt / 1000).catch(() => {
+      // Only the owner can set a file's times, but other users may inspect the data too.
+    });
+  }
+}
+
+async function entriesOf(path: string): Promise<string[]> {
+  const entries: string[] = [];
+  // Listing a file fails, so a file has no entries.
+  for (const name of withoutSystemEntries(await readdir(path).catch(() => []))) {
+    // Skip etcd's files: etcd writes even while no message is stored.
+    if (name !== membersFolder) entries.push(join(path, name), ...(await entriesOf(join(path, name))));
+  }
+  return entries;
+}
+
+/**
+ * Waits until all node leases have expired, then returns the cluster state, or null if etcd is empty.
+ * @throws AkasaError `usage`, `broker_unreachable`
+ */
+async function stateWithoutNodes(
+  client: EtcdClient,
+  { cluster }: ClusterNodeConfig,
+  clock: Clock,
+): Promise<ClusterState | null> {
+  const until = clock.now() + cluster.lease_seconds * 1000 + leaseMarginMilliseconds;
+  for (;;) {
+    const state = await readClusterState(client).catch((error: unknown) => {
+      const reason = error instanceof Error ? error.message : String(error);
+      const advice = "first start etcd on this machine, with --force-new-cluster if its data survived";
+      throw new AkasaError("broker_unreachable", `etcd is unreachable or has no quorum (${reason}): ${advice}`);
+    });
+    const running = [...(state?.nodes.keys() ?? [])].map((node) => state?.list[node]?.name).join(", ");
+    if (running === "") return state;
+    if (clock.now() > until)
+      throw new AkasaError("usage", `nothing to recover: ${running} is still running; see akasa cluster leave`);
+    await pause(clock, pollMilliseconds);
+  }
+}
+
+/**
+ * Refuses to run as root on another user's data, because the service could not open files that root creates.
+ * @param file the file whose owner counts
+ */
+export async function checkOwner(path: string, file: string = join(path, formatFile)): Promise<void> {
+  const owner = await stat(file).then(
+    ({ uid }) => uid,
+    () => 0,
+  );
+  if (owner === 0 || process.getuid?.() !== 0) return;
+  const advice = "run this command as that user, for example with runuser -u akasa --";
+  throw new AkasaError(
+    "usage",
+    `${path}: owned by user ${owner}, who could not open files that root creates: ${advice}`,
+  );
+}

@@ -1,0 +1,59 @@
+import { type Clock, coalesced, AkasaError } from "../../../foundation/base/mod.ts";
+import { changeSharedBans, readSharedBans, type SharedBans } from "./shared-bans.ts";
+import type { EtcdClient } from "../etcd/etcd-client.ts";
+import { type BanChange, changedBans } from "../../shard/mod.ts";
+
+/** Keeps the local shards up to date with the cluster-wide bans. */
+export class ClusterBans {
+  /** Passes changed bans to the running shards. Set by the owner of the shards. */
+  onChange: (text: string) => Promise<void> = () => Promise.resolve();
+  /** Reloads the bans from etcd. @throws EtcdUnavailable, EtcdError */
+  readonly read: () => Promise<void> = coalesced(() => this.#read());
+  readonly #client: EtcdClient;
+  readonly #clock: Clock;
+  #bans: SharedBans = { text: "", revision: 0 };
+  /** Resolves when the shards have received the latest bans. */
+  #applying: Promise<void> = Promise.resolve();
+
+  constructor(client: EtcdClient, clock: Clock) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** The current bans, for a shard that is starting. */
+  get text(): string {
+    return this.#bans.text;
+  }
+
+  /** Reloads the bans if `revision` is newer than the local copy. @throws EtcdUnavailable, EtcdError */
+  async refresh(revision: number): Promise<void> {
+    if (revision > this.#bans.revision) await this.read();
+  }
+
+  /**
+   * Resolves when the change is in effect on this node. Returns false if the ban to lift did not exist.
+   * @throws AkasaError `usage`, `broker_unreachable`
+   */
+  async change(change: BanChange): Promise<boolean> {
+    try {
+      const isChanged = await changeSharedBans(this.#client, (text) =>
+        changedBans(text, change, this.#clock.wallTime()),
+      );
+      await this.read();
+      await this.#applying;
+      return isChanged;
+    } catch (error) {
+      if (error instanceof AkasaError) throw error;
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new AkasaError("broker_unreachable", `failed to write the change to etcd: ${reason}`);
+    }
+  }
+
+  async #read(): Promise<void> {
+    const bans = await readSharedBans(this.#client);
+    if (bans.revision === this.#bans.revision) return;
+    this.#bans = bans;
+    // Not awaited: a hung shard must not block the reconcile loop.
+    this.#applying = this.onChange(bans.text);
+  }
+}

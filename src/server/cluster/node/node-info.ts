@@ -1,0 +1,56 @@
+import { readlinkSync } from "node:fs";
+import { hostname } from "node:os";
+import { type Clock, packageVersion } from "../../../foundation/base/mod.ts";
+import { encodings, supportedBy } from "../lifecycle/protocol.ts";
+import type { SupportedVersions, VersionRange } from "../lifecycle/version-negotiation.ts";
+
+/** The information that a node publishes about itself. */
+export interface NodeInfo {
+  /** The machine's host name. */
+  readonly host: string;
+  /**
+   * Identifies the machine and its network namespace, within which two processes cannot bind the same address. Empty if
+   * unknown.
+   */
+  readonly machine: string;
+  /** Where clients reach the node, by listener name. Draining nodes hand these addresses out. Default: none. */
+  readonly clientAddresses?: Readonly<Record<string, string>>;
+  /** The Akasa version. */
+  readonly version: string;
+  /** The oldest wire version that the node supports. */
+  readonly format: number;
+  /** The newest wire version that the node supports. Default: `format`. */
+  readonly newestFormat?: number;
+  /** The log versions that the node supports. Default: version 1. */
+  readonly logVersions?: VersionRange;
+  /** The etcd versions that were installed when the node started. Earlier releases do not report them. */
+  readonly etcdVersions?: readonly string[];
+}
+
+/** Describes this process. */
+export function localNodeInfo(clock: Clock): NodeInfo {
+  const boot = clock.uptime?.()?.boot ?? "";
+  const machine = boot === "" ? "" : `${boot} ${ownNetwork()}`;
+  const { wire, log } = supportedBy(encodings);
+  const versions = { format: wire.min, newestFormat: wire.max, logVersions: log };
+  return { host: hostname(), machine, version: packageVersion(), ...versions };
+}
+
+/** The versions that a node advertises. */
+export function supportedIn({ format, newestFormat = format, logVersions }: NodeInfo): SupportedVersions {
+  return { wire: { min: format, max: newestFormat }, log: logVersions ?? { min: 1, max: 1 } };
+}
+
+/** True if two nodes have a wire version in common. */
+export function areCompatible(one: NodeInfo, other: NodeInfo): boolean {
+  return one.format <= (other.newestFormat ?? other.format) && other.format <= (one.newestFormat ?? one.format);
+}
+
+function ownNetwork(): string {
+  try {
+    return readlinkSync("/proc/self/ns/net");
+  } catch {
+    // Only Linux has network namespaces.
+    return "";
+  }
+}

@@ -1,0 +1,95 @@
+import { AkasaError, type Clock, type Logger } from "../../../foundation/base/mod.ts";
+import { etcdUrls, memberOf } from "../../../foundation/config/mod.ts";
+import type { ClusterStatus } from "../../shard/mod.ts";
+import { EtcdClient } from "../etcd/etcd-client.ts";
+import { ManagedEtcd } from "../etcd/managed-etcd.ts";
+import { memberFolders } from "../etcd/member-config.ts";
+import { clientAddresses } from "../lifecycle/client-addresses.ts";
+import { isNewlyRestored } from "../restore/restore-folder.ts";
+import { awaitRestoredMajority, checkNoOtherCluster } from "../restore/restored-startup.ts";
+import { CertificateRenewal } from "./certificate-renewal.ts";
+import { addressOf, listedAs, ownName, readClusterTls, readEtcdLogin } from "./cluster-connection.ts";
+import type { ClusterNodeConfig, IncarnationOptions } from "./incarnation.ts";
+import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
+import { localNodeInfo } from "./node-info.ts";
+import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
+import type { WantedShards } from "./slot-homes.ts";
+import { reportRefusal } from "./unready-reason.ts";
+
+/** Dependencies of a cluster node. */
+export interface ClusterDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly shards: WantedShards;
+  /** Called before the node starts to join, with a function that returns its status until it has started. */
+  readonly onJoining?: ((status: () => ClusterStatus) => Promise<void>) | undefined;
+}
+
+/** A node that is connected to etcd and has found its entry in the node list. */
+export interface ConnectedNode {
+  readonly options: Omit<IncarnationOptions, "onGone" | "onEvicted" | "health">;
+  /** Null if the cluster uses an external etcd. */
+  readonly etcd: ManagedEtcd | null;
+  readonly steps: JoinSteps;
+}
+
+/**
+ * Starts the local etcd member, if any, finds this node in the node list and calls `join`. Waits while etcd is
+ * unavailable. If any step fails, publishes the reason and leaves nothing running.
+ * @throws AkasaError `config_invalid`, `address_in_use`, `store_damaged` and others
+ */
+export async function connectNode<Node>(
+  config: ClusterNodeConfig,
+  { clock, logger, shards, onJoining }: ClusterDependencies,
+  join: (connected: ConnectedNode) => Promise<Node>,
+): Promise<Node> {
+  const { cluster } = config;
+  const isRestored = isNewlyRestored(config.data_dir);
+  const tls = readClusterTls(cluster);
+  const name = await ownName(cluster);
+  const about = { ...localNodeInfo(clock), clientAddresses: clientAddresses(config, name) };
+  const { bind_address: address } = cluster;
+  const direct = address === null || cluster.etcd.length > 0 ? null : { url: memberOf(cluster, name).client, address };
+  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), direct, clock, tls });
+  const steps = new JoinSteps();
+  const onWait = (step: Obstacle): Disposable => steps.begin(step);
+  const common = { name, about, client, clock, logger, onWait, isStopping: () => false };
+  using status = onJoining === undefined ? null : new JoinStatus(name, steps, common);
+  if (status !== null) await onJoining?.(() => status.cluster);
+  if (tls !== null) {
+    const place = { host: addressOf(name).host, memberFolder: memberFolders(config, name).own };
+    const renewal = new CertificateRenewal({
+      ...place,
+      tls,
+      read: () => readClusterTls(cluster) ?? tls,
+      clock,
+      logger,
+    });
+    void renewal.run(() => client.isClosed);
+  }
+  let etcd: ManagedEtcd | null = null;
+  try {
+    return await keepProcessAlive(async () => {
+      const member = { ...common, config, tls };
+      if (isRestored) await checkNoOtherCluster(member);
+      if (cluster.etcd.length === 0) etcd = await ManagedEtcd.start(member);
+      if (isRestored) await awaitRestoredMajority(member);
+      const { index, servesOnly, unlisted } = await retryUntilAvailable(common, () => listedAs(name, client, cluster));
+      if (unlisted.length > 0) {
+        const message =
+          "cluster.nodes lists nodes that are not in the cluster; delete the entries, or run akasa cluster join";
+        logger.warn(message, { others: unlisted.join(" ") });
+      }
+      if (servesOnly) logger.info("running as a stateless node");
+      await etcd?.settle();
+      const etcdVersions = (await etcd?.installedVersions()) ?? [];
+      const options = { ...member, about: { ...about, etcdVersions }, index, servesOnly, shards };
+      return join({ options, etcd, steps });
+    });
+  } catch (error) {
+    if (error instanceof AkasaError) await keepProcessAlive(() => reportRefusal(common, error.message));
+    client.close();
+    await (etcd as ManagedEtcd | null)?.stop();
+    throw error;
+  }
+}

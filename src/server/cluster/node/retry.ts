@@ -1,0 +1,96 @@
+import { type Clock, type Logger, pause, AkasaError } from "../../../foundation/base/mod.ts";
+import { EtcdUnavailable } from "../etcd/etcd-client.ts";
+import type { ObstacleCause } from "../../shard/mod.ts";
+
+/** Dependencies of the functions that wait for another machine. */
+export interface Waiting {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Returns true when waiting must be aborted. */
+  readonly isStopping: () => boolean;
+  /** Reports what the node is waiting for, until the result is disposed. Default: waits are only logged. */
+  readonly onWait?: (step: { readonly cause: ObstacleCause; readonly message: string }) => Disposable;
+}
+
+/** Describes an etcd that does not respond. A member that restarts without a quorum serves no requests. */
+const noQuorumMessage = "this node cannot reach etcd, or etcd has no quorum; waiting for a majority of its members";
+
+/** Delay between two attempts. */
+const waitMilliseconds = 50;
+
+/** Delay between two attempts of {@link retryFor}. */
+const pollMilliseconds = 250;
+
+/** Failed attempts between two warnings. */
+const attemptsPerWarning = 100;
+
+/**
+ * Retries a request until etcd responds, and logs a warning periodically.
+ * @throws Error if the node is stopping or was evicted; AkasaError from `ask`, which is not retried
+ */
+export async function retryUntilAvailable<T>(
+  { clock, logger, isStopping, onWait }: Waiting,
+  ask: () => Promise<T>,
+): Promise<T> {
+  using steps = new DisposableStack();
+  const step = { cause: "noQuorum" as ObstacleCause, message: "" };
+  for (let attempts = 0; ; attempts++) {
+    if (isStopping()) throw new Error("aborted: the node is stopping or was evicted");
+    try {
+      return await ask();
+    } catch (error) {
+      if (error instanceof AkasaError) throw error;
+      const reason = error instanceof Error ? error.message : String(error);
+      const isUnavailable = error instanceof EtcdUnavailable;
+      step.cause = isUnavailable ? "noQuorum" : "starting";
+      step.message = isUnavailable ? noQuorumMessage : `waiting for etcd: ${reason}`;
+      if (attempts === 0) steps.use(onWait?.(step));
+      if (attempts % attemptsPerWarning === 0) logger.warn("waiting for etcd", { reason });
+      await pause(clock, waitMilliseconds);
+    }
+  }
+}
+
+/** Retries after any error. Rejects with the last error once `milliseconds` have passed. */
+export async function retryFor<T>(clock: Clock, milliseconds: number, attempt: () => Promise<T>): Promise<T> {
+  for (const until = clock.now() + milliseconds; ; await pause(clock, pollMilliseconds)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (clock.now() >= until) throw error;
+    }
+  }
+}
+
+/**
+ * Waits for work that cannot be cancelled itself.
+ * @throws Error if the node is stopping or was evicted
+ */
+export async function unlessStopped<T>(
+  { clock, isStopping }: Pick<Waiting, "clock" | "isStopping">,
+  work: Promise<T>,
+): Promise<T> {
+  let isDone = false;
+  const stopped = async (): Promise<never> => {
+    while (!isDone && !isStopping()) await pause(clock, waitMilliseconds);
+    throw new Error("aborted: the node is stopping or was evicted");
+  };
+  try {
+    return await Promise.race([work, stopped()]);
+  } finally {
+    isDone = true;
+  }
+}
+
+/**
+ * Keeps the process alive during `run`. The clock's timers do not, and a node without shards may have no other handle.
+ */
+export async function keepProcessAlive<T>(run: () => Promise<T>): Promise<T> {
+  const { port1: port } = new MessageChannel();
+  port.ref();
+  try {
+    return await run();
+  } finally {
+    port.close();
+  }
+}

@@ -1,0 +1,32 @@
+import { AkasaError, type CheckedFile } from "../../foundation/base/mod.ts";
+import type { ChangeFlowArgs } from "./flows.ts";
+import type { OperationShard } from "./operation.ts";
+
+/** A validated change to a file that has not been written, or the reason why the change is invalid. */
+export type FilePlan = ({ readonly ok: true } & CheckedFile) | { readonly ok: false; readonly error: string };
+
+/** Converts the result of a validation into a plain value. */
+export async function planOf(checking: Promise<CheckedFile>): Promise<FilePlan> {
+  try {
+    return { ok: true, ...(await checking) };
+  } catch (error) {
+    if (error instanceof AkasaError) return { ok: false, error: error.message };
+    throw error;
+  }
+}
+
+/** A change to a flow's files in a flows directory. */
+export interface PlanFlowArgs extends ChangeFlowArgs {
+  readonly directory: string;
+}
+
+/** Validates a change without writing it. Returns null if the directory has no such flow. */
+export async function planFlowChange(
+  _: OperationShard,
+  { directory, flow, change }: PlanFlowArgs,
+): Promise<FilePlan | null> {
+  // Loaded on demand, because this shard may run no flows.
+  const { checkFlowChange } = await import("../../processing/flow/mod.ts");
+  const checking = checkFlowChange(directory, flow, change);
+  return checking === null ? null : planOf(checking);
+}

@@ -1,0 +1,195 @@
+import type { Loop } from "../../foundation/base/mod.ts";
+import { encodeForwardedProperties } from "../../foundation/codec/mod.ts";
+import type { OutgoingMessage, PublishReport } from "../../mqtt/hooks/mod.ts";
+import { noProperties } from "../../foundation/protocol/mod.ts";
+import type { Router, Topic } from "../../mqtt/router/mod.ts";
+import { type Dispatcher, PublishOutcome } from "../../mqtt/session/mod.ts";
+import { Publication } from "../../storage/store/mod.ts";
+import type { OperationShard } from "./operation.ts";
+import { routedTopicOf, sessionKeyOf } from "./tenants.ts";
+
+/** The report of a message that was not published. */
+export const refused: PublishReport = Object.freeze({ outcome: "refused" });
+
+const reports: ReadonlyMap<PublishOutcome, PublishReport> = new Map<PublishOutcome, PublishReport>([
+  [PublishOutcome.matched, Object.freeze({ outcome: "matched" })],
+  [PublishOutcome.unmatched, Object.freeze({ outcome: "unmatched" })],
+]);
+
+/** How long a message waits for shards that are still starting. New connections wait equally long. */
+const shardsReadyTimeoutMilliseconds = 5000;
+
+/**
+ * Publishes a message from the server. Resolves when the message is committed at its durability level.
+ * @throws TypeError synchronously, if the message is invalid
+ */
+export function publish(shard: OperationShard, message: OutgoingMessage): Promise<PublishReport> {
+  const { router, dispatcher, turn, journal, retained, claims } = shard.context.dependencies;
+  const topic = router.topics.findName(routedTopicOf(message));
+  const publication = publicationOf(message, topic, turn.now, dispatcher);
+  // Allow deleting a retained message that predates a lower topic limit. Nothing else could delete it.
+  const isDeletion = publication.retain && publication.isEmpty && retained.get(topic.name) !== null;
+  // Refuse instead of throwing: the caller may have the topic from a client and need not know the topic limits.
+  if (limitOf(router, topic) !== null && !isDeletion) return Promise.resolve(refused);
+  const isSystem = message.topic.startsWith("$SYS/");
+  const mustPace = message.paced === true && claims?.mustPace(publication, publication.payload.length, topic) === true;
+  const run = (): Promise<PublishReport> =>
+    shard.act(refused, async () => {
+      if (isBeingDeleted(shard, message)) return refused;
+      journal.begin();
+      if (isSystem) shard.context.statistics.systemMessagesPublished++;
+      const { broadcasts } = dispatcher;
+      broadcasts.awaited = publication.qos === 1 && !isSystem ? publication : null;
+      const outcome = dispatcher.publish(publication, mustPace ? router.topics.findName(topic.name) : topic);
+      broadcasts.awaited = null;
+      const delivered = broadcasts.count === 0 || isSystem ? null : broadcasts.pendingOf(publication.publisherId);
+      if (delivered !== null && journal.log !== null) {
+        await delivered;
+        journal.log.ticket = journal.pending;
+      }
+      if (journal.ticket > journal.committed) await shard.safe();
+      return reports.get(outcome) ?? refused;
+    });
+  const route = (): Promise<PublishReport> =>
+    publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
+  return mustPace ? claims.pace(publication, topic).then(route) : route();
+}
+
+/** A message that must not make the messages of other tenants wait. */
+interface TenantLimited {
+  /** Called if a limit of the message's own tenant refuses the message, which then counts as accepted. */
+  readonly onTenantLimit?: () => void;
+}
+
+/** Options of {@link publishInOrder}. */
+export interface InOrderOptions<Message> {
+  /** Returns true for a message that full queues must accept beyond their limits. */
+  readonly mustTake?: (message: Message) => boolean;
+  /** The messages wait for full links while this returns true. Default: they do not wait. */
+  readonly mayWait?: () => boolean;
+}
+
+/**
+ * Publishes messages from the server in order, and stops at the first refusal so that later messages cannot overtake
+ * it. Resolves with the number of accepted messages once they are committed at their durability levels.
+ * @param onImpossible called for an invalid message, which counts as accepted
+ */
+export async function publishInOrder<Message extends OutgoingMessage>(
+  shard: OperationShard,
+  messages: readonly Message[],
+  onImpossible: (message: Message, reason: string) => void,
+  { mustTake, mayWait }: InOrderOptions<Message> = {},
+): Promise<number> {
+  const { router, journal, claims } = shard.context.dependencies;
+  let taken = 0;
+  let pacedIndex = -1;
+  /** Resolves with the next message if it has to wait for a link. */
+  const publishSome = async (): Promise<Publication | null> => {
+    journal.begin();
+    const hasTime = mayWait?.() === true;
+    let result: boolean | Publication = true;
+    while (result === true && taken < messages.length) {
+      const message = messages[taken] as Message;
+      try {
+        const whenFull = mustTake?.(message) === true ? "take" : "refuse";
+        result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex });
+      } catch (error) {
+        if (!(error instanceof TypeError)) throw error;
+        onImpossible(message, error.message);
+      }
+      if (result === true) taken++;
+    }
+    if (journal.ticket > journal.committed) await shard.safe();
+    return typeof result === "boolean" ? null : result;
+  };
+  for (;;) {
+    const committed = taken;
+    const waiting = await whenShardsReady(shard, undefined, () => shard.act(undefined, publishSome));
+    if (waiting === undefined) return committed;
+    if (waiting === null || claims === null) return taken;
+    pacedIndex = taken;
+    await claims.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
+  }
+}
+
+/**
+ * Returns true if the message is accepted, false if it is refused, and its publication if it has to wait for a link.
+ * @throws TypeError if the message is invalid
+ */
+function offer(
+  shard: OperationShard,
+  message: OutgoingMessage & TenantLimited,
+  { whenFull, mayWait }: { readonly whenFull: "take" | "refuse"; readonly mayWait: boolean },
+): boolean | Publication {
+  const { router, dispatcher, turn, claims } = shard.context.dependencies;
+  const topic = router.topics.findName(routedTopicOf(message));
+  const limit = limitOf(router, topic);
+  if (limit !== null) throw new TypeError(`not a topic name: ${limit}`);
+  if (isBeingDeleted(shard, message)) throw new TypeError("the tenant is being deleted");
+  const publication = publicationOf(message, topic, turn.now, dispatcher);
+  if (publication.qos > 0 && whenFull === "refuse" && (claims?.reachable(topic) ?? null) !== null) return false;
+  if (mayWait && claims?.mustPace(publication, publication.payload.length, topic) === true) return publication;
+  const outcome = dispatcher.publish(publication, topic, whenFull);
+  if (reports.has(outcome)) return true;
+  const { onTenantLimit } = message;
+  if (onTenantLimit === undefined || !dispatcher.isTenantLimit(outcome, publication, topic)) return false;
+  onTenantLimit();
+  return true;
+}
+
+function isBeingDeleted({ context }: OperationShard, { tenant }: OutgoingMessage): boolean {
+  return context.dependencies.retained.lockedTenants.get(tenant ?? "") === "deleting";
+}
+
+/**
+ * Waits until all shards are ready, and the subscribers of `topic` are reachable, so that no session misses the
+ * message. Returns `otherwise` on timeout.
+ */
+async function whenShardsReady<Result>(
+  { context }: OperationShard,
+  otherwise: Result,
+  run: () => Promise<Result>,
+  topic?: Topic,
+): Promise<Result> {
+  const { claims, loop } = context.dependencies;
+  const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
+  return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
+}
+
+/** Returns false on timeout. */
+async function isInTime(ready: Promise<void>, loop: Loop): Promise<boolean> {
+  const timeout = Promise.withResolvers<boolean>();
+  const timer = loop.after(shardsReadyTimeoutMilliseconds, () => timeout.resolve(false));
+  const isReady = await Promise.race([ready.then(() => true), timeout.promise]);
+  timer.cancel();
+  return isReady;
+}
+
+/** Returns why a topic exceeds the limits, or null. Reserved topics are exempt. */
+export function limitOf(router: Router, topic: Topic): string | null {
+  return topic.isReserved ? null : (router.refusalOf(topic)?.reason ?? null);
+}
+
+/** @throws TypeError if the message is invalid */
+export function publicationOf(
+  message: OutgoingMessage,
+  topic: Topic,
+  now: number,
+  dispatcher: Dispatcher,
+): Publication {
+  const { payload = "", qos = 0, retain = false, properties = noProperties, publisherId = "" } = message;
+  if (![0, 1, 2].includes(qos)) throw new TypeError(`not a QoS: ${String(qos)}`);
+  const { userName = publisherId === "" ? "" : null } = message;
+  if (userName !== null && typeof userName !== "string") throw new TypeError("userName must be a string");
+  return new Publication({
+    topic,
+    payload: Buffer.from(payload as Uint8Array),
+    properties: encodeForwardedProperties(properties),
+    qos,
+    retain,
+    messageExpiryInterval: properties.messageExpiryInterval ?? -1,
+    receivedAt: now,
+    publisherId: publisherId === "" ? "" : sessionKeyOf({ clientId: publisherId, tenant: message.tenant }),
+    userName: dispatcher.recordsUserNames ? userName : null,
+  });
+}

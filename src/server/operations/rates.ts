@@ -1,0 +1,76 @@
+import { keyOf, noRates, type RateBuckets, type Rates, type RateScope } from "../../mqtt/admission/mod.ts";
+import { clientStatusOf } from "../../mqtt/connection/mod.ts";
+import { localName, tenantField } from "../../foundation/protocol/mod.ts";
+import type { OperationShard } from "./operation.ts";
+import { sessionKeyOf, type TenantArgs } from "./tenants.ts";
+
+/** A rate limit override. */
+export interface RatesArgs extends TenantArgs {
+  readonly scope: RateScope;
+  /** Client identifier, user name, or name of the group, listener or tenant. */
+  readonly name: string;
+  /** Null restores the configured limits. */
+  readonly rates: Partial<Rates> | null;
+}
+
+/** The rate limits of a client, user, group or listener. */
+export interface RatesReport {
+  readonly scope: RateScope;
+  readonly name: string;
+  /** The tenant of a client, user or group; absent if it has none. */
+  readonly tenant?: string;
+  readonly rates: Rates;
+  /** True if the limits were overridden at runtime. */
+  readonly isSet: boolean;
+  /** The current throttling delay of the affected clients. */
+  readonly heldBackMilliseconds: number;
+}
+
+/** Overrides limits on all shards until restart. Returns false if there are too many overrides. */
+export function setRates({ context }: OperationShard, { scope, name, tenant, rates }: RatesArgs): boolean {
+  const key = scope === "listener" || scope === "tenant" ? name : sessionKeyOf({ clientId: name, tenant });
+  return context.dependencies.admission.rates.set(scope, key, rates === null ? null : { ...noRates, ...rates });
+}
+
+/** The key prefix of client limits, whose throttling state lives in the connection. */
+const clientKeyPrefix = keyOf("client", "");
+
+/**
+ * Returns the overrides and the user, group and listener limits in use on this shard. The latter are capped at 1000,
+ * because a million users may each have a limit.
+ */
+export function listRates({ context }: OperationShard): readonly RatesReport[] {
+  const { rates: book } = context.dependencies.admission;
+  const { now } = context.turn;
+  const found = new Map<string, RatesReport>();
+  const report = (key: string, rates: Rates, isSet: boolean, heldBackMilliseconds: number): void => {
+    const end = key.indexOf(" ");
+    const scope = key.slice(0, end) as RateScope;
+    const name = key.slice(end + 1);
+    found.set(key, { scope, name: localName(name), ...tenantField(name), rates, isSet, heldBackMilliseconds });
+  };
+  const heldBy = (buckets: RateBuckets | null): number => buckets?.heldBackMilliseconds(now) ?? 0;
+  for (const [key, rates] of book.all) {
+    const clientId = key.startsWith(clientKeyPrefix) ? key.slice(clientKeyPrefix.length) : null;
+    const held =
+      clientId === null ? heldBy(book.inUseBy(key)) : (clientStatusOf(context, clientId)?.heldBackMilliseconds ?? 0);
+    report(key, rates, true, Math.ceil(held));
+  }
+  for (const [key, buckets] of book.inUse()) {
+    // A listener's buckets stay in use after its limits are removed.
+    const limits = Object.values(buckets.rates).some((rate) => rate > 0);
+    if (limits && !found.has(key)) report(key, buckets.rates, false, heldBy(buckets));
+  }
+  return [...found.values()];
+}
+
+/** Merges the shards' reports, keeping the longest delay of each limit. */
+export function joinRates(parts: readonly (readonly RatesReport[])[]): readonly RatesReport[] {
+  const joined = new Map<string, RatesReport>();
+  for (const report of parts.flat()) {
+    const key = `${report.scope} ${report.tenant ?? ""} ${report.name}`;
+    const held = Math.max(report.heldBackMilliseconds, joined.get(key)?.heldBackMilliseconds ?? 0);
+    joined.set(key, { ...report, heldBackMilliseconds: held });
+  }
+  return [...joined.values()].toSorted((a, b) => (`${a.scope} ${a.name}` < `${b.scope} ${b.name}` ? -1 : 1));
+}

@@ -1,0 +1,120 @@
+import { isMapping } from "../../foundation/config/mod.ts";
+import type { Plugin, PluginResponse } from "./plugin.ts";
+
+/** The type of each member of an object, or a pattern for a string. A name that ends with `?` is optional. */
+type Shape = Readonly<Record<string, "function" | "object" | "list" | "boolean" | "number" | "value" | RegExp>>;
+
+const pluginShape: Shape = {
+  name: /^[a-z][a-z0-9-]{0,39}$/,
+  "options?": "object",
+  "hooks?": "function",
+  "sinks?": "object",
+  "start?": "function",
+  "reload?": "function",
+  "stop?": "function",
+  "routes?": "list",
+  "metrics?": "object",
+  "problems?": "function",
+};
+const optionShape: Shape = {
+  type: /^(string|integer|number|boolean|array|object)$/,
+  description: /./,
+  "default?": "value",
+  "secret?": "boolean",
+  "enum?": "list",
+  "minimum?": "number",
+  "maximum?": "number",
+  "pattern?": /./,
+};
+const routeShape: Shape = {
+  method: /^(GET|POST|PUT|DELETE)$/,
+  path: /^(\/(:\w+|\w[\w.-]*))+$/,
+  summary: /./,
+  "role?": /^(viewer|operator|admin)$/,
+  "tenantScoped?": "boolean",
+  "schema?": "object",
+  handle: "function",
+};
+const schemaShape: Shape = { "query?": "object", "body?": "object", "response?": "object" };
+const metricShape: Shape = { type: /^(counter|gauge)$/, help: /./, read: "function" };
+const sinkShape: Shape = {
+  connectionKeys: "object",
+  targetKeys: "object",
+  expressions: "function",
+  open: "function",
+  test: "function",
+};
+
+/**
+ * Validates a plugin, which may be plain JavaScript. A misspelled `role` or `secret` must not go unnoticed.
+ * @throws TypeError that names the invalid member
+ */
+export function checkPlugin(value: unknown): Plugin {
+  if (!isMapping(value)) throw new TypeError("expected `export const plugin = definePlugin({ ... })`");
+  checkShape("plugin", value, pluginShape);
+  const plugin = value as unknown as Plugin;
+  const { options = {}, routes = [], metrics = {}, sinks = {} } = plugin;
+  checkEach("options", options, optionShape);
+  checkEach("metrics", metrics, metricShape);
+  checkEach("sinks", sinks, sinkShape);
+  for (const [type, { connectionKeys, targetKeys }] of Object.entries(sinks)) {
+    checkEach(`sinks.${type}.connectionKeys`, connectionKeys, optionShape);
+    checkEach(`sinks.${type}.targetKeys`, targetKeys, optionShape);
+  }
+  const seen = new Set<string>();
+  for (const [index, route] of routes.entries()) {
+    checkShape(`routes.${index}`, route, routeShape);
+    const { method, path, schema = {} } = route;
+    checkShape(`routes.${index}.schema`, schema, schemaShape);
+    if (method === "GET" && schema.body !== undefined) throw new TypeError(`routes.${index}: GET has no body`);
+    const key = `${method} ${path.replaceAll(/:\w+/g, ":")}`;
+    if (seen.has(key)) throw new TypeError(`routes.${index}: duplicate route`);
+    seen.add(key);
+  }
+  return plugin;
+}
+
+/** The HTTP server compiles a schema only on the route's first request. @throws TypeError */
+export async function checkRouteSchemas({ routes = [] }: Plugin): Promise<void> {
+  if (routes.every(({ schema }) => schema === undefined)) return;
+  const { Ajv } = await import("ajv");
+  const ajv = new Ajv();
+  for (const [index, { schema }] of routes.entries()) {
+    for (const part of ["query", "body", "response"] as const) {
+      if (ajv.validateSchema(schema?.[part] ?? {}) === true) continue;
+      throw new TypeError(ajv.errorsText(ajv.errors?.slice(0, 1), { dataVar: `routes.${index}.schema.${part}` }));
+    }
+  }
+}
+
+/** @throws TypeError if a route's handler has returned its data directly, which would give an empty response */
+export function checkResponse(response: unknown = {}): PluginResponse {
+  if (isMapping(response)) {
+    const { status = 200, body, ...others } = response;
+    if (typeof status === "number" && status >= 200 && Object.keys(others).length === 0) return { status, body };
+  }
+  throw new TypeError("expected the handler to return { status, body }, with the data in body");
+}
+
+function checkEach(path: string, members: object, shape: Shape): void {
+  for (const [name, member] of Object.entries(members)) {
+    if (!/^[a-z]\w*$/.test(name)) throw new TypeError(`${path}.${name}: expected a name of letters, digits and _`);
+    checkShape(`${path}.${name}`, member, shape);
+  }
+}
+
+function checkShape(path: string, value: unknown, shape: Shape): void {
+  if (!isMapping(value)) throw new TypeError(`${path}: expected object`);
+  const unknown = Object.keys(value).find((name) => !(name in shape || `${name}?` in shape));
+  if (unknown !== undefined) throw new TypeError(`${path}.${unknown}: unknown member`);
+  for (const [key, expected] of Object.entries(shape)) {
+    const name = key.replace("?", "");
+    const member = value[name];
+    if (expected === "value" || (member === undefined && name !== key)) continue;
+    const type = Array.isArray(member) ? "list" : member === null ? "null" : typeof member;
+    if (typeof expected === "string" ? type === expected : typeof member === "string" && expected.test(member))
+      continue;
+    const text = typeof expected === "string" ? expected : `a string that matches ${String(expected)}`;
+    throw new TypeError(`${path}.${name}: expected ${text}`);
+  }
+}

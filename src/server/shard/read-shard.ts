@@ -1,0 +1,82 @@
+import { performance } from "node:perf_hooks";
+import type { AuthenticationCounters } from "../../security/authentication/mod.ts";
+import { type Clock, FaultLogger } from "../../foundation/base/mod.ts";
+import type { HookRunner } from "../../mqtt/hooks/mod.ts";
+import type { Journal } from "../../storage/store/mod.ts";
+import type { Transport } from "../../network/transport/mod.ts";
+import { listTenants } from "../operations/mod.ts";
+import type { BrokerGauges, BrokerStats } from "./broker-reading.ts";
+import { readListener } from "./listener-reading.ts";
+import type { OpenListener } from "./open-listeners.ts";
+import type { QueuedTotals } from "./queued-totals.ts";
+import type { Shard } from "./shard.ts";
+
+/** The components that {@link readShard} collects statistics from. */
+export interface ShardDependencies {
+  readonly shard: Shard;
+  readonly journal: Journal;
+  readonly hooks: HookRunner;
+  readonly counters: AuthenticationCounters;
+  readonly listeners: readonly OpenListener[];
+  readonly transport: Pick<Transport, "waited">;
+  readonly clock: Clock;
+}
+
+/** Returns a snapshot of one shard's statistics. */
+export function readShard(sources: ShardDependencies, queued: QueuedTotals): BrokerStats {
+  const { shard, journal, hooks, counters, clock, transport } = sources;
+  const { otherShards: _, ...statistics } = structuredClone(shard.statistics);
+  const gauges = gaugesOf(sources);
+  const { connections, messagesPublished, messagesDelivered } = statistics;
+  const { active, idle } = performance.eventLoopUtilization();
+  const { waited } = transport;
+  const number = shard.mesh?.shard ?? 0;
+  const { sessions } = gauges;
+  const { heapUsed: heapBytes } = process.memoryUsage();
+  const reports = listTenants(shard, {});
+  const metricsMax = shard.sessions.settings.tenants?.metricsMax ?? 0;
+  return {
+    ...(reports.length === 0 ? {} : { tenants: { reports, metricsMax } }),
+    statistics,
+    gauges,
+    authentication: structuredClone(counters),
+    journal: { ...journal.statistics },
+    hooks: structuredClone(hooks.statistics),
+    flows: sources.shard.actions.flows?.read() ?? [],
+    queued,
+    shards: [
+      {
+        shard: number,
+        connections,
+        sessions,
+        messagesPublished,
+        messagesDelivered,
+        heapBytes,
+        loop: { active: active - waited, idle: idle + waited },
+        loopDelayMax: shard.lateness.max(clock.now()),
+      },
+    ],
+    steps: shard.actions.steps.read(),
+    eventsDropped: 0,
+    shardCrashes: 0,
+  };
+}
+
+/** Returns a shard's gauges. */
+export function gaugesOf({ shard, journal, listeners, clock, hooks: { logger } }: ShardDependencies): BrokerGauges {
+  return {
+    sessions: shard.sessions.size,
+    subscriptions: shard.router.subscriptionCount,
+    sharedSubscriptions: shard.router.sharedSubscriptionCount,
+    subscriptionBytes: shard.router.subscriptionBytes,
+    retainedMessages: shard.retained.count,
+    retainedBytes: shard.retained.bytes,
+    topicCacheEntries: shard.router.topics.size,
+    storeBytes: journal.statistics.storeBytes,
+    storeRefuses: journal.admit("add") !== "admitted",
+    storeAlmostFull: journal.state === "almost_full",
+    faults: logger instanceof FaultLogger ? logger.faults : [],
+    refusals: shard.refusals.current,
+    listeners: listeners.map((listener) => readListener(listener, clock.wallTime())),
+  };
+}

@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { leastOf, longestStretch, temporaryFolder } from "../../../test/kit/mod.ts";
+import { RuleAuthorizer } from "../../security/authorization/mod.ts";
+import { BanList } from "../../mqtt/admission/mod.ts";
+import {
+  AuthenticationCounters,
+  openJwtAuthenticator,
+  openScram,
+  PasswordFileAuthenticator,
+} from "../../security/authentication/mod.ts";
+import { ManualClock, silentLogger } from "../../foundation/base/mod.ts";
+import { OperatorBans } from "./kept-bans.ts";
+
+/** Something that reads a file again, until it is closed. */
+interface Reader {
+  reload(): Promise<void>;
+  close(): void;
+}
+
+const folder = temporaryFolder("reload-files");
+const services = { clock: new ManualClock(), logger: silentLogger };
+const limits = { concurrentMax: 1, waitingMax: 1 };
+const base64 = Buffer.alloc(32, 1).toString("base64");
+const password = `sha256,${base64.replace("=", "")},${base64.replace("=", "")}`;
+const scram = `SCRAM-SHA-256$4096:${base64}$${base64}:${base64}`;
+
+function openRules(file: string): Promise<Reader> {
+  return RuleAuthorizer.open({ file, format: "auto", fallback: null }, services);
+}
+
+function openBans(file: string): Promise<Reader> {
+  const list = new BanList(() => 0);
+  return Promise.resolve({
+    reload: async () => void (await new OperatorBans(list, () => {}).read(file)),
+    close: () => {},
+  });
+}
+
+const kinds: readonly (readonly [what: string, line: (user: number) => string, open: typeof openRules])[] = [
+  ["rules of access", (user) => `allow publish devices/${user}/# user=user${user}`, openRules],
+  ["rules in mosquitto's format", (user) => `user user${user}\ntopic write devices/${user}/#`, openRules],
+  [
+    "users with passwords",
+    (user) => `user${user}:${password}`,
+    (file) => PasswordFileAuthenticator.open(file, { ...services, limits }),
+  ],
+  [
+    "users of SCRAM",
+    (user) => `user${user}:${scram}`,
+    (path) => openScram(["SCRAM-SHA-256"], { kind: "file", path }, services),
+  ],
+  ["banned clients", (user) => `client user${user} until 2030-01-31T12:00:00Z`, openBans],
+  ["banned ranges of addresses", (user) => `address 10.${user >> 8}.${user & 255}.0/24`, openBans],
+];
+
+const counters = new AuthenticationCounters();
+const tokenOptions = {
+  from: "password",
+  algorithms: [],
+  issuer: null,
+  audience: null,
+  userNameClaim: "sub",
+  clientIdClaim: null,
+  groupsClaim: "groups",
+  aclClaim: "acl",
+  limitsClaim: "limits",
+  requireExpiry: false,
+  toleranceSeconds: 0,
+} as const;
+
+/** Milliseconds of work: 20 on the machine that this was written on, and some for a slower one. */
+const waitMax = 40;
+
+/** @param change writes other lines than before into the file that `reload` reads */
+async function assertServed(change: () => void, reload: () => Promise<unknown>): Promise<void> {
+  const measure = (): Promise<number> => {
+    change();
+    return longestStretch(reload);
+  };
+  const longest = await leastOf(measure, waitMax);
+  assert.ok(longest < waitMax, `the event loop was busy for ${longest.toFixed(0)} ms at a time`);
+}
+
+describe("clients are served while a file is replaced", () => {
+  for (const [what, lineOf, open] of kinds) {
+    it(`with 30,000 ${what}`, async () => {
+      const file = join(folder, "lines");
+      const write = (first: number): void => {
+        writeFileSync(file, Array.from({ length: 30_000 }, (_, index) => lineOf(first + index)).join("\n"));
+      };
+      write(0);
+      const reader = await open(file);
+      let first = 0;
+      const change = (): void => write((first = 15_000 - first));
+      await assertServed(change, () => reader.reload());
+      reader.close();
+    });
+  }
+
+  it("with the keys of an issuer of tokens", async () => {
+    const file = join(folder, "keys.json");
+    const keys = Array.from({ length: 100 }, (_, index) => {
+      const { publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+      return { ...publicKey.export({ format: "jwk" }), kid: `${index}` };
+    });
+    writeFileSync(file, JSON.stringify({ keys: keys.slice(1) }));
+    const source = { secretFile: null, keysFile: file, keysUrl: null, cacheSeconds: 0 };
+    const reader = await openJwtAuthenticator(source, tokenOptions, { ...services, limits, counters });
+    const change = (): void => {
+      keys.push(...keys.splice(0, 1));
+      writeFileSync(file, JSON.stringify({ keys }));
+    };
+    await assertServed(change, async () => reader.reload?.());
+    reader.close();
+  });
+});

@@ -1,0 +1,150 @@
+import { type Config, completeConfig } from "../../foundation/config/mod.ts";
+import { eventData, type HookBroker, type HookRunner } from "../../mqtt/hooks/mod.ts";
+import type { CallOperation } from "../operations/mod.ts";
+import type { TransportChoice } from "../../network/transport/mod.ts";
+import type { Broker, BrokerListener, OneShard } from "./start-shard.ts";
+import type { BrokerActions } from "./broker-actions.ts";
+import { withDeprecatedAliases } from "./broker-reading.ts";
+import type { CertificateService } from "./certificate-service.ts";
+import { BrokerMethods } from "./client-methods.ts";
+import { noCluster } from "./cluster-reading.ts";
+import type { HookSet } from "./hook-set.ts";
+import type { OperatorBans } from "./kept-bans.ts";
+import type { BrokerState, Lifetime } from "./lifetime.ts";
+import type { ListenerSet } from "./listener-set.ts";
+import type { OpenListener } from "./open-listeners.ts";
+import type { StreamsLoader } from "./open-streams.ts";
+import { countQueued, noneQueued } from "./queued-totals.ts";
+import { readShard, type ShardDependencies } from "./read-shard.ts";
+import type { Logger } from "../../foundation/base/mod.ts";
+import { NodePlugins } from "../plugins/mod.ts";
+
+/** The components of a {@link RunningShard}. */
+export interface RunningShardDependencies {
+  readonly applyConfig: (config: Config) => Promise<void>;
+  readonly attachWebSocket: Broker["attachWebSocket"];
+  readonly actions: BrokerActions;
+  readonly lifetime: Lifetime;
+  readonly sources: ShardDependencies;
+  readonly listeners: readonly OpenListener[];
+  readonly listenerSet: Pick<ListenerSet, "suspend" | "resume" | "acceptPort">;
+  readonly logger: Logger;
+  readonly choice: TransportChoice;
+  readonly hooks: HookRunner;
+  readonly hookSet: HookSet;
+  readonly bans: OperatorBans | null;
+  readonly streams: StreamsLoader;
+  readonly certificates: CertificateService | null;
+  /** Reloads the user, key and rule files that have changed. */
+  readonly reloadFiles: () => Promise<unknown>;
+}
+
+/** A broker, or one of its shards, on this event loop. Its methods are bound, so they can be destructured. */
+export class RunningShard extends BrokerMethods implements OneShard {
+  readonly nodeId: string;
+  readonly call: CallOperation;
+  readonly transport: Broker["transport"];
+  readonly plugins: NodePlugins;
+  readonly cluster = null;
+  readonly changeCluster: Broker["changeCluster"] = noCluster;
+  readonly changeClusterBans: Broker["changeClusterBans"] = noCluster;
+  readonly changeRebalance: Broker["changeRebalance"] = noCluster;
+  readonly changeDrain: Broker["changeDrain"] = noCluster;
+  readonly #dependencies: RunningShardDependencies;
+
+  constructor(dependencies: RunningShardDependencies) {
+    super();
+    const { actions, choice, sources, logger } = dependencies;
+    this.#dependencies = dependencies;
+    this.nodeId = actions.nodeId;
+    this.call = actions.call;
+    this.plugins = new NodePlugins({ broker: this, clock: sources.clock, logger, accept: this.acceptPort });
+    this.transport = { name: choice.name, wanted: choice.wanted, reason: choice.reason };
+  }
+
+  get state(): BrokerState {
+    return this.#dependencies.lifetime.state;
+  }
+
+  get listeners(): readonly BrokerListener[] {
+    const { listeners } = this.#dependencies;
+    return listeners
+      .filter(({ listener }) => listener.address !== "memory")
+      .map(({ name, listener }) => ({ name, address: listener.address, port: listener.port }));
+  }
+
+  drain(): boolean {
+    return this.#dependencies.sources.shard.mesh?.drain() ?? true;
+  }
+
+  readonly moveClients: OneShard["moveClients"] = async (step) => {
+    const { sources, listenerSet } = this.#dependencies;
+    const { drainShard } = await import("./drain-shard.ts");
+    if (step?.isRebalance !== true) await (step === null ? listenerSet.resume() : listenerSet.suspend());
+    return drainShard(sources.shard, step);
+  };
+
+  async setClusterBans(text: string): Promise<void> {
+    await this.#dependencies.bans?.setOfCluster(text);
+  }
+
+  setClusterNodes(names: readonly string[]): Promise<void> {
+    return this.#dependencies.streams.keepDeclarationsOf(names);
+  }
+
+  readonly applyConfig: Broker["applyConfig"] = async (config) => {
+    await this.#dependencies.applyConfig(completeConfig(config));
+    return this.listeners;
+  };
+
+  readonly attachWebSocket: Broker["attachWebSocket"] = (...args) => this.#dependencies.attachWebSocket(...args);
+
+  readonly publish: HookBroker["publish"] = (message) => this.#dependencies.actions.publish(message);
+
+  readonly subscribe: HookBroker["subscribe"] = (...args) => this.#dependencies.actions.subscribe(...args);
+
+  readonly mayPublish: HookBroker["mayPublish"] = (...args) => this.#dependencies.actions.mayPublish(...args);
+
+  readonly stats: Broker["stats"] = () => this.read();
+
+  readonly read: Broker["read"] = async () => {
+    const { sources } = this.#dependencies;
+    const { sessions, actions } = sources.shard;
+    const queued = await countQueued(sessions.queues(), (step) => actions.steps.time("read", step));
+    const destinations = await actions.readDestinations();
+    const certificates = await this.#dependencies.certificates?.read();
+    const own = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
+    const stats = certificates === undefined ? own : { ...own, certificates };
+    return destinations === null ? stats : { ...stats, destinations };
+  };
+
+  readonly readCounters: OneShard["readCounters"] = () =>
+    Promise.resolve(readShard(this.#dependencies.sources, noneQueued));
+
+  readonly on: Broker["on"] = (point, listener) => ({
+    [Symbol.dispose]: this.#dependencies.hooks.listen(point, (event) => listener(eventData(point, event))),
+  });
+
+  readonly reloadHooks: Broker["reloadHooks"] = (modules, plugins) => {
+    const { hookSet, sources } = this.#dependencies;
+    const reload = (): Promise<void> => hookSet.reload(modules, plugins);
+    // With several shards, the supervisor runs the services.
+    return sources.shard.mesh === null ? this.plugins.reload(plugins, reload) : reload();
+  };
+
+  readonly request: Broker["request"] = (request) => this.plugins.request(request);
+
+  readonly acceptPort: OneShard["acceptPort"] = (...args) => this.#dependencies.listenerSet.acceptPort(...args);
+
+  readonly reload: Broker["reload"] = async () => {
+    const { listeners, reloadFiles, sources } = this.#dependencies;
+    await Promise.all([...listeners.map((listener) => listener.reload()), reloadFiles()]);
+    sources.shard.context.rechecks?.sourcesSettled();
+  };
+
+  readonly stop: Broker["stop"] = () => this.plugins.stop(() => this.#dependencies.lifetime.end());
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+}

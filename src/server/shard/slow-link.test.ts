@@ -1,0 +1,273 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { test } from "node:test";
+import { delayedPublish } from "../../processing/builtins/mod.ts";
+import { LinkState, type ShardEnd } from "../../mqtt/mesh/mod.ts";
+import { testFolder } from "../../../test/fixtures/store/journal-kind.ts";
+import { DurableCluster } from "../../../test/fixtures/shard/durable-cluster.ts";
+
+const large = randomBytes(1_500_000);
+
+/** The shard that shard 1 sees on another node. */
+const remote = 2;
+
+/** Two publishers, and a subscriber behind a link whose window holds one part of a payload. */
+async function slowLink(filter = "a") {
+  const stack = new AsyncDisposableStack();
+  const folder = stack.use(testFolder()).path;
+  const cluster = stack.use(await DurableCluster.start({ folder, shards: 2, seed: 5, leaseMilliseconds: 60_000 }));
+  const state = new LinkState();
+  state.setLoad(0, 50_000);
+  let progress = 0;
+  Object.assign(cluster.network.carrier(1), { isDistributed: true, progress: () => ++progress, stateOf: () => state });
+  cluster.crash(0);
+  await cluster.replace();
+  const elapse = async (steps: number, milliseconds = 5): Promise<void> => {
+    for (let step = 0; step < steps; step++) await cluster.advance(milliseconds / 1000);
+  };
+  const [publisher, bystander, subscriber] = [cluster.stream(1), cluster.stream(1), cluster.stream(remote)];
+  for (const [name, client] of Object.entries({ publisher, bystander, subscriber })) client.connect(name);
+  subscriber.subscribe(filter, { qos: 0 });
+  await cluster.settled();
+  state.confirm(cluster.clock.now());
+  for (const client of [publisher, bystander, subscriber]) client.take();
+  return {
+    cluster,
+    state,
+    elapse,
+    publisher,
+    bystander,
+    subscriber,
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+function sizesAt({ subscriber }: Awaited<ReturnType<typeof slowLink>>) {
+  return subscriber.take().map((packet) => packet.type === "publish" && packet.payload.length);
+}
+
+for (const [kind, filter, change] of [
+  ["message", "a", {}],
+  ["retained message", "a", { retain: true, qos: 1 }],
+  ["message for a shared group", "$share/g/a", {}],
+] as const) {
+  test(`a large ${kind} delays only the later messages of its publisher`, async () => {
+    await using site = await slowLink(filter);
+    site.publisher.publish("a", large, { ...change, properties: { contentType: "image/png" } });
+    site.publisher.publish("a", "next");
+    site.publisher.disconnect();
+    await site.elapse(2);
+    site.bystander.subscribe("b", { qos: 0 });
+    site.bystander.publish("a", "other");
+    await site.elapse(1);
+    assert.deepEqual([site.bystander.take()[0]?.type, site.subscriber.take().length], ["suback", 1]);
+    await site.elapse(30);
+    const first = site.subscriber.inbox.shift();
+    assert.ok(first?.type === "publish" && large.equals(first.payload));
+    assert.deepEqual([first.properties.contentType, ...site.subscriber.words()], ["image/png", "next qos0"]);
+  });
+}
+
+test("a large paced message from the server does not delay the messages of clients", async () => {
+  await using site = await slowLink();
+  const report = site.cluster.actions[1]?.publish({ topic: "a", payload: large, qos: 1, paced: true });
+  await site.elapse(2);
+  site.bystander.publish("a", "other");
+  await site.elapse(30);
+  assert.deepEqual([sizesAt(site), await report], [[5, large.length], { outcome: "matched" }]);
+});
+
+const flowOutput = [
+  { topic: "a", payload: "1", qos: 1 },
+  { topic: "a", payload: large, qos: 1 },
+  { topic: "a", payload: "333", qos: 1 },
+] as const;
+
+test("a large message from a flow delays only the later messages of that flow", async () => {
+  await using site = await slowLink();
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { mayWait: () => true });
+  await site.elapse(2);
+  site.bystander.publish("a", "other");
+  await site.elapse(30);
+  assert.deepEqual([sizesAt(site), await taken], [[1, 5, large.length, 3], 3]);
+});
+
+test("a flow's batch that cannot wait any longer leaves immediately, and crosses the link only once", async () => {
+  await using site = await slowLink();
+  const carrier = site.cluster.network.carrier(remote);
+  carrier.hold(1);
+  let isRunning = true;
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { mayWait: () => isRunning });
+  await site.elapse(3);
+  isRunning = false;
+  await site.elapse(2);
+  assert.equal(await taken, 3);
+  const inTransit = site.cluster.network.carrier(1).waiting(remote);
+  assert.ok(inTransit < large.length * 1.02, `${inTransit}`);
+  carrier.release(1);
+  await site.elapse(2);
+  assert.deepEqual(sizesAt(site), [1, large.length, 3]);
+});
+
+test("delayed messages are dropped if their sender loses its access while they wait for a link", async () => {
+  await using site = await slowLink();
+  let revoked = "";
+  site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
+  site.cluster.shards[1]?.delayed.start({ allows: ({ publisherId }) => publisherId !== revoked, release() {} });
+  site.cluster.network.carrier(remote).hold(1);
+  for (const payload of [large, "333"]) site.publisher.publish("$delayed/1/a", payload);
+  site.bystander.publish("$delayed/1/a", large.subarray(1));
+  await site.elapse(13, 100);
+  revoked = "publisher";
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(80, 20);
+  assert.deepEqual(sizesAt(site), [large.length - 1]);
+});
+
+test("a large delayed message delays only the later delayed messages of its publisher", async () => {
+  await using site = await slowLink();
+  site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
+  site.cluster.shards[1]?.delayed.start();
+  site.publisher.publish("$delayed/1/a", large);
+  site.publisher.publish("$delayed/1/a", "333");
+  site.bystander.publish("$delayed/1/a", "other");
+  await site.elapse(100, 20);
+  assert.deepEqual(sizesAt(site), [5, large.length, 3]);
+});
+
+test("a large delayed message does not use the link before it is due", async () => {
+  await using site = await slowLink();
+  site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
+  site.publisher.publish("$delayed/60/a", large);
+  site.publisher.publish("a", "next");
+  await site.elapse(2);
+  assert.deepEqual(site.subscriber.words(), ["next qos0"]);
+});
+
+test("a burst of small messages waits at its publisher while the link is full", async () => {
+  await using site = await slowLink();
+  site.cluster.network.carrier(remote).hold(1);
+  for (let index = 0; index < 20; index++) {
+    site.publisher.publish("a", large.subarray(0, 20_000));
+    await site.elapse(1);
+  }
+  site.bystander.publish("b", "", { qos: 1 });
+  await site.elapse(1);
+  const inTransit = site.cluster.network.carrier(1).waiting(remote);
+  assert.deepEqual(site.bystander.words(), ["puback #1 0x10"]);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(10);
+  assert.ok(inTransit < 130_000, `${inTransit}`);
+  assert.equal(site.subscriber.take().length, 20);
+});
+
+/** A client with a Keep Alive of one second, whose large message waits until the test releases the link. */
+async function waitingPublisher({ cluster, elapse }: Awaited<ReturnType<typeof slowLink>>) {
+  const client = cluster.stream(1);
+  client.connect("camera", { keepAlive: 1 });
+  await cluster.settled();
+  client.take();
+  cluster.network.carrier(remote).hold(1);
+  client.publish("a", large);
+  await elapse(1);
+  return client;
+}
+
+test("a PINGREQ behind a waiting message gets exactly one PINGRESP, within half of the Keep Alive", async () => {
+  await using site = await slowLink();
+  const client = await waitingPublisher(site);
+  await site.elapse(8, 100);
+  assert.deepEqual(client.take(), []);
+  client.publish("a", "before");
+  client.send({ type: "pingreq" });
+  client.publish("a", "after");
+  await site.elapse(4, 100);
+  assert.deepEqual(client.take(), [{ type: "pingresp" }]);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(30);
+  assert.equal(site.subscriber.inbox.shift()?.type, "publish");
+  assert.deepEqual([site.subscriber.words(), client.take()], [["before qos0", "after qos0"], []]);
+});
+
+test("a publisher gets PINGRESPs unasked only while a full link keeps its input from being read", async () => {
+  await using site = await slowLink();
+  const client = await waitingPublisher(site);
+  client.publish("a", large.subarray(0, 100_000));
+  await site.elapse(8, 100);
+  assert.deepEqual([client.take(), site.bystander.take()], [[{ type: "pingresp" }], []]);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(30);
+  client.take();
+  await site.elapse(8, 100);
+  assert.deepEqual([site.subscriber.take().length, client.take()], [2, []]);
+});
+
+test("the publisher of a large message continues when the receiving node fails", async () => {
+  await using site = await slowLink();
+  site.publisher.publish("a", large, { qos: 1 });
+  await site.elapse(2);
+  assert.deepEqual(site.publisher.words(), []);
+  site.cluster.crash(remote);
+  await site.elapse(2);
+  assert.equal(site.publisher.take()[0]?.type, "puback");
+});
+
+test("a node that may have been evicted acknowledges nothing until its membership is confirmed", async () => {
+  await using site = await slowLink();
+  await site.elapse(10, 100);
+  site.publisher.publish("unknown", "", { qos: 1 });
+  site.bystander.publish("a", "live");
+  await site.elapse(3, 100);
+  assert.deepEqual([site.publisher.words(), site.subscriber.words()], [[], ["live qos0"]]);
+  site.state.confirm(site.cluster.clock.now());
+  await site.elapse(2, 100);
+  assert.deepEqual(site.publisher.words(), ["puback #1 0x10"]);
+});
+
+/** Lets shard 1 see the end of the remote shard, whose link has worked until then. */
+function endRemote({ cluster }: Awaited<ReturnType<typeof slowLink>>, end: ShardEnd): void {
+  const carrier = cluster.network.carrier(1);
+  const { onGone } = carrier;
+  carrier.onGone = (shard) => onGone(shard, end);
+  cluster.crash(remote);
+}
+
+for (const filter of ["c", "$share/g/c"]) {
+  test(`a persistent SUBACK for ${filter} waits until the confirmation of an evicted node has expired`, async () => {
+    await using site = await slowLink();
+    const device = await site.cluster.persistent(1, "device");
+    device.take();
+    endRemote(site, "evicted");
+    device.subscribe(filter, { qos: 1 });
+    site.bystander.subscribe("b", { qos: 1 });
+    await site.elapse(10, 95);
+    assert.deepEqual([device.words(), site.bystander.take()[0]?.type], [[], "suback"]);
+    await site.elapse(1, 100);
+    assert.equal(device.take()[0]?.type, "suback");
+  });
+}
+
+test("a persistent SUBACK does not wait for a shard that has reported its end", async () => {
+  await using site = await slowLink();
+  const device = await site.cluster.persistent(1, "device");
+  device.take();
+  endRemote(site, "stopped");
+  device.subscribe("c", { qos: 1 });
+  await site.elapse(2);
+  assert.equal(device.take()[0]?.type, "suback");
+});
+
+test("a persistent SUBACK of a new shard waits for nodes that were evicted just before it started", async () => {
+  await using site = await slowLink();
+  const { network } = site.cluster;
+  const add = network.add.bind(network);
+  network.add = () => Object.assign(add(), { isDistributed: true });
+  site.cluster.crash(1);
+  const device = await site.cluster.persistent(await site.cluster.replace(), "device");
+  device.take();
+  device.subscribe("c", { qos: 1 });
+  await site.elapse(5, 100);
+  assert.deepEqual(device.words(), []);
+  await site.elapse(6, 100);
+  assert.equal(device.take()[0]?.type, "suback");
+});

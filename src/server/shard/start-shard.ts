@@ -1,0 +1,513 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { MessagePort } from "node:worker_threads";
+import { RuleAuthorizer } from "../../security/authorization/mod.ts";
+import {
+  type Clock,
+  type Logger,
+  type Random,
+  runImmediately,
+  silentLogger,
+  systemClock,
+  unpredictableRandom,
+} from "../../foundation/base/mod.ts";
+import {
+  acmeFilesOf,
+  clientListeners,
+  type Config,
+  type ChangedConfig,
+  type HookReference,
+} from "../../foundation/config/mod.ts";
+import { AuthenticationCounters } from "../../security/authentication/mod.ts";
+import { AccessRechecks, type RecheckSettings } from "../../mqtt/connection/mod.ts";
+import type { Carrier, CreateMesh } from "../../mqtt/mesh/mod.ts";
+import type { FlowsDependencies } from "../../processing/flow/mod.ts";
+import {
+  type EventOf,
+  type HookBroker,
+  HookRunner,
+  type Hooks,
+  type ObservingPoint,
+  isRuleHooks,
+} from "../../mqtt/hooks/mod.ts";
+import type { CallOperation } from "../operations/mod.ts";
+import { chooseTransport, preallocateDescriptors, type TransportChoice } from "../../network/transport/mod.ts";
+import { Authenticators } from "./authenticators.ts";
+import type { BanChange } from "./ban-change.ts";
+import type { OperatorBans } from "./kept-bans.ts";
+import type { ShardNode } from "./cluster-flows.ts";
+import { disabledPoints, hookLimitsOf, HookSet, openPlugins } from "./hook-set.ts";
+import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
+import type {
+  ClusterAddresses,
+  ClusterChange,
+  ClusterStatus,
+  DrainChange,
+  DrainStatus,
+  RebalanceChange,
+  RebalanceStatus,
+} from "./cluster-reading.ts";
+import type { DrainProgress, DrainStep } from "./drain-shard.ts";
+import type { CertificateService } from "./certificate-service.ts";
+import type { ClusterFiles } from "./cluster-files.ts";
+import { DeferredFlows, mayHaveFlows } from "./deferred-flows.ts";
+import { connectionsByDescriptors } from "./descriptor-limit.ts";
+import { type BrokerState, Lifetime } from "./lifetime.ts";
+import { warnOfUnboundIssuers } from "./listener-limits.ts";
+import { ListenerSet } from "./listener-set.ts";
+import { renewedConfig, renewSettings } from "./live-config.ts";
+import { openJournal } from "./open-journal.ts";
+import { StreamsLoader } from "./open-streams.ts";
+import { countQueued } from "./queued-totals.ts";
+import { gaugesOf } from "./read-shard.ts";
+import { requireAuthentication } from "./require-authentication.ts";
+import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
+import { brokerRuleOptions } from "./rule-options.ts";
+import { RunningShard } from "./running-shard.ts";
+import { settingsOf } from "./settings.ts";
+import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
+import { openSystemTopics } from "./system-topics.ts";
+import type { SystemStats } from "./system-values.ts";
+import {
+  type LocalClient,
+  type LocalClientOptions,
+  placementsClientId,
+  type RemovedUserCheck,
+} from "../../mqtt/session/mod.ts";
+import { formatFile, StoreTime } from "../../storage/store/mod.ts";
+import { Shard } from "./shard.ts";
+import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
+import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./websocket-attachment.ts";
+import type { DeviceRequest, DeviceResponse, LoadedPlugin, NodePlugins, PluginUse } from "../plugins/mod.ts";
+
+/** Optional dependencies of a broker. */
+export interface BrokerServices {
+  /** Default: no logging. */
+  readonly logger?: Logger;
+  /** Default: the machine's clock. */
+  readonly clock?: Clock;
+  /** Default: randomly seeded. */
+  readonly random?: Random;
+  /** The embedding application's hooks. They run after the configured hook modules. */
+  readonly hooks?: Hooks | readonly Hooks[];
+  /** The embedding application's plugins. They start after the configured plugins, and are never reloaded. */
+  readonly plugins?: readonly PluginUse[];
+  /**
+   * Called when this node has been removed from its cluster; must stop the broker. Default: the broker stops itself.
+   */
+  readonly onLeft?: () => void;
+  /**
+   * Called before a cluster node joins, which can take indefinitely. `status` describes the node until it has started.
+   * Joining continues when the promise resolves.
+   */
+  readonly onJoining?: (status: () => ClusterStatus) => Promise<void>;
+}
+
+/** Additional dependencies of one shard. */
+export interface OneShardDependencies extends BrokerServices {
+  /** The link to the broker's other shards. Default: this is the only shard. */
+  readonly carrier?: Carrier;
+  /** Default: the shard loads the configured plugins. */
+  readonly loadedPlugins?: readonly LoadedPlugin[];
+  /** Shards in this process. Default: `config.shards`, which is the number of slots. */
+  readonly localShards?: number;
+  /** Absent if this is one of several shards, whose supervisor has it. */
+  readonly certificates?: CertificateService;
+  /** Absent outside a cluster. */
+  readonly node?: ShardNode | undefined;
+  /** Shared secret that lets a TLS session resume on another shard. Default: none, for a single shard. */
+  readonly ticketSecret?: string;
+  /** The cluster's bans, in ban file format. Default: none. */
+  readonly clusterBans?: string;
+  /** Opens the shard's journal. Default: the configured journal, for this shard alone. */
+  readonly openJournal?: typeof openJournal;
+  /**
+   * Called after the restore. Resolves to the configuration for opening listeners, or to null to open none. Default:
+   * listeners open immediately with the initial configuration.
+   */
+  readonly beforeListeners?: () => Promise<Config | null>;
+}
+
+/** A listener of a running broker. */
+export interface BrokerListener {
+  /** The listener's key in the configuration. */
+  readonly name: string;
+  readonly address: string;
+  /** 0 for a Unix socket. */
+  readonly port: number;
+}
+
+/** A running broker. */
+export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "clock"> {
+  readonly state: BrokerState;
+  readonly listeners: readonly BrokerListener[];
+  /** A recent snapshot of the cluster's status; null for a standalone broker. */
+  readonly cluster: ClusterStatus | null;
+  /**
+   * Adds a node to the cluster or removes it permanently. Resolves to the addresses for its configuration.
+   * @throws AkasaError `usage`: the change is not possible; `broker_unreachable`: etcd does not respond
+   */
+  changeCluster(change: ClusterChange): Promise<ClusterAddresses>;
+  /**
+   * Adds or lifts a ban on all nodes of the cluster. Resolves to false if the ban to lift does not exist.
+   * @throws AkasaError `usage`: the change is not possible; `broker_unreachable`: etcd does not respond
+   */
+  changeClusterBans(change: BanChange): Promise<boolean>;
+  /**
+   * Starts or cancels the drain of this cluster node. To shut down as SIGTERM does, await `shutdown` before `stop`.
+   * @throws AkasaError `usage`: no other node can take the clients, or this broker is not a cluster node
+   */
+  changeDrain(change: DrainChange): Promise<DrainStatus>;
+  /**
+   * Starts, cancels or reads a rebalance, which moves clients from nodes with many clients to nodes with few.
+   * @throws AkasaError `usage` without a second ready node; `broker_unreachable` without a quorum
+   */
+  changeRebalance(change: RebalanceChange): Promise<RebalanceStatus>;
+  /** The cluster-wide bans, in the format of a bans file. Empty or absent for a standalone broker. */
+  readonly clusterBans?: string;
+  /** Changes configuration files on all nodes. Null or absent for a standalone broker. */
+  readonly clusterFiles?: ClusterFiles | null;
+  /** The transport of plaintext listeners, and why it was chosen. */
+  readonly transport: Pick<TransportChoice, "name" | "wanted" | "reason">;
+  /** Returns a snapshot of all counters and gauges, without pausing the broker. */
+  stats(): Promise<EmbeddedStats>;
+  /** The original name of {@link Broker.stats}. */
+  read(): Promise<EmbeddedStats>;
+  /**
+   * Calls a management operation by name, such as listing clients page by page. Resolves to the operation's empty
+   * result if the broker has stopped.
+   * @throws TypeError for invalid arguments
+   */
+  readonly call: CallOperation;
+  /**
+   * Iterates over a stream: history from a position, then new messages, with no gap and no duplicate. The iteration
+   * ends when the broker stops or the signal is aborted.
+   * @throws from the iteration: TypeError for invalid options; AkasaError `usage` if the stream does not exist or is
+   * deleted, and `broker_unreachable` if the store does not respond at the start
+   */
+  readonly readStream: (name: string, options?: ReadStreamOptions) => AsyncIterableIterator<StreamMessage>;
+  /**
+   * Works on a queue. Call `ack` or `nack` for each message. Leaving the loop returns the unsettled messages to the
+   * queue. Ends and throws like {@link Broker.readStream}.
+   */
+  readonly consumeQueue: (name: string, options?: ConsumeQueueOptions) => AsyncIterableIterator<QueueMessage>;
+  /**
+   * Serves MQTT over WebSocket on the application's HTTP server, at `settings.path` (default `/mqtt`). The server's
+   * other requests and upgrades are left to the application. Stopping the broker leaves the server running.
+   * @param server null if the application passes each upgrade to `handleUpgrade` itself
+   * @throws AkasaError `config_invalid` for invalid settings; `usage` if the broker has stopped, has several shards or
+   * is a cluster node. TypeError if the server already serves MQTT at that path.
+   */
+  attachWebSocket(server: UpgradeServer | null, settings?: WebSocketSettings): Promise<WebSocketAttachment>;
+  /** Calls `listener` with the events of a hook point. Dispose of the result to stop listening. */
+  on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable;
+  /**
+   * Reloads the hook modules, or replaces them with `modules`. The new modules start before the old ones stop, so no
+   * packet is lost. The embedding application's hooks stay in place. Also reloads the configured plugins, or replaces
+   * them with `plugins`.
+   * @throws AkasaError `hook_invalid`, or `config_invalid` for a plugin; the previous versions stay active
+   */
+  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void>;
+  /**
+   * Sends a command to a device, and waits for its reply or acknowledgement.
+   * @throws AkasaError `usage` for an invalid request
+   */
+  request(request: DeviceRequest): Promise<DeviceResponse>;
+  /** @internal For the HTTP API and telemetry. */
+  readonly plugins?: NodePlugins | undefined;
+  /**
+   * Reloads changed files immediately instead of at the next poll: users, keys, access rules, and TLS certificates,
+   * keys, CAs and revocation lists. An invalid file is logged, and its previous content stays in use.
+   */
+  reload(): Promise<void>;
+  /**
+   * Applies the reloadable settings: listeners, log level and most limits (see {@link isLiveKey}). Connections stay
+   * open, even if their listener is closed. Resolves to the open listeners.
+   */
+  applyConfig(config: ChangedConfig): Promise<readonly BrokerListener[]>;
+  /**
+   * Shuts down gracefully within `shutdown_timeout_seconds`: stops accepting connections, disconnects clients and
+   * finishes pending work. A second call waits for the first.
+   */
+  stop(): Promise<void>;
+}
+
+/** One shard, as its supervisor sees it. */
+export interface OneShard extends Broker {
+  /** Serves the MQTT connection of a plugin's in-process client. */
+  acceptPort(port: MessagePort, listener: string, address: string): Promise<void>;
+  /** Like {@link Broker.read}, but reports zero queue totals, which would require visiting every session. */
+  readCounters(): Promise<BrokerStats>;
+  /** Replaces the cluster's bans: see {@link OneShardDependencies.clusterBans}. */
+  setClusterBans(text: string): Promise<void>;
+  /** Reports the names of the cluster's nodes. Streams and queues that only other nodes declare become inactive. */
+  setClusterNodes(names: readonly string[]): Promise<void>;
+  /** See `drainShard`. */
+  moveClients(step: DrainStep | null): Promise<DrainProgress>;
+  /** Prepares to move the shard's slot to another node. Returns false while a session handoff is in flight. */
+  drain(): boolean;
+}
+
+/**
+ * Starts a broker on this event loop: standalone, or as one of the shards that `services.carrier` connects.
+ * @throws AkasaError as `startBroker`
+ */
+export async function startShard(config: Config, services: OneShardDependencies = {}): Promise<OneShard> {
+  const logger = services.logger ?? silentLogger;
+  const clock = services.clock ?? systemClock;
+  const counters = new AuthenticationCounters();
+  let rechecks: AccessRechecks | null = null;
+  const onChange = (): void => rechecks?.sourceChanged();
+  const authenticators = await Authenticators.open(
+    { ...config, shards: services.localShards ?? config.shards },
+    { clock, logger, counters, onChange },
+  );
+  await authenticators.logReconnectTime(logger);
+  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), { clock, logger, onChange }).catch(
+    (error: unknown) => {
+      authenticators.close();
+      throw error;
+    },
+  );
+  const descriptors = connectionsByDescriptors();
+  // This call blocks in the kernel, so overlap it with opening the database on another thread.
+  runImmediately(() => preallocateDescriptors(descriptors));
+  const journal = await (services.openJournal ?? openJournal)(config, { clock, logger }).catch((error: unknown) => {
+    authenticators.close();
+    authorizer.close();
+    throw error;
+  });
+  const choice = transportOf(config, descriptors, logger);
+  const { transport } = choice;
+  const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
+  const random = services.random ?? unpredictableRandom();
+  const own = { clock, random, logger, ...(await meshServicesOf(services)) };
+  const settings = settingsOf(config, descriptors, services.localShards);
+  const shard = new Shard(settings, { ...own, hooks, authorizer, journal, transport });
+  const { actions } = shard;
+  shard.dispatcher.recordsUserNames = config.flows_dir !== null;
+  let applied = config;
+  const { hooksStarted, isRemoved } = guardRestoredWills(shard, authenticators, () => applied);
+  rechecks = new AccessRechecks(shard.context, recheckSettingsOf(config, services), clock, isRemoved);
+  shard.context.rechecks = rechecks;
+  // All shards have the same configuration, so one of them logs its warnings. In a cluster, each node does.
+  const warns = config.cluster !== null || shard.mesh === null || shard.mesh.shard % Number(config.shards) === 0;
+  const hookSet = new HookSet(hooks, services.hooks, logger, () => {
+    if (warns) warnOfUncheckedRewrites(applied, hooks.modules, logger);
+  });
+  const { ticketSecret = null, certificates = null } = services;
+  const tls = { ticketSecret, acme: acmeFilesOf(config) };
+  const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ...tls, clock, logger });
+  const listeners = listenerSet.open;
+  const streams = new StreamsLoader(shard, random, services.node ?? null);
+  actions.streams = streams.load;
+  let stopFlows: StopFlows | null = null;
+  let bans: OperatorBans | null = null;
+  const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
+    rechecks.close();
+    await Promise.all([listenerSet.close(), certificates?.close()]);
+    actions.stopConsumers();
+    streams.stop();
+    await stopFlows?.();
+    await shard.stop(timeoutMilliseconds);
+    actions.stop();
+    await hookSet.stop();
+    transport.close();
+    authenticators.close();
+    authorizer.close();
+    bans?.close();
+  };
+  try {
+    const plugins = services.loadedPlugins ?? (await openPlugins(config.plugins));
+    await openClientEvents(config, shard);
+    bans = await openBans(config, shard, { clock, logger });
+    await bans?.setOfCluster(services.clusterBans ?? "");
+    await shard.mesh?.met();
+    await streams.open();
+    await restoreShard(shard, journal, logger);
+    await streams.start(config);
+    stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
+    await hookSet.start(config, clock, plugins);
+    hooksStarted(hooks);
+    const allHooks = hooks.modules.map((module) => module.hooks);
+    requireAuthentication(config, allHooks);
+    if (warns) await warnOfConfig(config, hooks, logger);
+    const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
+    if (opened !== null) await listenerSet.start(opened, config);
+    // After the listeners, which know the revoked certificates.
+    const pending = shard.mesh?.pendingShards() ?? null;
+    if (pending === null) shard.delayed.start(rechecks.delayedSenders);
+    else void pending.then(() => shard.delayed.start(rechecks.delayedSenders));
+    warnOfMemory(shard, settings.admission.overload.memoryBytesMax, logger);
+  } catch (error) {
+    await stopAll(0);
+    throw error;
+  }
+  const lifetime = new Lifetime(() => {
+    systemTopics?.stop();
+    return stopAll(config.shutdown_timeout_seconds * 1000);
+  });
+  const sources = { shard, journal, hooks, counters, listeners, transport, clock };
+  const read = async (): Promise<SystemStats> => {
+    const queued = await countQueued(shard.sessions.queues());
+    return { statistics: shard.statistics, ...gaugesOf(sources), queued };
+  };
+  // With several shards, the supervisor publishes the totals.
+  const systemTopics = services.carrier === undefined ? openSystemTopics(config, { actions, clock, read }) : null;
+  const applyConfig = async (next: Config): Promise<void> => {
+    applied = renewedConfig(config, next);
+    renewSettings(settings, next, descriptors);
+    certificates?.apply(next);
+    await streams.declare(next);
+    await listenerSet.apply(next);
+  };
+  const reloadFiles = async (): Promise<unknown> => {
+    await hookSet.scanRules();
+    if (config.flows_dir !== null && mayHaveFlows(config.flows_dir)) await actions.openFlows();
+    const flows = actions.flows?.loadChanges();
+    const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
+    const users = authenticators.reload().then(() => void rechecks.lookUpAll());
+    return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
+  };
+  const parts = { actions, lifetime, sources, listeners, listenerSet, choice, hooks, hookSet, bans, streams };
+  const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
+  return new RunningShard({ ...parts, logger, certificates, applyConfig, reloadFiles, attachWebSocket });
+}
+
+async function warnOfConfig(config: Config, hooks: HookRunner, logger: Logger): Promise<void> {
+  warnOfUnboundIssuers(config, logger);
+  await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
+    // The flows report an unreadable folder themselves, and it does not prevent the start.
+  });
+}
+
+/** Loads the mesh, which a broker with a single shard does not need. */
+async function meshServicesOf({
+  carrier,
+}: OneShardDependencies): Promise<{ carrier?: Carrier; createMesh?: CreateMesh }> {
+  return carrier === undefined
+    ? {}
+    : { carrier, createMesh: await (await import("../../mqtt/mesh/mod.ts")).loadMesh() };
+}
+
+/** Every cluster node reports client events, even a node without the flows directory. */
+async function openClientEvents({ flows_dir: directory, cluster }: Config, { context, actions }: Shard): Promise<void> {
+  if (directory === null && cluster === null) return;
+  const { FlowClientEvents } = await import("./flow-client-events.ts");
+  context.events = new FlowClientEvents(context.dependencies, actions.nodeId);
+}
+
+/** Returns null if there is neither a ban file nor a cluster. */
+async function openBans(
+  { bans_file: path, cluster }: Config,
+  shard: Shard,
+  services: { clock: Clock; logger: Logger },
+): Promise<OperatorBans | null> {
+  if (path === null && cluster === null) return null;
+  const bans = (await import("./kept-bans.ts")).OperatorBans.of(shard, services.clock);
+  if (path !== null) await bans.watch(path, services);
+  return bans;
+}
+
+/** Warns if the memory limit is already exceeded, since all connections would be rejected without explanation. */
+function warnOfMemory(shard: Shard, memoryBytesMax: number, logger: Logger): void {
+  if (!shard.admission.overload.memoryOver) return;
+  const why = "the process uses more memory than max_memory_bytes allows, or 90 % of what its machine or container has";
+  logger.warn(`rejecting all connections: ${why}`, { memoryBytes: process.memoryUsage.rss(), memoryBytesMax });
+}
+
+function transportOf(config: Config, connectionsMax: number, logger: Logger): TransportChoice {
+  const { transport: wanted, gather_microseconds: gatherMicroseconds } = config;
+  return chooseTransport({ wanted, connectionsMax, gatherMicroseconds, logger });
+}
+
+function recheckSettingsOf(
+  { auth, shards, cluster }: Config,
+  { localShards = Number(shards) || 1 }: OneShardDependencies,
+): RecheckSettings {
+  return {
+    lookUpSeconds: auth.recheck_seconds,
+    disconnectsPerSecond: auth.max_revocations_per_second / localShards,
+    disconnectsOnPasswordChange: auth.disconnect_on_password_change,
+    cutOffSecondsMax: cluster?.refuse_logins_after_seconds ?? Infinity,
+  };
+}
+
+type StopFlows = () => Promise<void>;
+
+/**
+ * Opens the flows. Their sessions must exist before the first client publishes. All flows start on the first shard, and
+ * a cluster then spreads them over its nodes. Returns null if this shard never runs flows.
+ */
+async function openFlows(
+  { flows_dir: directory, shards, data_dir: dataDirectory, managed_files: isManaged }: Config,
+  shard: Shard,
+  node: ShardNode | null,
+  services: { clock: Clock; logger: Logger },
+): Promise<StopFlows | null> {
+  const { actions, mesh } = shard;
+  const { local: sessions } = shard.sessions;
+  const isFirst = mesh === null || mesh.shard % Number(shards) === 0;
+  if (isFirst ? directory === null && sessions.size === 0 : node === null) return null;
+  const openClient = (options: LocalClientOptions): LocalClient => shard.openLocalClient(options);
+  const publish: FlowsDependencies["publish"] = (...given) => actions.publishInOrder(...given);
+  const time = shard.journal.log?.time ?? new StoreTime(services.clock);
+  const wallTimeOf = (timestamp: number): number => time.wallOf(timestamp);
+  const storage = {
+    retained: shard.retained,
+    commit: (work: () => void) => actions.commit(work),
+    retainedSourceCheck: () => shard.context.retainedSourceCheck(),
+  };
+  const { streams } = actions;
+  // A file in a directory without a store would keep a store from being created there.
+  const hasStore = shard.journal.log !== null && existsSync(join(dataDirectory, formatFile));
+  const crashFile = hasStore ? join(dataDirectory, `FLOWS-${(mesh?.shard ?? 0) % Number(shards)}`) : undefined;
+  const dependencies = {
+    directory,
+    crashFile,
+    openClient,
+    publish,
+    sessions,
+    storage,
+    wallTimeOf,
+    streams,
+    ...services,
+  };
+  if (!isFirst && node !== null) return (await import("./cluster-flows.ts")).acceptFlows(shard, dependencies, node);
+  let stop: StopFlows;
+  // The queues in a former cluster node's data may belong to other shards.
+  if (node !== null || (mesh !== null && sessions.has(placementsClientId))) {
+    stop = await (await import("./cluster-flows.ts")).coordinateFlows(shard, dependencies, node);
+  } else if (isManaged && directory !== null && sessions.size === 0 && !mayHaveFlows(directory)) {
+    const deferred = new DeferredFlows({ ...dependencies, directory }, (flows) => (actions.flows = flows));
+    actions.openFlows = deferred.open;
+    stop = () => deferred.stop();
+  } else {
+    // Loaded on demand, so that a broker without flows does not load the expression engine.
+    const flows = new (await import("../../processing/flow/mod.ts")).Flows(dependencies);
+    actions.flows = flows;
+    stop = () => flows.stop();
+  }
+  await actions.flows?.streamsOpened();
+  // Commit the message numbers that the flows reserve. While the disk is full, flows get no messages.
+  await settledUnlessFull(shard.journal);
+  return stop;
+}
+
+/** Call `hooksStarted` once the hook modules are loaded. A will can be due before that. */
+function guardRestoredWills(
+  shard: Shard,
+  authenticators: Authenticators,
+  config: () => Config,
+): { readonly hooksStarted: (hooks: HookRunner) => void; readonly isRemoved: RemovedUserCheck } {
+  const started = Promise.withResolvers<HookRunner>();
+  const isRemoved: RemovedUserCheck = (userName, tenant, listener) => {
+    const listeners = clientListeners(config().listeners).filter(({ name }) => listener === null || name === listener);
+    const isUnknown = authenticators.lackUser(listeners, userName, tenant);
+    // A hook may accept a user that no authenticator knows.
+    return isUnknown !== false && started.promise.then((hooks) => hooks.authenticate === null && isUnknown);
+  };
+  shard.sessions.wills.guardRestored(isRemoved);
+  shard.context.willChecks.holdUntil(started.promise);
+  return { hooksStarted: started.resolve, isRemoved };
+}

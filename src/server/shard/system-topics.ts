@@ -1,0 +1,157 @@
+import { type Clock, packageVersion, type Timer } from "../../foundation/base/mod.ts";
+import type { Config } from "../../foundation/config/mod.ts";
+import type { TenantReport } from "../operations/mod.ts";
+import type { Broker } from "./start-shard.ts";
+import { systemLoads, type SystemStats, systemValues, tenantValues } from "./system-values.ts";
+
+/** Dependencies of {@link SystemTopics}. */
+export interface SystemTopicsDependencies {
+  readonly clock: Clock;
+  /** Publish interval, in milliseconds. */
+  readonly interval: number;
+  readonly version: string;
+  /** Returns the statistics, or null if another process publishes them. */
+  readonly read: () => SystemStats | null | Promise<SystemStats | null>;
+  /** Publishes a retained message from the server. */
+  readonly publish: (topic: string, payload: string, tenant?: string) => void;
+  /** Returns the statistics of all tenants. Default: there are no tenants. */
+  readonly readTenants?: () => Promise<readonly TenantReport[]>;
+  /** Returns the resident memory of the process, in bytes. */
+  readonly memoryUsed: () => number;
+}
+
+/** Starts publishing `$SYS` topics. Returns null if they are disabled. */
+export function openSystemTopics(
+  { sys_interval_seconds: seconds }: Config,
+  {
+    actions,
+    clock,
+    read,
+  }: Pick<SystemTopicsDependencies, "clock" | "read"> & { readonly actions: Pick<Broker, "publish" | "call"> },
+): SystemTopics | null {
+  if (seconds === 0) return null;
+  const publish = (topic: string, payload: string, tenant?: string): void =>
+    void actions.publish({ topic, tenant, payload, retain: true });
+  const readTenants = (): Promise<readonly TenantReport[]> => actions.call("tenants", {});
+  const memoryUsed = (): number => process.memoryUsage.rss();
+  return new SystemTopics({
+    clock,
+    interval: seconds * 1000,
+    version: packageVersion(),
+    read,
+    readTenants,
+    publish,
+    memoryUsed,
+  });
+}
+
+/** Minutes over which loads are averaged. */
+const windows = [1, 5, 15] as const;
+
+/**
+ * Publishes broker statistics as retained messages below `$SYS/broker`, with Mosquitto's topic names: all values at
+ * startup, then the changed values at each interval.
+ */
+export class SystemTopics {
+  readonly #dependencies: SystemTopicsDependencies;
+  readonly #startedAt: number;
+  readonly #published = new Map<string, string>();
+  /** The published values of each tenant, in the order of `tenantValues`. */
+  #tenants = new Map<string, readonly string[]>();
+  #deletions = new Map<string, number>();
+  readonly #counts: number[] = systemLoads.map(() => 0);
+  /** For each load, one average per window. */
+  readonly #loads: readonly number[][] = systemLoads.map(() => windows.map(() => 0));
+  #clientsMax = 0;
+  #last: number;
+  #timer: Timer | null = null;
+  #stopped = false;
+
+  constructor(dependencies: SystemTopicsDependencies) {
+    this.#dependencies = dependencies;
+    this.#startedAt = dependencies.clock.now();
+    this.#last = this.#startedAt;
+    // Deferred, because it would make startup 10% slower.
+    this.#timer = dependencies.clock.after(0, () => this.#begin());
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #begin(): void {
+    const reading = this.#dependencies.read();
+    if (reading instanceof Promise) void reading.then((later) => this.#round(later));
+    else this.#round(reading);
+  }
+
+  #round(read: SystemStats | null): void {
+    if (this.#stopped) return;
+    const { clock, interval, version, memoryUsed } = this.#dependencies;
+    if (read === null) {
+      // If this process takes over publishing, it must publish all values again.
+      this.#published.clear();
+      this.#tenants.clear();
+      this.#timer = clock.after(interval, () => this.#begin());
+      return;
+    }
+    const now = clock.now();
+    const reading = { ...read, uptime: (now - this.#startedAt) / 1000, memory: memoryUsed() };
+    this.#clientsMax = Math.max(this.#clientsMax, reading.statistics.clients);
+    this.#publish("version", `akasa version ${version}`);
+    for (const value of systemValues) this.#publish(value.topic, String(value.read(reading)));
+    this.#publish("clients/maximum", String(this.#clientsMax));
+    this.#publishLoads(reading, (now - this.#last) / 60_000);
+    if (reading.statistics.tenantClients > 0 || this.#tenants.size > 0) {
+      void this.#dependencies.readTenants?.().then((reports) => this.#publishTenants(reports));
+    }
+    this.#last = now;
+    this.#timer = clock.after(interval, () => this.#begin());
+  }
+
+  /** Publishes the changed values of tenants with connected clients, and deletes the values of other tenants. */
+  #publishTenants(reports: readonly TenantReport[]): void {
+    if (this.#stopped) return;
+    const before = this.#tenants;
+    // A deletion has removed the topics of a tenant, so its next customer needs all values.
+    const deletions = new Map(reports.map((report) => [report.tenant, report.deletions]));
+    for (const tenant of before.keys())
+      if (deletions.get(tenant) !== this.#deletions.get(tenant)) before.set(tenant, []);
+    this.#deletions = deletions;
+    const connected = reports.filter(({ clients }) => clients > 0);
+    this.#tenants = new Map(
+      connected.map((report) => [report.tenant, tenantValues.map(({ read }) => String(read(report)))]),
+    );
+    for (const tenant of new Set([...before.keys(), ...this.#tenants.keys()])) {
+      for (const [index, { topic }] of tenantValues.entries()) {
+        const value = this.#tenants.get(tenant)?.[index] ?? "";
+        if (value !== before.get(tenant)?.[index]) this.#dependencies.publish(`$SYS/broker/${topic}`, value, tenant);
+      }
+    }
+  }
+
+  /** Publishes exponential moving averages, like the Unix load average. */
+  #publishLoads({ statistics }: SystemStats, minutes: number): void {
+    if (minutes === 0) return;
+    for (const [index, { name, read }] of systemLoads.entries()) {
+      const count = read(statistics);
+      const perMinute = (count - (this.#counts[index] as number)) / minutes;
+      this.#counts[index] = count;
+      const averages = this.#loads[index] as number[];
+      for (const [position, window] of windows.entries()) {
+        const kept = Math.exp(-minutes / window);
+        const average = (averages[position] as number) * kept + perMinute * (1 - kept);
+        averages[position] = average;
+        this.#publish(`load/${name}/${window}min`, average.toFixed(2));
+      }
+    }
+  }
+
+  #publish(name: string, value: string): void {
+    if (this.#published.get(name) === value) return;
+    this.#published.set(name, value);
+    this.#dependencies.publish(`$SYS/broker/${name}`, value);
+  }
+}

@@ -1,0 +1,231 @@
+import { type ChangedConfig, type HookReference, completeConfig } from "../../foundation/config/mod.ts";
+import type {
+  EventOf,
+  LocalSubscription,
+  ObservingPoint,
+  OutgoingMessage,
+  PublishReport,
+  ReadonlyMessage,
+  SubscribeOptions,
+  TenantChoice,
+} from "../../mqtt/hooks/mod.ts";
+import { assert } from "../../foundation/base/mod.ts";
+import { isReservedTopic, isTopicName } from "../../foundation/protocol/mod.ts";
+import { type CallOperation, type ChangeFlowArgs, type ChangeRuleArgs, operationOf } from "../operations/mod.ts";
+import {
+  type BanChange,
+  type Broker,
+  type BrokerListener,
+  type BrokerState,
+  BrokerMethods,
+  type CertificateService,
+  type ClusterAddresses,
+  type ClusterChange,
+  type EmbeddedStats,
+  Lifetime,
+  type ClusterFiles,
+  noAttachment,
+  noCluster,
+  openSystemTopics,
+  subscriptionTargets,
+  type SystemStats,
+  withDeprecatedAliases,
+} from "../shard/mod.ts";
+import { checkOutgoing } from "./check-outgoing.ts";
+import { plainOutgoing } from "./plain-message.ts";
+import { ShardGone } from "./shard-thread-handle.ts";
+import { type ClusterPeers, ShardThreads, type ThreadsOptions } from "./shard-threads.ts";
+import { sumStats } from "./sum-stats.ts";
+import { ThreadAudience } from "./thread-audience.ts";
+import { type HostDependencies, NodePlugins } from "../plugins/mod.ts";
+
+/** Options of a {@link ThreadedBroker}. */
+export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
+  readonly certificates?: CertificateService;
+  /** Creates {@link Broker.clusterFiles}. Omitted outside a cluster. */
+  readonly filesOf?: (broker: Pick<Broker, "call">) => ClusterFiles;
+};
+
+/** A broker whose shards run in threads. This object lives on the supervisor thread, which serves no clients. */
+export class ThreadedBroker extends BrokerMethods implements Broker {
+  readonly nodeId: string;
+  readonly clusterFiles: ClusterFiles | null;
+  readonly plugins: NodePlugins;
+  readonly #threads: ShardThreads;
+  readonly #audience: ThreadAudience;
+  readonly #lifetime: Lifetime;
+  readonly #peers: ClusterPeers | null;
+  readonly #certificates: CertificateService | null;
+
+  private constructor(options: ThreadedOptions, threads: ShardThreads, audience: ThreadAudience) {
+    super();
+    const { config, clock, peers = null } = options;
+    this.#peers = peers;
+    this.#certificates = options.certificates ?? null;
+    this.nodeId = config.node_id;
+    this.clusterFiles = options.filesOf?.(this) ?? null;
+    this.#threads = threads;
+    this.#audience = audience;
+    let accepted = 0;
+    const accept: HostDependencies["accept"] = (...args) => {
+      const started = threads.running.filter(({ isStarted }) => isStarted);
+      return started[accepted++ % started.length]?.call("acceptPort", ...args) ?? Promise.reject(new ShardGone());
+    };
+    this.plugins = new NodePlugins({ broker: this, clock, logger: options.logger, accept });
+    const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats() };
+    const systemTopics = openSystemTopics(config, { actions: { publish, call: this.call }, clock, read });
+    this.#lifetime = new Lifetime(async () => {
+      systemTopics?.stop();
+      // In a cluster, an order must release its lock while etcd is still reachable.
+      await options.certificates?.close();
+      return threads.stop();
+    });
+  }
+
+  /** @throws AkasaError on a startup error. Nothing is left running. */
+  static async start(options: ThreadedOptions): Promise<ThreadedBroker> {
+    const audience = new ThreadAudience(options.logger);
+    const threads = await ShardThreads.start({
+      ...options,
+      onEvent: (event) => audience.dispatch(event),
+      onStarted: (thread) => audience.join(thread),
+    });
+    return new ThreadedBroker(options, threads, audience);
+  }
+
+  get state(): BrokerState {
+    return this.#lifetime.state;
+  }
+
+  get listeners(): readonly BrokerListener[] {
+    return this.#threads.listeners;
+  }
+
+  get cluster(): Broker["cluster"] {
+    return this.#peers?.cluster ?? null;
+  }
+
+  get clusterBans(): string {
+    return this.#peers?.bans.text ?? "";
+  }
+
+  changeCluster(change: ClusterChange): Promise<ClusterAddresses> {
+    return this.#peers === null ? noCluster() : this.#peers.change(change);
+  }
+
+  changeClusterBans(change: BanChange): Promise<boolean> {
+    return this.#peers === null ? noCluster() : this.#peers.bans.change(change);
+  }
+
+  readonly attachWebSocket: Broker["attachWebSocket"] = noAttachment;
+
+  readonly changeRebalance: Broker["changeRebalance"] = (change) => this.#peers?.changeRebalance(change) ?? noCluster();
+
+  readonly changeDrain: Broker["changeDrain"] = (change) => this.#peers?.changeDrain(change) ?? noCluster();
+
+  get transport(): Broker["transport"] {
+    const { transport } = this.#threads;
+    assert(transport !== null, "a running broker has a transport");
+    return transport;
+  }
+
+  /** The shard threads, for the cluster node and for tests. */
+  get threads(): ShardThreads {
+    return this.#threads;
+  }
+
+  stats(): Promise<EmbeddedStats> {
+    return this.read();
+  }
+
+  async read(): Promise<EmbeddedStats> {
+    const [own, certificates] = await Promise.all([this.#threads.read(), this.#certificates?.read()]);
+    return { ...withDeprecatedAliases(own), ...(certificates === undefined ? {} : { certificates }) };
+  }
+
+  async reload(): Promise<void> {
+    await Promise.all(this.#threads.running.map((thread) => orNothing(thread.call("reload"))));
+  }
+
+  applyConfig(config: ChangedConfig): Promise<readonly BrokerListener[]> {
+    const complete = completeConfig(config);
+    this.#certificates?.apply(complete);
+    return this.#threads.applyConfig(complete);
+  }
+
+  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void> {
+    return this.plugins.reload(plugins, async () => {
+      // Reload in sequence: if the first shard rejects the modules, all shards keep the previous hooks.
+      for (const thread of this.#threads.running) await orNothing(thread.call("reloadHooks", modules, plugins));
+      if (modules !== undefined) this.clusterFiles?.setHooks(modules);
+      if (plugins !== undefined) this.#threads.setPlugins(plugins);
+    });
+  }
+
+  readonly request: Broker["request"] = (request) => this.plugins.request(request);
+
+  readonly call: CallOperation = (name, words) => {
+    const files = this.#lifetime.state === "running" ? this.clusterFiles : null;
+    if (files !== null && (name === "changeRule" || name === "changeFlow")) {
+      const outcome =
+        name === "changeRule" ? files.changeRule(words as ChangeRuleArgs) : files.changeFlow(words as ChangeFlowArgs);
+      return outcome.then(({ problem }) => problem) as Promise<never>;
+    }
+    const { otherwise } = operationOf(name);
+    const thread = this.#lifetime.state === "running" ? this.#threads.running[0] : undefined;
+    const answer = thread === undefined ? otherwise : orElse(otherwise, thread.call("operate", name, words));
+    // The operation table defines the result type.
+    return Promise.resolve(answer) as Promise<never>;
+  };
+
+  publish(message: OutgoingMessage): Promise<PublishReport> {
+    checkOutgoing(message);
+    return this.call("publish", plainOutgoing(message));
+  }
+
+  subscribe(
+    filter: string,
+    receive: (message: ReadonlyMessage) => void,
+    options?: SubscribeOptions,
+  ): Promise<LocalSubscription> {
+    // Validated here, so that the caller gets the error.
+    subscriptionTargets(filter, options?.tenant);
+    return this.#audience.subscribe({ filter, receive, options });
+  }
+
+  async mayPublish(clientId: string, topic: string, tenant?: TenantChoice): Promise<boolean> {
+    if (!isTopicName(topic) || isReservedTopic(topic)) return clientId === "" && isTopicName(topic);
+    return clientId === "" || (await this.call("mayPublish", { clientId, tenant, topic })) === true;
+  }
+
+  on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable {
+    return this.#audience.listen(point, listener);
+  }
+
+  stop(): Promise<void> {
+    return this.plugins.stop(() => this.#lifetime.end());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  async #systemStats(): Promise<SystemStats | null> {
+    if (this.#peers?.isCoordinator === false) return null;
+    const own = await this.#threads.read();
+    const { statistics, gauges, queued } = sumStats([own, ...((await this.#peers?.readCounters()) ?? [])]);
+    return { statistics, ...gauges, queued };
+  }
+}
+
+/** Returns the result of a call, or `otherwise` if the shard has exited. */
+function orElse<Answer>(otherwise: Awaited<Answer>, call: Answer): Promise<Awaited<Answer>> {
+  return Promise.resolve(call).catch((error: unknown) => {
+    if (error instanceof ShardGone) return otherwise;
+    throw error;
+  });
+}
+
+function orNothing(call: Promise<void>): Promise<void> {
+  return orElse<Promise<void>>(undefined, call);
+}

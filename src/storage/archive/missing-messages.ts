@@ -1,0 +1,29 @@
+// The record of what an export lacks, which is part of its last line.
+import { localName, tenantOf } from "../../foundation/protocol/mod.ts";
+
+/** Messages that were missing or corrupt in the store. A stream's lie between its two offsets, inclusive. */
+export type MissingMessages = { readonly messages: number } & (
+  | { readonly from: "sessions" }
+  /** The keys of the messages are corrupt too. */
+  | { readonly from: "unknown" }
+  | { readonly from: "queue"; readonly name: string }
+  | { readonly from: "stream"; readonly name: string; readonly firstOffset: number; readonly lastOffset: number }
+);
+
+/** Returns a phrase such as `3 messages of queue "jobs"; 1 queued messages of sessions or flows`. */
+export function describeMissing(missing: readonly MissingMessages[]): string {
+  return missing.map(describe).join("; ");
+}
+
+function describe(entry: MissingMessages): string {
+  if (entry.from === "sessions") return `${entry.messages} queued messages of sessions or flows`;
+  if (entry.from === "unknown") return `at least ${entry.messages} queued, retained or delayed messages`;
+  const offsets = entry.from === "stream" ? ` between offsets ${entry.firstOffset} and ${entry.lastOffset}` : "";
+  return `${entry.messages} messages of ${entry.from} ${quotedName(entry.name)}${offsets}`;
+}
+
+/** Returns the name of a stream or queue in quotes, with its tenant. */
+export function quotedName(name: string): string {
+  const tenant = tenantOf(name);
+  return JSON.stringify(`${tenant === undefined ? "" : `${tenant}/`}${localName(name)}`);
+}

@@ -1,0 +1,302 @@
+import { Worker } from "node:worker_threads";
+import { AkasaError, nextTurn } from "../../../foundation/base/mod.ts";
+import { minimalEnv, PendingCalls } from "../../../foundation/async/mod.ts";
+import { isDamage } from "../events/damaged.ts";
+import { type CheckpointCall, CheckpointDatabase, type CheckpointResults } from "./checkpoint-database.ts";
+import {
+  cachedBytesMax,
+  type Checkpoint,
+  type CheckpointReader,
+  type CheckpointSnapshot,
+  type CheckpointStatus,
+} from "./checkpoint.ts";
+import { allKeys, type Page, type ReadRequest } from "./database.ts";
+import { asBuffer, decodeValues, encodeKeys, ownCopy } from "./entries.ts";
+import { pageSnapshot } from "./overlay.ts";
+import type { OnCorrupt } from "./runs.ts";
+import { totalsBytesMin } from "./totals.ts";
+
+type Result = CheckpointResults[CheckpointCall["kind"]];
+
+/** For a checkpoint that skips nothing: any corruption fails the call, and is reported before the call rejects. */
+export interface FailOnCorruption {
+  readonly onDamage: (error: AkasaError) => void;
+}
+
+/** The `workerData` of the checkpoint thread. */
+export interface ThreadData {
+  readonly folder: string;
+  readonly skipsCorrupt: boolean;
+}
+
+/** A message to the checkpoint thread. */
+export interface ThreadCall {
+  readonly id: number;
+  readonly call: CheckpointCall;
+}
+
+/** A message from the checkpoint thread. */
+export type ThreadMessage =
+  | { readonly kind: "ready" }
+  | { readonly kind: "corrupt"; readonly key: Uint8Array; readonly omitted: number }
+  | { readonly kind: "result"; readonly id: number; readonly result: Result }
+  | { readonly kind: "error"; readonly id: number; readonly code: string; readonly message: string };
+
+/**
+ * Where the database is open. A store starts `inline`, on its owner's thread, because a thread would double the start
+ * time and the memory of a small broker. It stays there if the thread cannot start, as in a bundled application.
+ */
+type Location =
+  | { readonly kind: "inline"; readonly database: CheckpointDatabase; readonly move: Promise<void> | null }
+  | { readonly kind: "thread"; readonly worker: Worker }
+  /** The thread has crashed. The next call opens the database again. */
+  | { readonly kind: "lost" }
+  | { readonly kind: "closed" };
+
+const program = new URL(`./checkpoint-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+
+/** Frequent collections of the young generation free the buffers of rows promptly. */
+const resourceLimits = { maxYoungGenerationSizeMb: 3 } as const;
+
+/**
+ * Smaller buffers are copied to the thread. The first transfer of a buffer makes V8 discard all optimized code of this
+ * thread that uses buffers, and check for detached buffers from then on.
+ */
+const copiedBytesMax = 1024 * 1024;
+
+const emptyRangesMax = 1024;
+const emptyRangeBytesMax = 64;
+
+/** Runs a {@link CheckpointDatabase} on this thread or on a thread of its own. */
+export class CheckpointHost implements Checkpoint {
+  status: CheckpointStatus;
+  isCorrupt = false;
+  readonly #folder: string;
+  readonly #onCorrupt: OnCorrupt | null;
+  readonly #onDamage: FailOnCorruption["onDamage"] | null;
+  readonly #calls = new PendingCalls<Result>();
+  #location: Location;
+  #callsInFlight = 0;
+  #lastSnapshot = 0;
+  /**
+   * The starts of ranges without entries, by their ends in Latin-1. Readers that follow a queue or an inbox would
+   * otherwise wake the thread for every page. Replaced whenever the checkpoint may change.
+   */
+  #emptyRanges = new Map<string, Buffer>();
+
+  /** @throws AkasaError `store_damaged` */
+  constructor(folder: string, corruption: OnCorrupt | FailOnCorruption) {
+    this.#folder = folder;
+    this.#onCorrupt =
+      "onDamage" in corruption
+        ? null
+        : (key, omitted) => {
+            this.isCorrupt = true;
+            corruption(key, omitted);
+          };
+    this.#onDamage = "onDamage" in corruption ? corruption.onDamage : null;
+    const database = new CheckpointDatabase(folder, this.#onCorrupt);
+    try {
+      this.status = database.check();
+    } catch (error) {
+      database.run({ kind: "close" });
+      throw error;
+    }
+    this.#location = { kind: "inline", database, move: null };
+  }
+
+  async read(request: ReadRequest): Promise<Page> {
+    if (this.#location.kind !== "thread") return this.#read(0, request);
+    const ranges = this.#emptyRanges;
+    const [start, end] = [ownCopy(request.gte), request.lt.toString("latin1")];
+    if ((ranges.get(end)?.compare(start) ?? 1) <= 0) {
+      await nextTurn();
+      return { bytes: Buffer.alloc(0), count: 0, next: null };
+    }
+    const page = await this.#read(0, request);
+    if (page.count > 0 || page.next !== null || start.length + end.length > emptyRangeBytesMax) return page;
+    if (ranges.size === emptyRangesMax) ranges.clear();
+    ranges.set(end, start);
+    return page;
+  }
+
+  getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
+    return this.#getMany(0, keys);
+  }
+
+  readTotals(keys: Buffer | null): Promise<Buffer | null> {
+    return this.#readTotals(0, keys);
+  }
+
+  async begin(transactionBytes: number): Promise<void> {
+    // An update must not move to another connection halfway.
+    if (this.#location.kind === "inline") await this.#location.move;
+    await this.#call({ kind: "begin", transactionBytes });
+  }
+
+  async apply(changes: Buffer<ArrayBuffer>): Promise<void> {
+    await this.#call({ kind: "apply", changes }, changes.length > copiedBytesMax ? [changes.buffer] : []);
+  }
+
+  async finish(firstLog: number): Promise<void> {
+    this.status = await this.#call({ kind: "finish", firstLog });
+  }
+
+  async shrink(bytes: number): Promise<void> {
+    this.status = await this.#call({ kind: "shrink", bytes });
+  }
+
+  async closeSegment(stream: number): Promise<void> {
+    await this.#call({ kind: "closeSegment", stream });
+  }
+
+  async recountTotals(): Promise<boolean> {
+    if (this.status.bytes < totalsBytesMin) return false;
+    const status = await this.#call({ kind: "recount" });
+    if (status !== null) this.status = status;
+    return status !== null;
+  }
+
+  async snapshot(): Promise<CheckpointSnapshot> {
+    // Starting the thread would take longer than copying a small checkpoint.
+    if (this.#location.kind === "inline" && this.status.bytes <= cachedBytesMax) {
+      return pageSnapshot(await this.read({ ...allKeys, limit: Infinity, bytesMax: Infinity }));
+    }
+    await this.startThread();
+    const snapshot = ++this.#lastSnapshot;
+    await this.#call({ kind: "openSnapshot", snapshot });
+    const reader: CheckpointReader = {
+      read: (request) => this.#read(snapshot, request),
+      getMany: (keys) => this.#getMany(snapshot, keys),
+      readTotals: (keys) => this.#readTotals(snapshot, keys),
+    };
+    const close = async (): Promise<void> => {
+      await this.#call({ kind: "closeSnapshot", snapshot }).catch(() => {
+        // The snapshot has ended with its thread or with the store.
+      });
+    };
+    return { ...reader, close };
+  }
+
+  async startThread(): Promise<void> {
+    try {
+      const location = this.#reopenIfLost();
+      if (location.kind !== "inline") return;
+      const move = location.move ?? this.#moveToThread(location.database);
+      this.#location = { ...location, move };
+      await move;
+    } catch {
+      // The next call reports why the database cannot be opened.
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.#location.kind === "inline") await this.#location.move;
+    const location = this.#location;
+    const closing = location.kind === "inline" || location.kind === "thread" ? this.#call({ kind: "close" }) : null;
+    this.#location = { kind: "closed" };
+    await closing;
+  }
+
+  async #read(snapshot: number, { gte, lt, limit, bytesMax, keysOnly = false }: ReadRequest): Promise<Page> {
+    const request = { gte: ownCopy(gte), lt: ownCopy(lt), limit, bytesMax, keysOnly };
+    const { bytes, count, next } = await this.#call({ kind: "read", snapshot, request });
+    return { bytes: asBuffer(bytes), count, next: next === null ? null : asBuffer(next) };
+  }
+
+  async #getMany(snapshot: number, keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
+    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encodeKeys(keys) })));
+  }
+
+  async #readTotals(snapshot: number, keys: Buffer | null): Promise<Buffer | null> {
+    if (this.status.bytes < totalsBytesMin) return null;
+    const totals = await this.#call({ kind: "totals", snapshot, keys });
+    return totals && asBuffer(totals);
+  }
+
+  async #call<Call extends CheckpointCall>(
+    call: Call,
+    transferred: readonly ArrayBuffer[] = [],
+  ): Promise<CheckpointResults[Call["kind"]]> {
+    // Calls run in order, so the result of a later read includes this change.
+    if (call.kind !== "read" && call.kind !== "getMany") this.#emptyRanges = new Map();
+    try {
+      return await this.#run(call, transferred);
+    } catch (error) {
+      // A failure can roll deletions back.
+      this.#emptyRanges = new Map();
+      this.isCorrupt ||= isDamage(error);
+      if (isDamage(error)) this.#onDamage?.(error);
+      throw error;
+    }
+  }
+
+  async #run<Call extends CheckpointCall>(
+    call: Call,
+    transferred: readonly ArrayBuffer[],
+  ): Promise<CheckpointResults[Call["kind"]]> {
+    const location = this.#reopenIfLost();
+    if (location.kind === "closed") throw new Error("the store is closed");
+    if (location.kind === "inline") {
+      const result = location.database.run(call) as CheckpointResults[Call["kind"]];
+      // A loop of calls must let other work run.
+      await nextTurn();
+      return result;
+    }
+    const { worker } = location;
+    // An idle thread must not keep the process alive.
+    if (this.#callsInFlight++ === 0) worker.ref();
+    try {
+      const result = await this.#calls.call((id) => worker.postMessage({ id, call } satisfies ThreadCall, transferred));
+      return result as CheckpointResults[Call["kind"]];
+    } finally {
+      if (--this.#callsInFlight === 0) worker.unref();
+      // Node.js handles up to 1,000 messages of a port in one turn, including the results of calls made in that turn.
+      // That takes seconds during a full garbage collection, where every new buffer costs a step of marking.
+      await nextTurn();
+    }
+  }
+
+  #reopenIfLost(): Exclude<Location, { kind: "lost" }> {
+    if (this.#location.kind !== "lost") return this.#location;
+    this.#location = { kind: "inline", database: new CheckpointDatabase(this.#folder, this.#onCorrupt), move: null };
+    return this.#location;
+  }
+
+  /** Resolves when the thread has taken over, or has failed to start. */
+  #moveToThread(inline: CheckpointDatabase): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    let worker: Worker;
+    const workerData: ThreadData = { folder: this.#folder, skipsCorrupt: this.#onCorrupt !== null };
+    try {
+      worker = new Worker(program, { workerData, execArgv: [], env: minimalEnv(), resourceLimits });
+    } catch {
+      // Node.js runs without the permission to start threads.
+      return Promise.resolve();
+    }
+    worker.on("message", (message: ThreadMessage) => {
+      if (message.kind !== "ready") return this.#take(message);
+      worker.unref();
+      this.#location = { kind: "thread", worker };
+      inline.run({ kind: "close" });
+      resolve();
+    });
+    let cause: unknown;
+    worker.on("error", (error) => (cause = error));
+    worker.on("exit", () => {
+      if (this.#location.kind === "thread") this.#location = { kind: "lost" };
+      this.#emptyRanges = new Map();
+      this.#calls.rejectAll(new Error("the checkpoint thread has exited", { cause }));
+      resolve();
+    });
+    return promise;
+  }
+
+  #take(message: Exclude<ThreadMessage, { kind: "ready" }>): void {
+    if (message.kind === "corrupt") return this.#onCorrupt?.(asBuffer(message.key), message.omitted);
+    if (message.kind === "result") return this.#calls.resolve(message.id, message.result);
+    const { id, code, message: text } = message;
+    const isCorrupt = code === "store_damaged";
+    this.#calls.reject(id, isCorrupt ? new AkasaError(code, text) : Object.assign(new Error(text), { code }));
+  }
+}

@@ -1,0 +1,192 @@
+// The log files and the reserve of a store on a real file system.
+import { randomBytes } from "node:crypto";
+import type { StatsFs } from "node:fs";
+import { constants, type FileHandle, open, readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { syncDirectory } from "../../../foundation/base/mod.ts";
+import { isOutOfSpace } from "./disk-space.ts";
+import type { LogFile, LogFiles, Volume } from "./disk.ts";
+
+const logName = /^log-(\d+)$/;
+const markFile = "SYNCED";
+
+/** The name of the reserve in a data directory. The reserves of commits add a hyphen and a number. */
+export const reserveFile = "RESERVE";
+const commitReserveName = /^RESERVE-\d+$/;
+
+/** Returns the free bytes of the file system that has a path; Infinity if they are unknown. */
+export function freeBytes(path: string): Promise<number> {
+  return statfs(path).then(freeBytesOf, () => Infinity);
+}
+
+/** Blocks are counted in `frsize`, which older versions of Node.js lack. On virtiofs, `bsize` is 256 times as large. */
+export function freeBytesOf(disk: Pick<StatsFs, "blocks" | "bavail" | "bsize"> & { readonly frsize?: number }): number {
+  return disk.blocks === 0 ? Infinity : disk.bavail * (disk.frsize || disk.bsize);
+}
+
+/** Returns up to 1 MB with which to fill a file. A file system that compresses would store zeros in no space. */
+export function fillerBytes(bytes: number): Buffer {
+  return randomBytes(Math.min(bytes, 1024 * 1024));
+}
+
+/** The log files in a directory. */
+export class FolderLogFiles implements LogFiles {
+  readonly #folder: string;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  pathOf(file: number): string {
+    return join(this.#folder, `log-${String(file).padStart(8, "0")}`);
+  }
+
+  async list(): Promise<number[]> {
+    const numbers = (await readdir(this.#folder)).flatMap((name) => logName.exec(name)?.[1] ?? []).map(Number);
+    return numbers.toSorted((one, other) => one - other);
+  }
+
+  read(file: number): Promise<Buffer> {
+    return readFile(this.pathOf(file));
+  }
+
+  async open(file: number): Promise<LogFile> {
+    return logFileOf(await open(this.pathOf(file), "r+"));
+  }
+
+  async create(file: number): Promise<LogFile> {
+    const handle = await open(this.pathOf(file), "w", 0o600);
+    try {
+      await syncDirectory(this.#folder);
+      return logFileOf(handle);
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
+  }
+
+  remove(file: number): Promise<void> {
+    return rm(this.pathOf(file), { force: true });
+  }
+
+  readMark(): Promise<Buffer> {
+    return readFile(join(this.#folder, markFile)).catch(() => Buffer.alloc(0));
+  }
+
+  writeMark(mark: Buffer): Promise<void> {
+    // Truncating the file would make ext4 flush it.
+    return writeFile(join(this.#folder, markFile), mark, { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 });
+  }
+}
+
+function logFileOf(handle: FileHandle): LogFile {
+  return {
+    async write(parts, position) {
+      let { bytesWritten: done } = await handle.writev(parts, position);
+      if (done === parts.reduce((sum, { length }) => sum + length, 0)) return;
+      // Only the write that follows a short write reports the cause.
+      const all = Buffer.concat(parts);
+      while (done < all.length)
+        done += (await handle.write(all, done, all.length - done, position + done)).bytesWritten;
+    },
+    // On macOS, Node.js uses F_FULLFSYNC, which also flushes the drive's cache.
+    sync: () => handle.datasync(),
+    truncate: (size) => handle.truncate(size),
+    close: () => handle.close(),
+  };
+}
+
+/** The file system of a data directory. Its file RESERVE only takes up space. */
+export class FolderVolume implements Volume {
+  readonly #folder: string;
+  readonly #file: string;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+    this.#file = join(folder, reserveFile);
+  }
+
+  /** Removes the reserves of the last run's commits, and replaces the zeros of older versions. Never rejects. */
+  async prepare(): Promise<void> {
+    await this.releaseCommitReserves();
+    try {
+      await using file = await open(this.#file, "r+");
+      const { size } = await file.stat();
+      const { buffer } = await file.read(Buffer.alloc(16), 0, 16, Math.max(0, size - 16));
+      if (buffer.every((byte) => byte === 0) && (await this.free()) > size * 2) await fill(file, 0, size);
+    } catch {
+      // The first measurement creates a missing reserve.
+    }
+  }
+
+  async releaseCommitReserves(): Promise<boolean> {
+    const names = (await readdir(this.#folder).catch(() => [])).filter((name) => commitReserveName.test(name));
+    await Promise.allSettled(names.map((name) => rm(join(this.#folder, name))));
+    return names.length > 0;
+  }
+
+  free(): Promise<number> {
+    return freeBytes(this.#folder);
+  }
+
+  async lacksSpaceFor(bytes: number): Promise<boolean> {
+    const path = `${this.#file}.probe`;
+    try {
+      await using file = await open(path, "w", 0o600);
+      // The space of a file without a name is freed even after a crash.
+      await rm(path);
+      await fill(file, 0, bytes);
+      return false;
+    } catch (error) {
+      return isOutOfSpace(error);
+    }
+  }
+
+  reserved(): Promise<number> {
+    return sizeOf(this.#file);
+  }
+
+  reserve(bytes: number): Promise<void> {
+    return resize(this.#file, bytes);
+  }
+
+  logReserve(bytes?: number): Promise<number> {
+    return this.#namedReserve("log", bytes);
+  }
+
+  purgeReserve(bytes?: number): Promise<number> {
+    return this.#namedReserve("purge", bytes);
+  }
+
+  async #namedReserve(name: string, bytes?: number): Promise<number> {
+    const path = `${this.#file}-${name}`;
+    if (bytes !== undefined) await resize(path, bytes);
+    return sizeOf(path);
+  }
+}
+
+async function sizeOf(path: string): Promise<number> {
+  return (await stat(path).catch(() => null))?.size ?? 0;
+}
+
+async function resize(path: string, bytes: number): Promise<void> {
+  try {
+    // At its quota, btrfs can delete a file, but not truncate it.
+    const remove = (): Promise<void> => rm(path, { force: true });
+    if (bytes === 0) return await remove();
+    const size = await sizeOf(path);
+    await using file = await open(path, size > 0 ? "r+" : "w", 0o600);
+    if (bytes <= size) await file.truncate(bytes);
+    else
+      await fill(file, size, bytes)
+        .catch(() => file.truncate(size))
+        .catch(remove);
+  } catch {
+    // The next write reports a full or failing disk.
+  }
+}
+
+async function fill(file: FileHandle, start: number, end: number): Promise<void> {
+  const bytes = fillerBytes(end - start);
+  for (let at = start; at < end;) at += (await file.write(bytes, 0, Math.min(end - at, bytes.length), at)).bytesWritten;
+}

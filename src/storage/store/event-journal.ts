@@ -1,0 +1,368 @@
+import type { Clock, Timer } from "../../foundation/base/mod.ts";
+import { ReasonCode } from "../../foundation/protocol/mod.ts";
+import {
+  admissionRules,
+  healthy,
+  isFailing,
+  roomBytesMax,
+  type StoreState,
+  type WriteAdmission,
+  type WriteKind,
+} from "./admission.ts";
+import { BodyNumbers, type NumberRange } from "./body-numbers.ts";
+import type { CommitReserve } from "./commit-reserve.ts";
+import { EventLog, type EventSegment } from "./events/event-log.ts";
+import type { EventSink } from "./event-sink.ts";
+import type { FlushPolicy } from "./flush-policy.ts";
+import type { Journal, JournalStatistics } from "./journal.ts";
+import type { QueueRequest, StoredMessage } from "./stored-message.ts";
+import { StoredPage } from "./stored-page.ts";
+import type { StoreTime } from "./store-time.ts";
+import type { ReadStreams, StreamRequest } from "./streams/stream-request.ts";
+
+/** Dependencies of an {@link EventJournal}. */
+export interface JournalDependencies {
+  readonly clock: Clock;
+  /** Clock for disk waits, which must continue when a test has stopped `clock`. Default: `clock`. */
+  readonly pace?: Clock;
+  /** Time base of stored timestamps. Default: derived from `clock`. */
+  readonly time?: StoreTime;
+  /** Default: null, no disk space is reserved for large commits. */
+  readonly reserve?: CommitReserve | null;
+}
+
+/** Milliseconds for which lazy events may stay unwritten. Losing one only causes a redelivery. */
+const lazyMilliseconds = 100;
+
+/** Lazy events are written immediately once they exceed this many bytes. */
+const lazyBytesMax = 1024 * 1024;
+
+/** Bytes of events buffered while the store is failing, not counting data that clients rely on. */
+const backlogBytesMax = 16 * 1024 * 1024;
+
+/** The key, lengths and checksum that the commit log adds to an event. They are 40 % of a broadcast's entries. */
+const entryOverheadBytes = 24;
+
+/**
+ * One shard's journal on a durable store. Buffers events, writes them one segment at a time and tracks which are
+ * durable. Events recorded during a write form the next segment.
+ */
+export class EventJournal implements Journal {
+  readonly log: EventLog;
+  committed = 0;
+  onCommitted: () => void = () => {};
+  // The store responds to each kind of request with the type that `ReadStreams` names.
+  readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest);
+  protected readonly bodyNumbers: BodyNumbers;
+  /** Like {@link committed}, but only for the events of this shard's log. */
+  protected ownCommitted = 0;
+  readonly #sink: EventSink;
+  readonly #pace: Clock;
+  readonly #reserve: CommitReserve | null;
+  /** Null if every write is durable. */
+  readonly #policy: FlushPolicy | null;
+  /** True if events stay in memory until the flush interval ends, and acknowledgements do not wait for them. */
+  readonly #buffers: boolean;
+  /** Ends the flush interval; null while every event has been submitted with an fsync. */
+  #flushTimer: Timer | null = null;
+  /** True if the next write must be fsynced, and must happen even without events. */
+  #isFlushDue = false;
+  /** True if the message of the current packet does not fit. */
+  #lacksRoom = false;
+  #handlesEnd = 0;
+  #writing: EventSegment | null = null;
+  #closing = false;
+  #timer: Timer | null = null;
+  // A time must not start as an integer: its first fraction would change this object's layout, and V8 would discard the
+  // optimized code of the whole publish path.
+  #timerDue = Infinity;
+  /** Monotonic milliseconds since which lazy events have waited; Infinity if there are none. */
+  #lazySince = Infinity;
+  #idle: () => void = () => {};
+  readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
+  /** Number of segments submitted to the sink. */
+  #segments = 0;
+  /** Callers of {@link settled}. Each waits until the segment with this number is written. */
+  #settling: { readonly segment: number; readonly resolve: () => void }[] = [];
+  /** Callers of {@link attempted}, which stop waiting when the store fails. */
+  #attempting: (() => void)[] = [];
+
+  constructor(
+    sink: EventSink,
+    { clock, pace = clock, time, reserve = null }: JournalDependencies,
+    policy: FlushPolicy | null = null,
+  ) {
+    this.#policy = policy;
+    this.#buffers = policy !== null && policy.bufferedBytesMax > 0;
+    this.#sink = sink;
+    this.#pace = pace;
+    this.#reserve = reserve;
+    this.log = new EventLog(clock, time);
+    // A search starts in the middle of a write, which `settled` must not start again.
+    const findFree = (): Promise<NumberRange> => Promise.resolve().then(() => this.findFreeBodies());
+    this.bodyNumbers = new BodyNumbers({ log: this.log, findFree });
+    sink.listener = {
+      written: () => this.#written(),
+      failing: () => {
+        this.#idle();
+        for (const giveUp of this.#attempting.splice(0)) giveUp();
+      },
+    };
+  }
+
+  get statistics(): JournalStatistics {
+    return this.#sink.statistics;
+  }
+
+  get ticket(): number {
+    return this.#buffers ? 0 : this.log.relyOnTicket();
+  }
+
+  get pending(): number {
+    if (this.#buffers) return 0;
+    return this.log.openTicket > 0 ? this.log.openTicket : (this.#writing?.ticket ?? 0);
+  }
+
+  get state(): StoreState {
+    return this.#sink.condition.state;
+  }
+
+  get isTaken(): boolean {
+    return false;
+  }
+
+  get arriving(): number {
+    return 0;
+  }
+
+  get #isFailing(): boolean {
+    return isFailing(this.#sink.condition.state);
+  }
+
+  get refusal(): ReasonCode {
+    const lacksSpace = this.#lacksRoom || admissionRules[this.#sink.condition.state].add === "no_space";
+    return lacksSpace ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
+  }
+
+  begin(): void {
+    this.#lacksRoom = false;
+    this.log.begin();
+  }
+
+  admit(kind: WriteKind, bytes: number = 0): WriteAdmission {
+    const { condition } = this.#sink;
+    return condition === healthy && (bytes === 0 || this.#isReserved(bytes))
+      ? "admitted"
+      : this.admitIn(condition.state, kind, bytes);
+  }
+
+  /** Applies the rule of a state. */
+  protected admitIn(state: StoreState, kind: WriteKind, bytes: number): WriteAdmission {
+    const rule = admissionRules[state][kind];
+    if (rule === "within_backlog") return this.log.bytes + bytes < backlogBytesMax ? "admitted" : "backlog_full";
+    if (rule !== "within_room") return rule;
+    const { roomBytes } = this.#sink.condition;
+    if (bytes === 0) return "admitted";
+    this.#lacksRoom =
+      (roomBytes < roomBytesMax && this.#unwrittenBytes + bytes > roomBytes) || !this.#isReserved(bytes);
+    return this.#lacksRoom ? "no_space" : "admitted";
+  }
+
+  get #unwrittenBytes(): number {
+    return this.log.bytes + this.log.awaited * entryOverheadBytes + (this.#writing?.bytes.length ?? 0);
+  }
+
+  /** A message can be written twice, for example as a retained and as a queued message. */
+  #isReserved(bytes: number): boolean {
+    return this.#reserve === null || this.#reserve.covers(this.#unwrittenBytes + bytes * 2);
+  }
+
+  isSafe(handle: number): boolean {
+    return handle < this.#handlesEnd || handle <= 1 || this.#buffers;
+  }
+
+  async readQueue(request: QueueRequest): Promise<readonly StoredMessage[]> {
+    return (await this.readPage(request)).take(Number.POSITIVE_INFINITY);
+  }
+
+  async readPage(request: QueueRequest): Promise<StoredPage> {
+    // The requested messages may still be in memory.
+    if (this.#buffers) await this.attempted();
+    const values = await this.#sink.readQueue(request);
+    return new StoredPage(values, this.#monotonicOf, () => this.#sink.recycle(values));
+  }
+
+  /** Returns a large range of body numbers that none of the entries recorded so far has. Scans the whole store. */
+  async findFreeBodies(): Promise<NumberRange> {
+    await this.settled();
+    return this.#sink.findFreeBodies();
+  }
+
+  settled(): Promise<void> {
+    if (this.#policy?.fsyncsAcknowledged === true && !this.#closing) this.#requestFlush();
+    const hasUnsubmitted = this.log.bytes > 0 || this.#isFlushDue;
+    if (!hasUnsubmitted && this.#writing === null) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#settling.push({ segment: this.#segments + (hasUnsubmitted ? 1 : 0), resolve });
+      this.commit();
+    });
+  }
+
+  async attempted(): Promise<boolean> {
+    if (this.#isFailing) return false;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#attempting.push(resolve);
+    await Promise.race([this.settled(), promise]);
+    this.#attempting = this.#attempting.filter((giveUp) => giveUp !== resolve);
+    return !this.#isFailing;
+  }
+
+  commit(): void {
+    if (this.#writing !== null || this.#closing) return;
+    const { log } = this;
+    const isAwaited = this.#buffers ? this.#isBufferFull || log.isUrgent || log.isPrompt : log.awaited > 0;
+    if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
+      this.#write();
+      return;
+    }
+    if (this.#buffers) {
+      if (log.bytes > 0) this.startFlushInterval();
+      return;
+    }
+    if (log.promised > this.ownCommitted) this.#skipCancelled();
+    this.#writeWhenDue();
+  }
+
+  /** A full store buffers nothing, because only written deletions free space. */
+  get #isBufferFull(): boolean {
+    const { roomBytes } = this.#sink.condition;
+    return (
+      this.log.bytes >
+      (this.admit("add") !== "admitted" ? 0 : Math.min(this.#policy?.bufferedBytesMax ?? 0, roomBytes >> 2))
+    );
+  }
+
+  #writeWhenDue(): void {
+    const { log } = this;
+    // Releasing acknowledgements can record events, and even start a write.
+    if (this.#writing !== null || log.awaited + log.live.size + log.lazy === 0) return;
+    const now = this.#pace.now();
+    if (log.lazy > 0 && this.#lazySince === Infinity) this.#lazySince = now;
+    const lazyDue = log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity;
+    const liveDue = log.live.dueAt(now);
+    if (now >= Math.min(liveDue, lazyDue) || log.awaited > 0 || log.encodedBytes > lazyBytesMax) this.#write();
+    else this.#wakeAt(Math.min(log.live.timerAt(liveDue), lazyDue), now);
+  }
+
+  /** Completes the tickets whose messages all subscribers have acknowledged, so that there is nothing to write. */
+  #skipCancelled(): void {
+    const ticket = this.log.skipTickets();
+    if (ticket <= this.ownCommitted) return;
+    this.advance(ticket);
+    this.onCommitted();
+  }
+
+  /** Called when the events up to a ticket are written or cancelled. */
+  protected advance(ticket: number): void {
+    this.ownCommitted = ticket;
+    this.committed = ticket;
+  }
+
+  /** Returns the events for the next write. */
+  protected seal(): EventSegment {
+    return this.log.seal();
+  }
+
+  async close(): Promise<void> {
+    if (this.#closing) return;
+    // Write everything now, including lazy events.
+    for (this.#requestFlush(); this.#writing !== null || this.#isFlushDue; this.#requestFlush()) {
+      if (this.#writing === null) this.#write();
+      if (this.#isFailing) break;
+      await new Promise<void>((resolve) => {
+        this.#idle = resolve;
+      });
+    }
+    this.#closing = true;
+    this.#timer?.cancel();
+    this.#flushTimer?.cancel();
+    if (this.#reserve !== null) await this.#reserve.release();
+    await this.#sink.close();
+  }
+
+  /** Converts a stored timestamp to this process's monotonic clock. */
+  monotonicOf(stored: number): number {
+    return this.log.time.monotonicOf(stored);
+  }
+
+  #settle(): void {
+    if (this.#settling.length === 0) return;
+    const settled = this.#settling.filter(({ segment }) => segment <= this.#segments);
+    this.#settling = this.#settling.filter(({ segment }) => segment > this.#segments);
+    for (const { resolve } of settled) resolve();
+  }
+
+  #write(): void {
+    this.bodyNumbers.check();
+    const fsync = this.#needsFsync();
+    if (fsync) {
+      this.#flushTimer?.cancel();
+      this.#flushTimer = null;
+    } else {
+      this.startFlushInterval();
+    }
+    const events = this.seal();
+    this.#segments++;
+    this.#writing = events;
+    this.#lazySince = Infinity;
+    this.#isFlushDue = false;
+    this.#sink.write(events.bytes, fsync);
+  }
+
+  #needsFsync(): boolean {
+    const { log } = this;
+    if (this.#policy === null || this.#isFlushDue || log.isUrgent) return true;
+    return this.#policy.fsyncsAcknowledged && (log.isReliedOn || log.live.size > 0);
+  }
+
+  /** Makes the next commit fsync all events recorded so far, unless each was already submitted with an fsync. */
+  #requestFlush(): void {
+    if (this.log.bytes > 0 || this.#flushTimer !== null) this.#isFlushDue = true;
+  }
+
+  protected startFlushInterval(): void {
+    if (this.#policy === null || this.#flushTimer !== null) return;
+    this.#flushTimer = this.#pace.after(this.#policy.intervalMilliseconds, this.#onFlushInterval);
+  }
+
+  readonly #onFlushInterval = (): void => {
+    this.#requestFlush();
+    this.commit();
+  };
+
+  #written(): void {
+    const events = this.#writing;
+    if (events === null) return;
+    this.#writing = null;
+    this.advance(events.ticket);
+    this.#handlesEnd = events.handlesEnd;
+    this.#reserve?.committed();
+    this.log.recycle();
+    this.#settle();
+    this.onCommitted();
+    this.#idle();
+    if (this.#settling.length > 0 || this.#isFlushDue) this.commit();
+  }
+
+  #wakeAt(due: number, now: number): void {
+    if (this.#timer !== null) {
+      if (this.#timerDue <= due) return;
+      this.#timer.cancel();
+    }
+    this.#timerDue = due;
+    this.#timer = this.#pace.after(Math.max(1, due - now), () => {
+      this.#timer = null;
+      this.commit();
+    });
+  }
+}

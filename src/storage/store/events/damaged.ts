@@ -1,0 +1,11 @@
+import { AkasaError } from "../../../foundation/base/mod.ts";
+
+/** Returns the error for stored data that no version of Akasa could have written. */
+export function damaged(what: string, cause?: unknown): AkasaError {
+  return new AkasaError("store_damaged", what, cause === undefined ? {} : { cause });
+}
+
+/** Returns true for an error that reports corrupt or missing stored data. */
+export function isDamage(error: unknown): error is AkasaError {
+  return error instanceof AkasaError && error.code === "store_damaged";
+}

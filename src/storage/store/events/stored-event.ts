@@ -1,0 +1,346 @@
+import type { Qos } from "../../../foundation/protocol/mod.ts";
+import { numberAt } from "./big-endian.ts";
+import { damaged } from "./damaged.ts";
+import {
+  bodyLayout,
+  delayedMessageAt,
+  eventHead,
+  EventType,
+  noShardIndex,
+  numberBytes,
+  QueuedBit,
+  queuedLayout,
+  forwardedLayout,
+} from "./event-type.ts";
+import { readStateRecord, type StateRecord } from "./state-record.ts";
+
+/** A decoded event. Messages stay encoded; decode them with `readMessage`. */
+export type StoredEvent =
+  | { readonly kind: "void" | "inboxBody" }
+  /** Only `StreamStore` decodes the events of streams and queues. */
+  | { readonly kind: "appended" | "streamCommand" }
+  | {
+      readonly kind: "session";
+      readonly session: number;
+      readonly expirySeconds: number;
+      readonly clientId: string;
+    }
+  | {
+      readonly kind: "presence";
+      readonly session: number;
+      readonly offlineSince: number;
+      readonly sentTo: number;
+      readonly quota: number;
+      /** Index of the owning shard; null if there was only one shard. */
+      readonly shardIndex: number | null;
+      /** The encoded `LastConnection`, if it was recorded. */
+      readonly lastConnection?: string;
+    }
+  | { readonly kind: "ended" | "willGone"; readonly session: number }
+  | {
+      readonly kind: "subscribed";
+      readonly session: number;
+      readonly options: number;
+      readonly identifier: number;
+      readonly filter: string;
+    }
+  | { readonly kind: "unsubscribed"; readonly session: number; readonly filter: string }
+  | { readonly kind: "recorded" | "unrecorded"; readonly session: number; readonly record: StateRecord }
+  | { readonly kind: "body"; readonly body: number; readonly references: number; readonly message: Buffer }
+  | {
+      readonly kind: "queued";
+      readonly session: number;
+      readonly sequence: number;
+      readonly body: number;
+      readonly qos: Qos;
+      readonly retain: boolean;
+      readonly retainAsPublished: boolean;
+      readonly storedBytes: number;
+      readonly identifiers: readonly number[] | null;
+      readonly shared: string;
+    }
+  | {
+      readonly kind: "finished" | "acknowledged";
+      readonly session: number;
+      readonly sequence: number;
+      readonly body: number;
+    }
+  | { readonly kind: "retained"; readonly message: Buffer }
+  | { readonly kind: "cleared"; readonly topic: string }
+  | { readonly kind: "previewed"; readonly timestamp: number }
+  | { readonly kind: "expired"; readonly now: number; readonly topic: string }
+  | { readonly kind: "will"; readonly session: number; readonly delaySeconds: number; readonly message: Buffer }
+  | { readonly kind: "taken" | "released"; readonly session: number; readonly packetId: number }
+  | {
+      /** `mark` is a handoff marker. */
+      readonly kind: "forwarded" | "mark";
+      /** Index of the sending shard. */
+      readonly from: number;
+      readonly shardIndexes: readonly number[];
+      readonly what: number;
+      readonly header: Buffer;
+      /** Empty for a control record. */
+      readonly message: Buffer;
+    }
+  | { readonly kind: "unmarked"; readonly session: number; readonly timestamp: number }
+  | { readonly kind: "delivered" | "undelayed" | "lastWillGone"; readonly shardIndex: number; readonly number: number }
+  | {
+      readonly kind: "delayed" | "lastWill";
+      readonly shardIndex: number;
+      readonly number: number;
+      readonly due: number;
+      readonly message: Buffer;
+    }
+  | {
+      readonly kind: "position";
+      readonly log: bigint;
+      readonly position: number;
+      readonly lastSession: number;
+      readonly lastBody: number;
+      readonly lastForwarded: number;
+    };
+
+/** Minimum data length of each event type, indexed by type. */
+const restMin: readonly number[] = [
+  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7, 22,
+];
+
+const keyedKinds = {
+  [EventType.delivered]: "delivered",
+  [EventType.undelayed]: "undelayed",
+  [EventType.lastWillGone]: "lastWillGone",
+} as const;
+
+/** Returns the end offset of the event at `at`. Throws {@link damaged} if its type or length is invalid. */
+export function eventEnd(bytes: Buffer, at: number, end: number): number {
+  if (at + eventHead > end) throw damaged("truncated event");
+  const minimum = restMin[bytes[at] as number];
+  if (minimum === undefined) throw damaged(`unknown event type ${bytes[at]}`);
+  const length = bytes.readUInt32BE(at + 1);
+  if (length < minimum || at + eventHead + length > end) throw damaged("invalid event length");
+  return at + eventHead + length;
+}
+
+/**
+ * Decodes the event at `at`. `end` comes from {@link eventEnd}.
+ * @throws AkasaError `store_damaged`
+ */
+export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
+  const rest = at + eventHead;
+  const type = bytes[at] as EventType;
+  switch (type) {
+    case EventType.void:
+    case EventType.inboxBody:
+      return { kind: type === EventType.void ? "void" : "inboxBody" };
+    case EventType.appended:
+    case EventType.streamCommand:
+      return { kind: type === EventType.appended ? "appended" : "streamCommand" };
+    case EventType.session:
+      return {
+        kind: "session",
+        session: numberAt(bytes, rest),
+        expirySeconds: bytes.readUInt32BE(rest + 6),
+        clientId: bytes.toString("utf8", rest + 10, end),
+      };
+    case EventType.presence:
+      return readPresence(bytes, rest, end);
+    case EventType.ended:
+    case EventType.willGone:
+      return { kind: type === EventType.ended ? "ended" : "willGone", session: numberAt(bytes, rest) };
+    case EventType.subscribed: {
+      const options = bytes[rest + 6] as number;
+      const identifier = bytes.readUInt32BE(rest + 7);
+      return {
+        kind: "subscribed",
+        session: numberAt(bytes, rest),
+        options,
+        identifier,
+        filter: bytes.toString("utf8", rest + 11, end),
+      };
+    }
+    case EventType.unsubscribed:
+      return { kind: "unsubscribed", session: numberAt(bytes, rest), filter: bytes.toString("utf8", rest + 6, end) };
+    case EventType.recorded:
+    case EventType.unrecorded:
+      return readRecorded(bytes, at, end);
+    case EventType.body: {
+      const references = bytes.readUInt32BE(at + bodyLayout.references);
+      return {
+        kind: "body",
+        body: numberAt(bytes, rest),
+        references,
+        message: bytes.subarray(at + bodyLayout.message, end),
+      };
+    }
+    case EventType.queued:
+      return readQueued(bytes, at, end);
+    case EventType.finished:
+    case EventType.acknowledged: {
+      const kind = type === EventType.finished ? "finished" : "acknowledged";
+      return {
+        kind,
+        session: numberAt(bytes, rest),
+        sequence: numberAt(bytes, rest + 6),
+        body: numberAt(bytes, rest + 12),
+      };
+    }
+    case EventType.retained:
+      return { kind: "retained", message: bytes.subarray(rest, end) };
+    case EventType.cleared:
+      return { kind: "cleared", topic: bytes.toString("utf8", rest, end) };
+    case EventType.previewed:
+      return { kind: "previewed", timestamp: bytes.readDoubleBE(rest) };
+    case EventType.expired:
+      return { kind: "expired", now: numberAt(bytes, rest), topic: bytes.toString("utf8", rest + numberBytes, end) };
+    case EventType.will: {
+      const delaySeconds = bytes.readUInt32BE(rest + 6);
+      return { kind: "will", session: numberAt(bytes, rest), delaySeconds, message: bytes.subarray(rest + 10, end) };
+    }
+    case EventType.taken:
+    case EventType.released: {
+      const kind = type === EventType.taken ? "taken" : "released";
+      return { kind, session: numberAt(bytes, rest), packetId: bytes.readUInt16BE(rest + 6) };
+    }
+    case EventType.unmarked:
+      return { kind: "unmarked", session: numberAt(bytes, rest), timestamp: bytes.readDoubleBE(rest + 6) };
+    case EventType.mark:
+    case EventType.forwarded:
+      return readForwarded(bytes, at, end);
+    case EventType.delivered:
+    case EventType.undelayed:
+    case EventType.lastWillGone: {
+      const kind = keyedKinds[type];
+      return { kind, shardIndex: bytes.readUInt16BE(rest), number: numberAt(bytes, rest + 2) };
+    }
+    case EventType.delayed:
+    case EventType.lastWill:
+      return readDelayed(bytes, at, end);
+    case EventType.position:
+      return readPosition(bytes, rest);
+  }
+}
+
+/** Returns the offset after a forwarded event's shard indexes. Throws {@link damaged} if the event is truncated. */
+export function forwardedContent(bytes: Buffer, at: number, end: number): number {
+  const contentAt = at + forwardedLayout.shardIndexes + (bytes[at + forwardedLayout.receivers] as number) * 2;
+  if (contentAt > end) throw damaged("truncated forwarded message");
+  return contentAt;
+}
+
+function readForwarded(bytes: Buffer, at: number, end: number): StoredEvent {
+  const contentAt = forwardedContent(bytes, at, end);
+  const messageAt = contentAt + 3 + (contentAt + 3 > end ? 0 : bytes.readUInt16BE(contentAt + 1));
+  if (messageAt > end) throw damaged("truncated forwarded message");
+  const shardIndexes: number[] = [];
+  for (let next = at + forwardedLayout.shardIndexes; next < contentAt; next += 2)
+    shardIndexes.push(bytes.readUInt16BE(next));
+  const from = bytes.readUInt16BE(at + forwardedLayout.from);
+  const header = bytes.subarray(contentAt + 3, messageAt);
+  const message = bytes.subarray(messageAt, end);
+  const kind = bytes[at] === EventType.mark ? "mark" : "forwarded";
+  return { kind, from, shardIndexes, what: bytes[contentAt] as number, header, message };
+}
+
+function readRecorded(bytes: Buffer, at: number, end: number): StoredEvent {
+  const kind = bytes[at] === EventType.recorded ? "recorded" : "unrecorded";
+  return { kind, session: numberAt(bytes, at + eventHead), record: readStateRecord(bytes, at, end) };
+}
+
+function readPresence(bytes: Buffer, rest: number, end: number): StoredEvent {
+  const index = end >= rest + 22 ? bytes.readUInt16BE(rest + 20) : null;
+  const presence = {
+    kind: "presence",
+    session: numberAt(bytes, rest),
+    offlineSince: numberAt(bytes, rest + 6),
+    sentTo: numberAt(bytes, rest + 12),
+    quota: bytes.readUInt16BE(rest + 18),
+    shardIndex: index,
+  } as const;
+  if (end <= rest + 22) return presence;
+  const lastConnection = bytes.toString("utf8", rest + 22, end);
+  return { ...presence, shardIndex: index === noShardIndex ? null : index, lastConnection };
+}
+
+function readPosition(bytes: Buffer, rest: number): StoredEvent {
+  return {
+    kind: "position",
+    log: bytes.readBigUInt64BE(rest),
+    position: numberAt(bytes, rest + 8),
+    lastSession: numberAt(bytes, rest + 14),
+    lastBody: numberAt(bytes, rest + 20),
+    lastForwarded: numberAt(bytes, rest + 26),
+  };
+}
+
+function readDelayed(bytes: Buffer, at: number, end: number): StoredEvent {
+  return {
+    kind: bytes[at] === EventType.delayed ? "delayed" : "lastWill",
+    shardIndex: bytes.readUInt16BE(at + eventHead),
+    number: numberAt(bytes, at + eventHead + 2),
+    due: numberAt(bytes, at + eventHead + 2 + numberBytes),
+    message: bytes.subarray(at + delayedMessageAt, end),
+  };
+}
+
+function readQueued(bytes: Buffer, at: number, end: number): StoredEvent {
+  const bits = bytes[at + queuedLayout.bits] as number;
+  const count = bytes.readUInt16BE(at + queuedLayout.identifierCount);
+  const sharedAt = at + queuedLayout.identifiers + count * 4;
+  const qos = bits & QueuedBit.qos;
+  if (sharedAt > end || qos === 3) throw damaged("truncated queue entry");
+  const identifiers: number[] = [];
+  for (let next = at + queuedLayout.identifiers; next < sharedAt; next += 4) identifiers.push(bytes.readUInt32BE(next));
+  return {
+    kind: "queued",
+    session: numberAt(bytes, at + queuedLayout.session),
+    sequence: numberAt(bytes, at + queuedLayout.sequence),
+    body: numberAt(bytes, at + queuedLayout.body),
+    qos: qos as Qos,
+    retain: (bits & QueuedBit.retain) !== 0,
+    retainAsPublished: (bits & QueuedBit.asPublished) !== 0,
+    storedBytes: bytes.readUInt32BE(at + queuedLayout.storedBytes),
+    identifiers: count === 0 ? null : identifiers,
+    shared: (bits & QueuedBit.shared) === 0 ? "" : bytes.toString("utf8", sharedAt, end),
+  };
+}
+
+/** Identifies a will whose change of a retained message is subject to `WillFences`. */
+export interface WillCondition {
+  readonly slot: number;
+  readonly clientId: string;
+  /** Claim clock timestamp of the will's connection; 0 if it is unknown. */
+  readonly claimedAt: number;
+  readonly topic: string;
+}
+
+function hasWillCondition(bytes: Buffer, at: number): boolean {
+  return bytes[at] === EventType.previewed && bytes.readUInt32BE(at + 1) > 8;
+}
+
+/** Returns null unless a `previewed` event with a will condition is at `at`. */
+export function readWillCondition(bytes: Buffer, at: number): WillCondition | null {
+  if (!hasWillCondition(bytes, at)) return null;
+  const start = at + eventHead + 8;
+  const topicStart = start + 14 + bytes.readUInt32BE(start + 10);
+  return {
+    slot: bytes.readUInt16BE(start),
+    claimedAt: bytes.readDoubleBE(start + 2),
+    clientId: bytes.toString("utf8", start + 14, topicStart),
+    topic: bytes.toString("utf8", topicStart, eventEnd(bytes, at, bytes.length)),
+  };
+}
+
+/** Returns the events without their will conditions. The result may be the argument. */
+export function withoutWillConditions(events: Buffer): Buffer {
+  const parts: Buffer[] = [];
+  let copied = 0;
+  for (let at = 0, end = 0; at + eventHead <= events.length; at = end) {
+    end = at + eventHead + events.readUInt32BE(at + 1);
+    if (!hasWillCondition(events, at)) continue;
+    const event = Buffer.from(events.subarray(at, at + eventHead + 8));
+    event.writeUInt32BE(8, 1);
+    parts.push(events.subarray(copied, at), event);
+    copied = end;
+  }
+  return copied === 0 ? events : Buffer.concat([...parts, events.subarray(copied)]);
+}

@@ -1,0 +1,63 @@
+import { ClassicLevel } from "classic-level";
+import { isError, AkasaError } from "../../../foundation/base/mod.ts";
+import { damagedStore } from "../events/damaged-store.ts";
+
+/** The database of formats 1 to 3. */
+export type LevelDatabase = ClassicLevel<Buffer, Buffer>;
+
+const options = {
+  keyEncoding: "buffer",
+  valueEncoding: "buffer",
+  // LevelDB memory-maps whole table files, at most 64 with this minimum setting.
+  maxOpenFiles: 74,
+  maxFileSize: 1280 * 1024,
+  cacheSize: 1024 * 1024,
+  // Replacing a missing database with an empty database would be silent loss.
+  createIfMissing: false,
+} as const;
+
+/**
+ * Opens the database in a directory.
+ * @throws AkasaError `store_locked`, `store_damaged`, `file_unwritable`
+ */
+export async function openDatabase(path: string): Promise<LevelDatabase> {
+  const database: LevelDatabase = new ClassicLevel<Buffer, Buffer>(path, options);
+  try {
+    await database.open();
+    return database;
+  } catch (error) {
+    await database.close().catch(() => {
+      // The database was never open, so nothing can be lost.
+    });
+    throw openingError(path, error);
+  }
+}
+
+/** Matches errors for a lock held by another process, as opposed to a file system without lock support. */
+const heldLock = /temporarily unavailable|permission denied|already held|LockFile/i;
+
+/** Returns the error for a database that cannot be opened, with the cause and the remedy. */
+function openingError(path: string, error: unknown): AkasaError {
+  const cause = isError(error) && isError(error.cause) ? error.cause : error;
+  const code = isError(cause) && "code" in cause ? String(cause.code) : "";
+  const text = isError(cause) ? cause.message : String(cause);
+  if (code === "LEVEL_LOCKED" && !heldLock.test(text)) {
+    return new AkasaError(
+      "file_unwritable",
+      `${path}: the data folder cannot be locked (${text}); the file system has to support locks, which network file ` +
+        "systems do not always do: use a data_dir on a local disk",
+      { cause: error },
+    );
+  }
+  if (code === "LEVEL_LOCKED") {
+    return new AkasaError(
+      "store_locked",
+      `${path}: another process uses this data folder; stop it, or use another data_dir`,
+      { cause: error },
+    );
+  }
+  if (code === "LEVEL_CORRUPTION" || /does not exist|missing/i.test(text)) {
+    return damagedStore(path, text, error);
+  }
+  return new AkasaError("file_unwritable", `${path}: the store cannot be opened (${text})`, { cause: error });
+}

@@ -1,0 +1,707 @@
+import {
+  addChild,
+  type Branch,
+  copyBytes,
+  isLeaf,
+  ownText,
+  removeChild,
+  StripedMap,
+} from "../../foundation/base/mod.ts";
+import { copyForwarded } from "../../foundation/codec/mod.ts";
+import {
+  isReservedTopic,
+  isStateTopic,
+  localName,
+  type Qos,
+  tenantOf,
+  type TopicFilter,
+  type TopicName,
+} from "../../foundation/protocol/mod.ts";
+import { MessageSlab } from "./message-slab.ts";
+import { messageMemoryBytes, Publication } from "./publication.ts";
+import { UndeliveredChanges } from "./undelivered-changes.ts";
+
+/** Why a retained message was refused. */
+export type RetainedRefusal = "too_many_messages" | "too_many_bytes";
+
+/** The retained messages of one tenant, without the statistics that the broker publishes under `$SYS`. */
+export interface RetainedUsage {
+  messages: number;
+  /** The sum of `Publication.storedBytes`. */
+  bytes: number;
+}
+
+/** Why the clients of a tenant are refused. It is the payload of the tenant's state topic; see `stateTopicOf`. */
+export type TenantLock = "suspended" | "deleting";
+
+/** The retained messages (MQTT 5.0 section 3.3.1.3): at most one per topic. */
+export interface RetainedStore {
+  /** Messages held. */
+  readonly count: number;
+  /** Memory used by the messages, including {@link levelBytes} for each topic level. */
+  readonly bytes: number;
+  /** Usage by tenant. Tenants without retained messages are absent. */
+  readonly tenants: ReadonlyMap<string, Readonly<RetainedUsage>>;
+  /** The tenants that are not active. Every change replaces the map. */
+  readonly lockedTenants: ReadonlyMap<string, TenantLock>;
+  /** Always empty with one shard. */
+  readonly undelivered: UndeliveredChanges;
+  /**
+   * Replaces the topic's message with a lasting copy. Returns null, or the reason for a rejection, in which case the
+   * old message stays.
+   */
+  set(message: Publication): RetainedRefusal | null;
+  /**
+   * Adds a message accepted in an earlier run, raising the byte limit if necessary: the counted size depends on the
+   * version, and the default limit depends on the machine's memory.
+   */
+  restore(message: Publication): RetainedRefusal | null;
+  /** Replaces the topic's message regardless of limits, because another shard accepted it and all shards must agree. */
+  adopt(message: Publication, isLive?: boolean): void;
+  /** Like {@link adopt} for a live message, but stores a copy in the smallest form. Reads may return another object. */
+  adoptCopy(message: Publication): void;
+  /** Removes the topic's message; true if there was one. */
+  delete(topic: TopicName): boolean;
+  /** The topic's message. */
+  get(topic: TopicName): Publication | null;
+  /**
+   * Iterates over the matching messages. The caller may pause between calls of `next()` while messages change. A
+   * message that exists during the whole iteration is returned exactly once.
+   */
+  match(filter: TopicFilter): RetainedCursor;
+  /** Like {@link match}, for a new subscription: never returns a value that is still to be delivered live. */
+  replay(filter: TopicFilter): RetainedCursor;
+  /**
+   * Returns up to `limit` matching messages after a topic (null: from the start). Paging is stateless and returns each
+   * unchanged message once. A short page is not necessarily the last.
+   * @param filter null matches all topics, including those that begin with `$`
+   */
+  page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage;
+  /** Walks over all messages, including those whose topics begin with `$`. */
+  all(): RetainedCursor;
+  /**
+   * Returns a function that removes messages expired at `now` (monotonic milliseconds), one step per call, and returns
+   * true after the last step. Returns null if no message can have expired.
+   */
+  sweep(now: number): (() => boolean) | null;
+}
+
+/** A walk over retained messages. */
+export interface RetainedCursor {
+  /** True once the walk is complete. */
+  readonly done: boolean;
+  /**
+   * The next match, or null if there is none within `steps` levels or at the end. The limit keeps a filter that matches
+   * few of a million topics from blocking the event loop.
+   */
+  next(steps: number): Publication | null;
+  /** True if the last message was published after the walk began: the new subscriber has already received it live. */
+  readonly isNewer: boolean;
+}
+
+/** A page of retained messages. */
+export interface RetainedPage {
+  readonly messages: readonly Publication[];
+  /** Where the next page begins; null: this is the last one. */
+  readonly next: string | null;
+}
+
+/** Limits of a {@link RetainedStore}. */
+export interface RetainedLimits {
+  readonly messagesMax: number;
+  readonly bytesMax: number;
+}
+
+/** Memory that a topic level takes. Topics that begin with the same levels share them. */
+export const levelBytes = 100;
+
+/** A smaller store packs nothing: it would save under 3 MB, and its messages tend to be replayed often. */
+export const packedFromCount = 4096;
+
+/** Up to this size, a message takes less of the V8 heap as a string than its buffer objects would take. */
+const packedBytesMax = 340;
+
+/** An unpacked message can keep its slab alive, so a slab is about as small as the overhead that limits count. */
+const slabBytes = 1024;
+
+/** Characters of a packed message's publisher, user name and author. At three bytes each, the message fits a slab. */
+const packedNamesMax = 200;
+
+/**
+ * A small retained message as one string with a byte per character: objects and buffers take several times the memory
+ * of their content. The unpacked form is not kept, so that a replay leaves the store as small as it was.
+ *
+ *     header | publisher | user name | author | topic | properties | payload
+ */
+type PackedMessage = string;
+
+/** Offsets in the header. From `userName` to `payload`, each field holds the 16-bit offset of that part. */
+const layout = {
+  bits: 0,
+  storedBytes: 1,
+  expiry: 3,
+  receivedAt: 7,
+  userName: 15,
+  author: 17,
+  topic: 19,
+  properties: 21,
+  payload: 23,
+  end: 25,
+} as const;
+
+const PackedBit = { qos: 3, retain: 4, durable: 8, expires: 16, hasUserName: 32, hasAuthor: 64 } as const;
+
+function isPackable(message: Publication): boolean {
+  const { publisherId, userName, author } = message;
+  const bodyBytes = message.propertiesEnd - message.propertiesStart + message.payloadEnd - message.payloadStart;
+  if (message.topic.bytes.length + bodyBytes > packedBytesMax || message.publishedTopic !== null) return false;
+  if (publisherId.length + (userName?.length ?? 0) + (author?.length ?? 0) > packedNamesMax) return false;
+  // A hook can choose an interval or a name that the packed form cannot represent.
+  if (!Number.isInteger(message.messageExpiryInterval) || message.messageExpiryInterval > 0xffff_ffff) return false;
+  return publisherId.isWellFormed() && userName?.isWellFormed() !== false && author?.isWellFormed() !== false;
+}
+
+/** @param scratch {@link slabBytes} bytes that may be overwritten */
+function pack(message: Publication, scratch: Buffer): PackedMessage {
+  const { userName, author, topic, messageExpiryInterval } = message;
+  scratch[layout.bits] =
+    message.qos |
+    (message.retain ? PackedBit.retain : 0) |
+    (message.durable ? PackedBit.durable : 0) |
+    (messageExpiryInterval >= 0 ? PackedBit.expires : 0) |
+    (userName === null ? 0 : PackedBit.hasUserName) |
+    (author === null ? 0 : PackedBit.hasAuthor);
+  scratch.writeUInt16BE(message.keptBytes, layout.storedBytes);
+  scratch.writeUInt32BE(Math.max(0, messageExpiryInterval), layout.expiry);
+  scratch.writeDoubleBE(message.receivedAt, layout.receivedAt);
+  let at = layout.end + scratch.write(message.publisherId, layout.end);
+  scratch.writeUInt16BE(at, layout.userName);
+  if (userName !== null) at += scratch.write(userName, at);
+  scratch.writeUInt16BE(at, layout.author);
+  if (author !== null) at += scratch.write(author, at);
+  scratch.writeUInt16BE(at, layout.topic);
+  at = copyBytes(scratch, at, topic.bytes, 0, topic.bytes.length);
+  scratch.writeUInt16BE(at, layout.properties);
+  at = copyForwarded(scratch, at, message);
+  scratch.writeUInt16BE(at, layout.payload);
+  return scratch.toString("latin1", 0, copyBytes(scratch, at, message.bytes, message.payloadStart, message.payloadEnd));
+}
+
+function unpack(packed: PackedMessage, slab: MessageSlab): Publication {
+  const start = slab.take(packed.length);
+  const { bytes } = slab;
+  bytes.write(packed, start, "latin1");
+  const userName = start + fieldOf(packed, layout.userName);
+  const author = start + fieldOf(packed, layout.author);
+  const topic = start + fieldOf(packed, layout.topic);
+  const properties = start + fieldOf(packed, layout.properties);
+  const message = new Publication({
+    topic: { name: bytes.toString("utf8", topic, properties) as TopicName, bytes: bytes.subarray(topic, properties) },
+    payload: null,
+    bytes,
+    propertiesStart: properties,
+    propertiesEnd: start + fieldOf(packed, layout.payload),
+    payloadEnd: start + packed.length,
+    qos: (packed.charCodeAt(layout.bits) & PackedBit.qos) as Qos,
+    retain: hasBit(packed, PackedBit.retain),
+    messageExpiryInterval: hasBit(packed, PackedBit.expires) ? bytes.readUInt32BE(start + layout.expiry) : -1,
+    receivedAt: bytes.readDoubleBE(start + layout.receivedAt),
+    publisherId: bytes.toString("utf8", start + layout.end, userName),
+    userName: hasBit(packed, PackedBit.hasUserName) ? bytes.toString("utf8", userName, author) : null,
+  });
+  message.durable = hasBit(packed, PackedBit.durable);
+  message.author = hasBit(packed, PackedBit.hasAuthor) ? bytes.toString("utf8", author, topic) : null;
+  return message;
+}
+
+function fieldOf(packed: PackedMessage, offset: number): number {
+  return (packed.charCodeAt(offset) << 8) | packed.charCodeAt(offset + 1);
+}
+
+function hasBit(packed: PackedMessage, bit: number): boolean {
+  return (packed.charCodeAt(layout.bits) & bit) !== 0;
+}
+
+type HeldMessage = Publication | PackedMessage;
+
+function unpacked(message: HeldMessage, slab: MessageSlab): Publication {
+  return typeof message === "string" ? unpack(message, slab) : message;
+}
+
+function storedBytesOf(message: HeldMessage | null): number {
+  return typeof message === "string" ? fieldOf(message, layout.storedBytes) : (message?.storedBytes ?? 0);
+}
+
+/** @param now monotonic milliseconds */
+function isExpired(message: HeldMessage, now: number, scratch: Buffer): boolean {
+  if (typeof message !== "string") return message.secondsLeft(now) === 0;
+  if (!hasBit(message, PackedBit.expires)) return false;
+  scratch.write(message, 0, layout.end, "latin1");
+  return now - scratch.readDoubleBE(layout.receivedAt) >= scratch.readUInt32BE(layout.expiry) * 1000;
+}
+
+/** A level of one or more topics. */
+interface Level extends Branch<Level, StripedMap<Level>> {
+  readonly name: string;
+  /** The retained message of the topic that ends at this level. */
+  message: HeldMessage | null;
+  /** Sequence number of the message among those published on this shard; 0 if it came from another shard. */
+  number: number;
+}
+
+function makeLevel(name: string): Level {
+  return { name, message: null, number: 0, one: null, several: null };
+}
+
+function childOf({ one, several }: Level, name: string): Level | null {
+  if (several !== null) return several.get(name) ?? null;
+  return one !== null && one.name === name ? one : null;
+}
+
+function makeTable(): StripedMap<Level> {
+  return new StripedMap<Level>(({ name }) => name);
+}
+
+/** Headroom above the restored size, as a fraction, so that messages can be replaced with longer ones. */
+const restoredGrowth = 1 / 8;
+
+/** Levels that {@link RetainedStore.page} visits at most: about 2 ms of work. */
+const pageStepsMax = 8192;
+
+/** Topics that one step of {@link RetainedStore.sweep} visits. */
+const sweptPerStep = 1024;
+
+/** The retained messages in memory, as a tree of topic levels. */
+export class MemoryRetainedStore implements RetainedStore {
+  readonly tenants: Map<string, RetainedUsage> = new Map();
+  lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
+  readonly undelivered: UndeliveredChanges = new UndeliveredChanges({
+    current: (topic) => ({ message: this.get(topic), number: this.#levelOf(topic)?.number ?? 0 }),
+    renumber: (topic) => {
+      const level = this.#levelOf(topic);
+      if (level !== null) level.number = this.#lastNumber + 1;
+      return ++this.#lastNumber;
+    },
+  });
+  readonly #root = makeLevel("");
+  readonly #limits: RetainedLimits;
+  readonly #onExpired: (message: Publication) => void;
+  readonly #keepsIdentity: (message: Publication) => boolean;
+  readonly #scratch = Buffer.alloc(slabBytes);
+  readonly #slab = new MessageSlab(slabBytes);
+  #count = 0;
+  #lastNumber = 0;
+  #bytes = 0;
+  /** Lower bound of the byte limit, set by the restore. */
+  #restoredBytesMax = 0;
+  /** Number of messages with an expiry interval. */
+  #expiring = 0;
+
+  /**
+   * @param onExpired called for each expired message that a sweep has removed
+   * @param options if `keepsIdentity` returns true, reads after `set` return the object `message.keep()`
+   */
+  constructor(
+    limits: RetainedLimits,
+    onExpired: (message: Publication) => void = () => {},
+    options: { readonly keepsIdentity: (message: Publication) => boolean } = { keepsIdentity: () => true },
+  ) {
+    this.#keepsIdentity = options.keepsIdentity;
+    this.#limits = limits;
+    this.#onExpired = onExpired;
+  }
+
+  get count(): number {
+    return this.#count - this.lockedTenants.size;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  set(message: Publication): RetainedRefusal | null {
+    // The tenant that has filled the store is the one that an operator needs to suspend.
+    if (isStateTopic(message.topic.name)) return this.#put(message.topic.name, message.keep(), null);
+    // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
+    if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
+    if (this.#exceedsBytes(message)) return "too_many_bytes";
+    const held = this.#keepsIdentity(message) ? message.keep() : this.#smallest(message);
+    return this.#put(message.topic.name, held, this.#limits);
+  }
+
+  #smallest(message: Publication): HeldMessage {
+    const packs = this.#count >= packedFromCount && isPackable(message);
+    return packs ? pack(message, this.#scratch) : message.keep();
+  }
+
+  /** True if the message's own bytes do not fit, even without the overhead that `#put` adds. */
+  #exceedsBytes(message: Publication): boolean {
+    const missing = this.#bytes + message.keptBytes - Math.max(this.#limits.bytesMax, this.#restoredBytesMax);
+    return missing > 0 && missing > memoryBytes(this.#find(message.topic.name));
+  }
+
+  restore(message: Publication): RetainedRefusal | null {
+    if (isStateTopic(message.topic.name)) return this.#put(message.topic.name, message, null);
+    if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
+    this.#put(message.topic.name, this.#smallest(message), null);
+    this.#restoredBytesMax = Math.max(this.#restoredBytesMax, this.#bytes * (1 + restoredGrowth));
+    return null;
+  }
+
+  adopt(message: Publication, isLive = true): void {
+    this.#put(message.topic.name, message, null, isLive);
+  }
+
+  adoptCopy(message: Publication): void {
+    this.#put(message.topic.name, this.#smallest(message), null);
+  }
+
+  #put(topic: TopicName, message: HeldMessage, limits: RetainedLimits | null, isLive = true): RetainedRefusal | null {
+    const parts = topic.split("/");
+    const path = this.#pathOf(parts);
+    let level = path.at(-1) as Level;
+    const missing = parts.length + 1 - path.length;
+    const old = missing === 0 ? level.message : null;
+    const bytes = this.#bytes + memoryBytes(message) - memoryBytes(old) + missing * levelBytes;
+    if (limits !== null && bytes > Math.max(limits.bytesMax, this.#restoredBytesMax)) return "too_many_bytes";
+    for (let depth = path.length - 1; depth < parts.length; depth++) {
+      const child = makeLevel(ownText(parts[depth] as string, topic));
+      addChild(level, child, makeTable);
+      level = child;
+    }
+    level.message = message;
+    level.number = isLive ? ++this.#lastNumber : 0;
+    this.#expiring += expires(message) - expires(old);
+    if (old === null) this.#count++;
+    this.#bytes = bytes;
+    this.#countForTenant(topic, old, message);
+    return null;
+  }
+
+  #countForTenant(topic: TopicName, removed: HeldMessage | null, added: HeldMessage | null): void {
+    const tenant = tenantOf(topic);
+    if (tenant === undefined || isReservedTopic(localName(topic))) return;
+    if (isStateTopic(topic)) {
+      const locked = new Map(this.lockedTenants);
+      if (added === null) locked.delete(tenant);
+      else locked.set(tenant, unpacked(added, this.#slab).payload.toString() === "deleting" ? "deleting" : "suspended");
+      this.lockedTenants = locked;
+      return;
+    }
+    const usage = this.tenants.get(tenant) ?? { messages: 0, bytes: 0 };
+    usage.messages += Number(added !== null) - Number(removed !== null);
+    usage.bytes += storedBytesOf(added) - storedBytesOf(removed);
+    if (usage.messages === 0) this.tenants.delete(tenant);
+    else this.tenants.set(tenant, usage);
+  }
+
+  /** Returns the root and the topic's existing levels. */
+  #pathOf(parts: readonly string[]): Level[] {
+    const path = [this.#root];
+    let level: Level | null = this.#root;
+    for (const part of parts) {
+      level = childOf(level, part);
+      if (level === null) break;
+      path.push(level);
+    }
+    return path;
+  }
+
+  get(topic: TopicName): Publication | null {
+    const message = this.#find(topic);
+    return message === null ? null : unpacked(message, this.#slab);
+  }
+
+  #find(topic: TopicName): HeldMessage | null {
+    return this.#levelOf(topic)?.message ?? null;
+  }
+
+  #levelOf(topic: TopicName): Level | null {
+    let level: Level | null = this.#root;
+    for (const part of topic.split("/")) {
+      level = childOf(level, part);
+      if (level === null) return null;
+    }
+    return level;
+  }
+
+  delete(topic: TopicName): boolean {
+    const parts = topic.split("/");
+    const path = this.#pathOf(parts);
+    const leaf = path.at(-1) as Level;
+    if (path.length <= parts.length || leaf.message === null) return false;
+    this.#count--;
+    this.#expiring -= expires(leaf.message);
+    this.#bytes -= memoryBytes(leaf.message);
+    this.#countForTenant(topic, leaf.message, null);
+    leaf.message = null;
+    // Remove levels that are no longer used, or a million topics used once would take memory forever.
+    for (let depth = parts.length; depth > 0; depth--) {
+      const level = path[depth] as Level;
+      if (level.message !== null || !isLeaf(level)) break;
+      removeChild(path[depth - 1] as Level, level);
+      this.#bytes -= levelBytes;
+    }
+    return true;
+  }
+
+  match(filter: TopicFilter): RetainedCursor {
+    return new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
+  }
+
+  replay(filter: TopicFilter): RetainedCursor {
+    const cursor = new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
+    cursor.undelivered = this.undelivered;
+    return cursor;
+  }
+
+  page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage {
+    const walk = new OrderedWalk(this.#root, filter?.split("/") ?? [], after);
+    const messages: Publication[] = [];
+    for (let step = 0; step < pageStepsMax; step++) {
+      const level = walk.next();
+      if (level === null) return { messages, next: null };
+      if (level.message !== null && walk.matches) messages.push(unpacked(level.message, this.#slab));
+      if (messages.length === limit) break;
+    }
+    return { messages, next: walk.topic };
+  }
+
+  all(): RetainedCursor {
+    return new LevelCursor(this.#root, null, this.#lastNumber, this.#slab);
+  }
+
+  sweep(now: number): (() => boolean) | null {
+    if (this.#expiring === 0) return null;
+    const cursor = new LevelCursor(this.#root, null, this.#lastNumber, this.#slab);
+    return () => {
+      for (let visited = 0; visited < sweptPerStep && !cursor.done; visited++) {
+        const held = cursor.nextHeld(1);
+        if (held === null || !isExpired(held, now, this.#scratch)) continue;
+        const message = unpacked(held, this.#slab);
+        this.delete(message.topic.name);
+        this.#onExpired(message);
+      }
+      return cursor.done;
+    };
+  }
+}
+
+/** Children that a {@link LevelCursor} still has to visit. */
+interface Frame {
+  readonly children: Iterator<Level>;
+  /** Index of the filter level that the children have to match. */
+  readonly depth: number;
+}
+
+function memoryBytes(message: HeldMessage | null): number {
+  return message === null ? 0 : storedBytesOf(message) + messageMemoryBytes;
+}
+
+/** 1 for a message with an expiry interval, else 0. */
+function expires(message: HeldMessage | null): number {
+  if (typeof message === "string") return hasBit(message, PackedBit.expires) ? 1 : 0;
+  return message !== null && message.messageExpiryInterval >= 0 ? 1 : 0;
+}
+
+class LevelCursor implements RetainedCursor {
+  readonly #parts: readonly string[];
+  readonly #all: boolean;
+  readonly #stack: Frame[] = [];
+  /**
+   * The matching level found last. Its message is read only when the caller asks for it: it may change until then, and
+   * the client must not get the old message after the new one.
+   */
+  #found: Level | null = null;
+  readonly #lastNumber: number;
+  readonly #slab: MessageSlab;
+  isNewer = false;
+  /** If set, {@link next} returns the last delivered value of these topics. */
+  undelivered: UndeliveredChanges | null = null;
+
+  /** @param parts the levels of the filter; null matches all topics, including those that begin with `$` */
+  constructor(root: Level, parts: readonly string[] | null, lastNumber: number, slab: MessageSlab) {
+    this.#lastNumber = lastNumber;
+    this.#parts = parts ?? ["#"];
+    this.#all = parts === null;
+    this.#slab = slab;
+    this.#enter(root, 0);
+  }
+
+  get done(): boolean {
+    return this.#found === null && this.#stack.length === 0;
+  }
+
+  next(steps: number): Publication | null {
+    const held = this.nextHeld(steps);
+    if (held === null) return null;
+    const message = unpacked(held, this.#slab);
+    const delivered = this.undelivered?.lastDelivered(message.topic.name);
+    if (delivered === undefined) return message;
+    this.isNewer = delivered.number > this.#lastNumber;
+    return delivered.message;
+  }
+
+  /** Like {@link next}, without the cost of unpacking. */
+  nextHeld(steps: number): HeldMessage | null {
+    for (let step = 0; step <= steps; step++) {
+      const message = this.#found?.message ?? null;
+      this.isNewer = (this.#found?.number ?? 0) > this.#lastNumber;
+      this.#found = null;
+      if (message !== null) return message;
+      const frame = this.#stack.at(-1);
+      if (frame === undefined) return null;
+      const entry = frame.children.next();
+      if (entry.done === true) {
+        this.#stack.pop();
+        continue;
+      }
+      const level = entry.value;
+      // [MQTT-4.7.2-1] A wildcard in the first level does not match topics that begin with '$'.
+      if (!this.#all && frame.depth === 0 && this.#stack.length === 1 && level.name.startsWith("$")) continue;
+      const below = this.#parts[frame.depth] === "#" ? frame.depth : frame.depth + 1;
+      this.#enter(level, below);
+    }
+    return null;
+  }
+
+  /**
+   * Continues at `start`, which matches the first `first` parts of the filter. Recursion could overflow the call stack,
+   * because a filter may have 65,535 levels.
+   */
+  #enter(start: Level, first: number): void {
+    let level: Level | null = start;
+    for (let depth = first; level !== null; depth++) {
+      const part = this.#parts[depth];
+      // Section 4.7.1.2: "a/#" also matches "a", and "#" stands for any number of levels.
+      if (part === undefined || part === "#") this.#found = level;
+      if (part === "#" || part === "+") this.#descend(level, depth);
+      if (part === undefined || part === "#" || part === "+") return;
+      level = childOf(level, part);
+    }
+  }
+
+  #descend({ one, several }: Level, depth: number): void {
+    if (several !== null) this.#stack.push({ children: several.values(), depth });
+    else if (one !== null) this.#stack.push({ children: [one].values(), depth });
+  }
+}
+
+/** The children of a level that an {@link OrderedWalk} still has to visit. */
+interface OpenLevel {
+  readonly level: Level;
+  children: readonly Level[];
+  at: number;
+  /** The next lookup starts after this child; null starts at the first. */
+  afterChild: string | null;
+  /** True if no more children follow `children`. */
+  ended: boolean;
+}
+
+/** Children fetched per lookup. */
+const childrenPerLookup = 100;
+
+/** Walks over the levels that a filter reaches, in the order of `StripedMap.after`, which is stable under changes. */
+class OrderedWalk {
+  readonly #parts: readonly string[];
+  /** Levels from this depth on all match; Infinity if the filter has no `#`. */
+  readonly #allFrom: number;
+  readonly #open: OpenLevel[];
+  readonly #path: string[] = [];
+
+  /** @param parts the levels of the filter; empty to match all topics */
+  constructor(root: Level, parts: readonly string[], after: string | null) {
+    const hash = parts.length === 0 ? 0 : parts.indexOf("#");
+    this.#parts = parts;
+    this.#allFrom = hash < 0 ? Infinity : hash;
+    this.#open = [openLevel(root)];
+    if (after !== null) this.#resume(after.split("/"));
+  }
+
+  /** Topic of the level that {@link next} returned last. */
+  get topic(): string {
+    return this.#path.join("/");
+  }
+
+  /** True if that topic matches the whole filter, not just a prefix of it. */
+  get matches(): boolean {
+    return this.#path.length === this.#parts.length || this.#path.length >= this.#allFrom;
+  }
+
+  next(): Level | null {
+    for (;;) {
+      const parent = this.#open.at(-1);
+      if (parent === undefined) return null;
+      const depth = this.#open.length - 1;
+      const child = this.#nextChild(parent, depth);
+      this.#path.length = Math.min(this.#path.length, depth);
+      if (child === null) {
+        this.#open.pop();
+        continue;
+      }
+      this.#path.push(child.name);
+      this.#open.push(openLevel(child));
+      return child;
+    }
+  }
+
+  /** Resumes after a topic, which may have been deleted. */
+  #resume(names: readonly string[]): void {
+    for (const [depth, name] of names.entries()) {
+      const parent = this.#open[depth] as OpenLevel;
+      parent.afterChild = name;
+      if (!this.#isWild(depth)) parent.ended = true;
+      const child = this.#reaches(depth, name) ? childOf(parent.level, name) : null;
+      if (child === null) return;
+      this.#path.push(name);
+      this.#open.push(openLevel(child));
+    }
+  }
+
+  #isWild(depth: number): boolean {
+    return depth >= this.#allFrom || this.#parts[depth] === "+";
+  }
+
+  #reaches(depth: number, name: string): boolean {
+    // [MQTT-4.7.2-1]
+    if (this.#isWild(depth)) return depth > 0 || !name.startsWith("$") || this.#parts.length === 0;
+    return this.#parts[depth] === name;
+  }
+
+  #nextChild(parent: OpenLevel, depth: number): Level | null {
+    for (;;) {
+      const child = parent.children[parent.at++];
+      if (child !== undefined && this.#reaches(depth, child.name)) return child;
+      if (child !== undefined) continue;
+      if (parent.ended) return null;
+      this.#lookUp(parent, depth);
+    }
+  }
+
+  #lookUp(parent: OpenLevel, depth: number): void {
+    parent.at = 0;
+    if (!this.#isWild(depth)) {
+      const part = this.#parts[depth];
+      const child = part === undefined ? null : childOf(parent.level, part);
+      parent.children = child === null ? [] : [child];
+      parent.ended = true;
+      return;
+    }
+    const { one, several } = parent.level;
+    if (several === null && parent.afterChild === null) {
+      parent.children = one === null ? [] : [one];
+      parent.ended = true;
+      return;
+    }
+    const table = several ?? makeTable();
+    if (one !== null) table.add(one);
+    const { entries, next } = table.after(parent.afterChild, childrenPerLookup);
+    parent.children = entries;
+    parent.afterChild = next;
+    parent.ended = next === null;
+  }
+}
+
+function openLevel(level: Level): OpenLevel {
+  return { level, children: [], at: 0, afterChild: null, ended: false };
+}

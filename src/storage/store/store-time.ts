@@ -1,0 +1,208 @@
+import type { Clock, MachineUptime } from "../../foundation/base/mod.ts";
+import { type ClockSteps, initialSteps } from "./clock-steps.ts";
+import { setUint16, setUint32 } from "./events/big-endian.ts";
+
+/** A reboot whose downtime store time has not counted. */
+export interface TimeGap {
+  /** The store time at which the next run began. */
+  readonly at: number;
+  /** Store time minus the wall clock, before the gap. */
+  readonly ahead: number;
+}
+
+/** The last recorded relation between store time and the wall clock. */
+export interface TimeMark {
+  /** Store time, in milliseconds. */
+  readonly stored: number;
+  /** Wall clock milliseconds at the same instant. */
+  readonly wall: number;
+  /** The machine's uptime at that instant; null if unknown. */
+  readonly uptime: MachineUptime | null;
+  readonly steps: ClockSteps;
+  /** The store time of the latest message of a stream or queue, which a crash can leave after `stored`. Default: 0. */
+  readonly latest?: number;
+  /** A store time that no commit has passed; see {@link boundMilliseconds}. Default: 0. */
+  readonly bound?: number;
+  readonly gaps: readonly TimeGap[];
+}
+
+/** Interval at which the time record is rewritten, and thus the longest reboot that the wall clock alone can prove. */
+export const timeRecordMilliseconds = 3_600_000;
+
+/** A commit that passes the stored bound moves it this far ahead, so that a gap follows all stored times. */
+export const boundMilliseconds = 1000;
+
+/** Error of new timestamps beyond which a step of the wall clock is recorded. */
+const stepMillisecondsMin = 750;
+
+/** Drift beyond which the wall clock is considered to have jumped. */
+const toleratedMilliseconds = 2000;
+
+/** Limits the history of a machine that is switched off every night. */
+const gapsMax = 100;
+
+/**
+ * The time base of stored timestamps and of all expiry. It starts at wall clock time, and then counts only the time
+ * that a second source confirms: the monotonic clock during a run, and the uptime or the other nodes between runs.
+ * After a reboot, a long downtime looks the same as a clock that is wrong now or was wrong before, and is not counted.
+ */
+export class StoreTime {
+  /** The store's thread appends to this history, and sends it to the shards on other threads. */
+  steps: ClockSteps = initialSteps(0);
+  /** In the order of `at`. The store's thread sends them to the shards on other threads. */
+  gaps: readonly TimeGap[] = [];
+  /** The last store time at which the previous run is known to have been running; Infinity if there was none. */
+  stoppedAt: number = Infinity;
+  readonly #clock: Clock;
+  /** Store time at which the monotonic clock was zero. */
+  #epoch: number;
+  /** The value of {@link ahead} at the last step that {@link separateStep} has noticed. */
+  #separatedAhead = 0;
+  /** The gap with which this run began, until {@link confirmClock} closes it. */
+  #openGap: TimeGap | null = null;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#epoch = clock.wallTime() - clock.now();
+  }
+
+  now(): number {
+    return this.#epoch + this.#clock.now();
+  }
+
+  /** Converts this process's monotonic clock to store time. */
+  storedOf(monotonic: number): number {
+    return this.#epoch + monotonic;
+  }
+
+  /**
+   * Writes {@link storedOf} as six bytes of whole milliseconds. A timestamp is too large for a small integer, so
+   * passing it to another function would allocate.
+   */
+  writeStored(target: Buffer, at: number, monotonic: number): void {
+    const stored = Math.max(0, Math.floor(this.#epoch + monotonic));
+    setUint16(target, at, (stored / 2 ** 32) | 0);
+    setUint32(target, at + 2, stored | 0);
+  }
+
+  /** Converts store time to this process's monotonic clock. */
+  monotonicOf(stored: number): number {
+    return stored - this.#epoch;
+  }
+
+  /**
+   * Converts the monotonic clock to wall clock milliseconds, accurate to half a second. Until the wall clock steps, a
+   * stored timestamp gives the same result on every call, even in a later run. A gap does not change the result.
+   */
+  wallOf(monotonic: number): number {
+    const stored = this.storedOf(monotonic);
+    let { ahead } = this;
+    for (let index = this.gaps.length - 1; index >= 0; index--) {
+      const gap = this.gaps[index] as TimeGap;
+      if (gap.at <= stored) break;
+      ({ ahead } = gap);
+    }
+    return stored - wholeSeconds(ahead);
+  }
+
+  /** The inverse of {@link wallOf}. A time within a gap gives the nearest moment outside it. */
+  monotonicOfWall(wall: number): number {
+    let nearest = 0;
+    let error = Infinity;
+    for (let index = this.gaps.length; index >= 0 && error > 0; index--) {
+      const next = this.gaps[index];
+      const exact = wall + wholeSeconds(next?.ahead ?? this.ahead);
+      const from = index === 0 ? -Infinity : (this.gaps[index - 1] as TimeGap).at + 1;
+      const stored = Math.max(from, Math.min(exact, (next?.at ?? Infinity) - 1));
+      if (Math.abs(stored - exact) < error) nearest = stored;
+      error = Math.min(error, Math.abs(stored - exact));
+    }
+    return this.monotonicOf(nearest);
+  }
+
+  /** Milliseconds by which the store is ahead of the wall clock. */
+  get ahead(): number {
+    return this.now() - this.#clock.wallTime();
+  }
+
+  set ahead(milliseconds: number) {
+    this.#epoch = this.#clock.wallTime() + milliseconds - this.#clock.now();
+    this.#separatedAhead = milliseconds;
+  }
+
+  /** The shift of new timestamps. It differs from that of the last step if the wall clock has stepped since. */
+  get shift(): number {
+    const last = this.steps.at(-1)?.shift ?? 0;
+    // The thread may be suspended between reading the two clocks, so a step must show twice.
+    if (Math.abs(this.ahead - last) < stepMillisecondsMin) return last;
+    const { ahead } = this;
+    return Math.abs(ahead - last) < stepMillisecondsMin ? last : Math.round(ahead);
+  }
+
+  /** Skips a millisecond after a step of the wall clock, so that the messages on its two sides differ in store time. */
+  separateStep(): void {
+    if (Math.abs(this.ahead - this.#separatedAhead) < stepMillisecondsMin) return;
+    this.#epoch++;
+    this.#separatedAhead = this.ahead;
+  }
+
+  /** Resumes from the time record of an earlier run. */
+  resume(mark: TimeMark): void {
+    // The limit applies to messages from the future, which an import or another node can bring.
+    this.stoppedAt = Math.max(mark.stored, Math.min(mark.latest ?? 0, mark.stored + timeRecordMilliseconds));
+    const passed = this.#passedSince(mark);
+    const at = Math.max(passed === null ? (mark.bound ?? 0) : mark.stored + passed, this.stoppedAt);
+    this.#epoch = at - this.#clock.now();
+    // With a shift of whole seconds, `wallOf` is exact.
+    if (passed === null) this.ahead = Math.ceil(this.ahead / 1000) * 1000;
+    this.steps = mark.steps;
+    const ahead = mark.stored - mark.wall;
+    this.#separatedAhead = ahead;
+    // Stored times are rounded down to whole milliseconds.
+    this.#openGap = passed === null ? { at: Math.floor(at), ahead } : null;
+    this.gaps = mark.gaps.concat(this.#openGap ?? []).slice(-gapsMax);
+  }
+
+  /** True if this run began with a gap, and {@link confirmClock} has not been called. */
+  get isUnconfirmed(): boolean {
+    return this.#openGap !== null;
+  }
+
+  /**
+   * Counts the downtime before this run after all, because the wall clock is known to be right now. It may have been
+   * wrong before, so store time does not overtake it. Call before anything new is stored.
+   */
+  confirmClock(): void {
+    if (this.#openGap === null) return;
+    this.#epoch += Math.max(0, Math.min(this.#openGap.ahead, 0) - this.ahead);
+    this.gaps = this.gaps.slice(0, -1);
+    this.#openGap = null;
+  }
+
+  /** Returns the time record from which the next run resumes. */
+  mark(): TimeMark {
+    const { steps, gaps } = this;
+    return { stored: this.now(), wall: this.#clock.wallTime(), uptime: this.#clock.uptime?.() ?? null, steps, gaps };
+  }
+
+  /** Returns true if the wall clock has jumped since the record. */
+  hasJumpedSince({ stored, wall }: TimeMark): boolean {
+    return Math.abs(this.ahead - (stored - wall)) > toleratedMilliseconds;
+  }
+
+  /** Returns the time since the record, or null if it is unknown. */
+  #passedSince({ wall, uptime }: TimeMark): number | null {
+    const byWall = this.#clock.wallTime() - wall;
+    const now = this.#clock.uptime?.() ?? null;
+    if (uptime !== null && now !== null && now.boot === uptime.boot && now.milliseconds >= uptime.milliseconds) {
+      // There was no reboot, so the uptime is reliable. It is coarse, so use it only if the wall clock disagrees.
+      const byUptime = now.milliseconds - uptime.milliseconds;
+      return Math.abs(byWall - byUptime) > toleratedMilliseconds ? byUptime : byWall;
+    }
+    return byWall < -toleratedMilliseconds || byWall > timeRecordMilliseconds ? null : Math.max(0, byWall);
+  }
+}
+
+function wholeSeconds(milliseconds: number): number {
+  return Math.round(milliseconds / 1000) * 1000;
+}

@@ -1,0 +1,132 @@
+import type { Clock, Logger } from "../../../foundation/base/mod.ts";
+import type { NumberRange } from "../body-numbers.ts";
+import type { CommitReserve } from "../commit-reserve.ts";
+import { EventJournal } from "../event-journal.ts";
+import type { EventSink } from "../event-sink.ts";
+import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
+import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
+import { readSingleEvent } from "../events/queue-entry.ts";
+import { readEvent } from "../events/stored-event.ts";
+import type { PackedValues } from "../packed-values.ts";
+import type { QueueRequest, StoreVisitor } from "../stored-message.ts";
+import { StoreTime } from "../store-time.ts";
+import type { ReadStreams, StreamRequest, StreamResponse } from "../streams/stream-request.ts";
+import type { JournalDatabase } from "./journal-database.ts";
+import { type EntryVisitor, noEntries, type PageRead } from "./restore.ts";
+import { type LocalJournalLimits, noListener, StoreWriter } from "./store-writer.ts";
+
+/** Dependencies of a {@link LocalJournal}. */
+export interface LocalJournalDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Clock for disk waits, which must continue when a test has stopped `clock`. Default: `clock`. */
+  readonly pace?: Clock;
+  /** Default: the policy of the level `local`. */
+  readonly flushPolicy?: FlushPolicy;
+  /** Default: no disk space is reserved for large commits. */
+  readonly reserve?: CommitReserve;
+}
+
+/**
+ * The durability levels `local` and `interval` for a single-shard broker. Events go to an embedded database on this
+ * thread by group commit: one write batch at a time.
+ */
+export class LocalJournal extends EventJournal {
+  /** Like `readStreams`, for commands: a disk error rejects with `store_damaged` instead of being retried. */
+  readonly readStreamsOnce: ReadStreams = (request) => this.#writer.readStreamsOnce(request as StreamRequest);
+  readonly #writer: StoreWriter;
+
+  constructor(store: JournalDatabase, limits: LocalJournalLimits, services: LocalJournalDependencies) {
+    const { clock, logger, pace = clock, flushPolicy = localFlushPolicy, reserve = null } = services;
+    const time = new StoreTime(clock);
+    const writer = new StoreWriter(
+      store,
+      { ...limits, coalesces: flushPolicy.bufferedBytesMax > 0 },
+      { pace, logger, time },
+    );
+    super(new WriterSink(writer), { clock, pace, time, reserve }, flushPolicy);
+    this.#writer = writer;
+  }
+
+  /**
+   * Passes all stored data to the visitor. Call once, before anything is recorded.
+   * @param onRead called after each page with its number of entries; the scan waits for the result
+   */
+  async restore(visitor: StoreVisitor, onRead: PageRead = () => {}): Promise<void> {
+    const monotonicOf = (wall: number): number => this.monotonicOf(wall);
+    const entries: EntryVisitor = {
+      ofSession: (_, bytes, start, end) => visitEntry(readEvent(bytes, start, end), visitor, monotonicOf),
+      queue: (queue) => visitor.queue(queue),
+      retained: (value) => visitEntry(readSingleEvent(value), visitor, monotonicOf),
+      mark: (mark) => visitor.mark?.(mark),
+      forwarded: (entry) => visitForwarded(entry, visitor, monotonicOf),
+      delayed: (_shardIndex, value) => visitEntry(readSingleEvent(value), visitor, monotonicOf),
+    };
+    const found = await this.#writer.restore(entries, onRead);
+    this.log.lastSession = found.lastSession;
+    this.log.lastBody = found.lastBody;
+    this.bodyNumbers.restored(found.freeBodies);
+  }
+
+  /** Call instead of {@link restore} to only read streams and convert timestamps. */
+  async prepareReads(): Promise<void> {
+    await this.#writer.resumeTime();
+    // The streams have the history of the clock's steps.
+    await this.readStreamsOnce({ kind: "watch", after: -1 });
+  }
+
+  /** Returns true if messages were in flight between shards at the last exit. Only a broker can deliver them. */
+  hasForwarded(): Promise<boolean> {
+    return this.#writer.hasForwarded();
+  }
+
+  /** Resolves when no cleanup of ended sessions is running. */
+  swept(): Promise<void> {
+    return this.#writer.swept();
+  }
+}
+
+/** A sink that gives one journal exclusive use of a writer on the same thread. */
+class WriterSink implements EventSink {
+  readonly #writer: StoreWriter;
+
+  constructor(writer: StoreWriter) {
+    this.#writer = writer;
+  }
+
+  get statistics(): EventSink["statistics"] {
+    return this.#writer.statistics;
+  }
+
+  get condition(): EventSink["condition"] {
+    return this.#writer.condition;
+  }
+
+  set listener(listener: EventSink["listener"]) {
+    this.#writer.listener = { ...noListener, ...listener };
+  }
+
+  write(events: Buffer, fsync: boolean): void {
+    this.#writer.write([{ shardIndex: 0, events, fsync }]);
+  }
+
+  readQueue(request: QueueRequest): Promise<PackedValues> {
+    return this.#writer.readQueue(request);
+  }
+
+  readStreams(request: StreamRequest): Promise<StreamResponse> {
+    return this.#writer.readStreams(request);
+  }
+
+  async findFreeBodies(): Promise<NumberRange> {
+    return (await this.#writer.scan(noEntries, () => {})).freeBodies;
+  }
+
+  recycle(values: PackedValues): void {
+    this.#writer.recycle(values);
+  }
+
+  close(): Promise<void> {
+    return this.#writer.close();
+  }
+}
