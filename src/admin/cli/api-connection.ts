@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { type Command, Option } from "commander";
-import { systemReason, withoutUrlCredentials, AkasaError } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, systemReason, withoutUrlCredentials } from "../../foundation/base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
 import { fetchLocal, findLocalBroker, type LocalBroker, localDirectories } from "./local-broker.ts";
 import { warnOfUnapplied } from "./output/warn-of-unapplied.ts";
@@ -193,7 +193,7 @@ export function originOf(url: string): string {
 /** The error for a connection that failed before or during the response. */
 export function unreachable(broker: string, error: unknown): AkasaError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = errorDetail(cause);
   return new AkasaError("broker_unreachable", withoutUrlCredentials(`${broker}: ${reason}`), { cause: error });
 }
 

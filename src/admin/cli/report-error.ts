@@ -1,6 +1,6 @@
 import { CommanderError } from "commander";
 
-import { AkasaError } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, errorStack } from "../../foundation/base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** A command failure with its exit code. */
@@ -27,7 +27,7 @@ export function reportError(error: unknown): ExitCode {
     // Commander has already printed its message. --help and --version are not errors.
     return error.exitCode === 0 ? ExitCode.success : ExitCode.usage;
   }
-  const message = error instanceof Error ? error.message : String(error);
+  const message = errorDetail(error);
   if (!(error instanceof SilentError)) {
     process.stderr.write(`akasa: ${isExpected(error) ? message : internal(error)}\n`);
   }
@@ -49,5 +49,5 @@ function isExpected(error: unknown): boolean {
 }
 
 function internal(error: unknown): string {
-  return `internal error, please report it: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`;
+  return `internal error, please report it: ${errorStack(error)}`;
 }

@@ -1,4 +1,4 @@
-import { AkasaError, type Fault } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, type Fault } from "../../foundation/base/mod.ts";
 import type { Broker } from "../../server/broker/mod.ts";
 import { type Config, type ConfigSource, inspectConfig, type LoadedConfig } from "../../foundation/config/mod.ts";
 import type { ConfigChange, ConfigCheck, ConfigControl } from "../http/mod.ts";
@@ -102,8 +102,7 @@ export class ConfigReload implements ConfigControl {
     try {
       await broker.reloadHooks(config.hooks, config.plugins);
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
-      throw new AkasaError("hook_invalid", message, { cause: error });
+      throw new AkasaError("hook_invalid", errorDetail(error), { cause: error });
     }
     return { applied: since.filter(isLiveKey), later: changed.filter((key) => !isLiveKey(key)) };
   }

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { existsSync, mkdirSync } from "node:fs";
-import { type LogFeed, packageVersion, systemClock } from "../../foundation/base/mod.ts";
+import { errorDetail, type LogFeed, packageVersion, systemClock } from "../../foundation/base/mod.ts";
 import type { Broker, ClusterStatus } from "../../server/broker/mod.ts";
 import { type Config, nodeName } from "../../foundation/config/mod.ts";
 import type { Admin, ConfigControl, LocalApi } from "../http/mod.ts";
@@ -42,8 +42,7 @@ export async function serveLocalCommands({
       const { file: configFile } = services.control;
       channel = await openControlChannel(data_dir, { configFile, clock: systemClock, logger, accept });
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      logger.warn("local commands need an API key: the key file could not be created", { reason });
+      logger.warn("local commands need an API key: the key file could not be created", { reason: errorDetail(error) });
     }
   }
   return {

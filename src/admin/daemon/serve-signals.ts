@@ -1,4 +1,4 @@
-import { coalesced, type Logger, AkasaError } from "../../foundation/base/mod.ts";
+import { AkasaError, coalesced, errorDetail, type Logger } from "../../foundation/base/mod.ts";
 import type { Broker } from "../../server/broker/mod.ts";
 import type { ConfigReload } from "./config-reload.ts";
 
@@ -46,7 +46,7 @@ async function reload({ config, logger, onReloaded }: SignalDependencies): Promi
     logger.info("reloaded", { signal: "SIGHUP" });
     onReloaded?.();
   } catch (error) {
-    const problem = error instanceof Error ? error.message : String(error);
+    const problem = errorDetail(error);
     const isHook = error instanceof AkasaError && error.code === "hook_invalid";
     if (isHook) logger.error("hook reload failed; keeping the previous hooks", { problem });
     else logger.error("configuration reload failed; keeping the previous configuration", { problem });

@@ -2,7 +2,14 @@
 import fastifySwagger from "@fastify/swagger";
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { Type } from "typebox";
-import { defaultValuesMax, type LogFeed, type Logger, randomToken, AkasaError } from "../../foundation/base/mod.ts";
+import {
+  AkasaError,
+  defaultValuesMax,
+  errorStack,
+  type LogFeed,
+  type Logger,
+  randomToken,
+} from "../../foundation/base/mod.ts";
 import type { Broker } from "../../server/broker/mod.ts";
 import { RequestError } from "../../server/plugins/mod.ts";
 import { AllowedMethods } from "./allowed-methods.ts";
@@ -327,7 +334,7 @@ function problemOf(error: unknown, logger: Logger, types: readonly string[] = ["
   if (statusCode < 500) {
     return new Problem(kindsByStatus[statusCode] ?? "bad-request", message);
   }
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const text = errorStack(error);
   logger.error("internal error in API request", { error: text });
   return new Problem("internal-error", "see the broker log");
 }

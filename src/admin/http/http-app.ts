@@ -1,6 +1,13 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { fastify, type FastifyError, type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { type Clock, defaultValuesMax, exceedsValues, type Logger, nameOfPart } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  defaultValuesMax,
+  errorStack,
+  exceedsValues,
+  type Logger,
+  nameOfPart,
+} from "../../foundation/base/mod.ts";
 import { deriveBodyLimits } from "./body-limit.ts";
 import { ConnectionLimit } from "./connection-limit.ts";
 import type { Health } from "./health.ts";
@@ -112,7 +119,7 @@ export async function createHttpApp({
     const status = error instanceof Error && "statusCode" in error ? Number(error.statusCode) : 500;
     // Client errors keep Fastify's message and format.
     if (status < 500) return reply.code(status).send(error);
-    logger.error("internal error in HTTP request", { error: textOf(error) });
+    logger.error("internal error in HTTP request", { error: errorStack(error) });
     return reply.code(500).send({ statusCode: 500, error: "Internal Server Error", message: "see the broker log" });
   });
   await extend?.(app);
@@ -186,8 +193,4 @@ function limitPipelines(server: Server): void {
   const handlers = server.listeners("request") as RequestListener[];
   server.removeAllListeners("request");
   for (const handle of handlers) server.on("request", oneAtATime(handle));
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error);
 }

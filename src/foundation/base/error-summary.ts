@@ -48,3 +48,8 @@ export function errorSummaryWithStack(error: unknown): string {
 export function errorDetail(error: unknown): string {
   return isError(error) ? error.message : String(error);
 }
+
+/** {@link errorDetail} with the stack frames, for the report of a bug. */
+export function errorStack(error: unknown): string {
+  return isError(error) ? (error.stack ?? error.message) : String(error);
+}

@@ -15,7 +15,14 @@ export { Lease } from "./lease.ts";
 export { LineTable } from "./line-table.ts";
 export { compileRe2, compileRegExp } from "./linear-regexp.ts";
 export { hashOf, type Linked, LinkedTable } from "./linked-table.ts";
-export { attachedSummary, errorDetail, errorSummary, errorSummaryWithStack, withSummary } from "./error-summary.ts";
+export {
+  attachedSummary,
+  errorDetail,
+  errorStack,
+  errorSummary,
+  errorSummaryWithStack,
+  withSummary,
+} from "./error-summary.ts";
 export { type LogFields, type Logger, plainFields, silentLogger } from "./log.ts";
 export type { Loop } from "./loop.ts";
 export { LogFeed, type LogLine, withoutDetails } from "./log-feed.ts";

@@ -1,4 +1,5 @@
 // Closes connections, and maps errors to CONNACK or DISCONNECT packets.
+import { errorStack } from "../../foundation/base/mod.ts";
 import {
   connackSize,
   disconnectSize,
@@ -83,7 +84,7 @@ export function closeOnError(connection: Connection, error: unknown): void {
     else refuseConnect(connection, { reasonCode, message, clientReason: message, kind: "final" });
     return;
   }
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const text = errorStack(error);
   const address = connection.channel.remoteAddress;
   dependencies.logger.error("internal error while handling a client; closing the connection", {
     address,

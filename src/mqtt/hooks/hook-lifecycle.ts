@@ -1,5 +1,5 @@
 // Validates, starts, reloads and stops hook modules, including the state transfer on reload.
-import { AkasaError } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail } from "../../foundation/base/mod.ts";
 import { type Generation, type HookModule, hookPointNames, lifecycleNames } from "./hook-point.ts";
 import type { HookRunner } from "./hook-runner.ts";
 import { isRuleHooks } from "./hook-statistics.ts";
@@ -112,7 +112,7 @@ async function startAll(runner: HookRunner, modules: readonly HookModule[]): Pro
       started.push(module);
     } catch (error) {
       await stopAll(runner, started);
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorDetail(error);
       throw new AkasaError("hook_invalid", `hooks: ${module.name} failed to start: ${text}`, { cause: error });
     }
   }
@@ -147,7 +147,7 @@ function handOver(runner: HookRunner, from: readonly HookModule[], to: readonly 
       states.set(stateKeyOf(module), hooks.handOver());
     } catch (error) {
       takeOver(from);
-      const text = error instanceof Error ? error.message : String(error);
+      const text = errorDetail(error);
       throw new AkasaError("hook_invalid", `hooks: ${name} failed to hand over its state: ${text}`, { cause: error });
     }
   }

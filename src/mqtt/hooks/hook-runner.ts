@@ -2,6 +2,7 @@ import {
   afterDeadline,
   type Clock,
   errorDetail,
+  errorStack,
   errorSummaryWithStack,
   type Logger,
   withSummary,
@@ -345,7 +346,7 @@ export class HookRunner {
     const kind = `${module} ${what}`;
     if (this.#reported.has(kind)) return;
     this.#reported.add(kind);
-    const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    const text = errorStack(error);
     // No role may read the password of a client.
     const detail = /^(?:beforeConnect|authenticate) /.test(what) ? {} : { restrictedDetail: errorDetail(error) };
     this.#services.logger.error(`${what} failed; further failures are counted but not logged`, {

@@ -1,4 +1,4 @@
-import { assert, type Logger, type Loop } from "../../foundation/base/mod.ts";
+import { assert, errorDetail, type Logger, type Loop } from "../../foundation/base/mod.ts";
 import {
   type EventLog,
   type Journal,
@@ -103,7 +103,7 @@ export class StreamAccess {
   /** Logs a failed read and calls `retry` a second later, unless the shard is stopping. */
   retryLater(error: unknown, retry: () => void): void {
     if (this.isStopped) return;
-    const fields = { error: error instanceof Error ? error.message : String(error) };
+    const fields = { error: errorDetail(error) };
     this.#logger.error("stream or queue could not be read from the store; retrying", fields);
     this.loop.after(1000, () => {
       if (!this.isStopped) retry();

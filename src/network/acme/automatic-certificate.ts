@@ -1,7 +1,15 @@
 // Keeps the certificate of `acme` current. Every node polls one shared document, copies its certificate to the
 // local disk, and responds to its challenges. When an order is due, the node that wins a compare-and-swap places it.
 
-import { type Clock, type Logger, pollFiles, type Random, randomToken, type Timer } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  errorDetail,
+  type Logger,
+  pollFiles,
+  type Random,
+  randomToken,
+  type Timer,
+} from "../../foundation/base/mod.ts";
 import { acmeChallengeOf, type AcmeConfig, acmeDomainsOf, type AcmeFiles } from "../../foundation/config/mod.ts";
 import { backoffMilliseconds } from "../../foundation/async/mod.ts";
 import { AcmeFolder } from "./acme-folder.ts";
@@ -104,7 +112,7 @@ export class AutomaticCertificate {
     const { config, files, logger } = options;
     const folder = new AcmeFolder(files);
     const saved = await folder.load().catch((error: unknown) => {
-      logger.error("ACME: the saved state cannot be read; starting with a new account", { reason: reasonOf(error) });
+      logger.error("ACME: the saved state cannot be read; starting with a new account", { reason: errorDetail(error) });
       return null;
     });
     const state = initialState(certificateIdOf(config), saved);
@@ -139,7 +147,7 @@ export class AutomaticCertificate {
       this.#problem = null;
     } catch (error) {
       if (this.#stop.signal.aborted) return;
-      const reason = reasonOf(error);
+      const reason = errorDetail(error);
       if (this.#problem === null) this.#options.logger.error("ACME: synchronization failed; retrying", { reason });
       this.#problem = reason;
     }
@@ -242,7 +250,7 @@ export class AutomaticCertificate {
       const reply = await orderCertificate({ config, accountKey, key, respondTo, signal, clock, logger });
       return reply.ok ? { ok: true, certificate: issuedCertificateOf(reply.value, acmeDomainsOf(config)) } : reply;
     } catch (error) {
-      const reason = ended.signal.aborted ? "another node has taken over the order" : reasonOf(error);
+      const reason = ended.signal.aborted ? "another node has taken over the order" : errorDetail(error);
       return { ok: false, error: reason, retryAfter: null };
     } finally {
       ended.abort();
@@ -297,8 +305,4 @@ function rateLimitEnd(retryAfter: string | null, now: number): number {
   if (retryAfter === null) return 0;
   const end = /^\d+$/.test(retryAfter) ? now + Number(retryAfter) * 1000 : Date.parse(retryAfter);
   return Number.isNaN(end) ? 0 : Math.min(end, now + rateLimitMillisecondsMax);
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -4,7 +4,7 @@
 import { once } from "node:events";
 import { parentPort, workerData } from "node:worker_threads";
 import acme from "acme-client";
-import { assert, packageVersion, systemClock } from "../../foundation/base/mod.ts";
+import { assert, errorDetail, packageVersion, systemClock } from "../../foundation/base/mod.ts";
 import { sendHttpRequest } from "../../foundation/async/mod.ts";
 import { type Challenge, newKey } from "./acme-state.ts";
 import type { CertificateReply, ChallengesReply, OrderRequest } from "./order-message.ts";
@@ -42,7 +42,7 @@ acme.axios.defaults.adapter = async (config) => {
 
 function describe(error: unknown): string {
   if (error instanceof AggregateError) return describe(error.errors[0]);
-  const text = error instanceof Error ? error.message : String(error);
+  const text = errorDetail(error);
   if (request.binding === null && needsBinding.test(text)) return `${text}; set acme.eab_key_id and acme.eab_hmac_key`;
   return /self.signed|unable to (?:get|verify)/.test(text) ? `${text}; set acme.ca_file for a private CA` : text;
 }

@@ -1,6 +1,13 @@
 // Renews the server certificates that the broker's own CA has signed. Listeners then reload them like any other file.
 
-import { type Clock, fileSignature, isError, type Logger, pollFiles, type Timer } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  errorDetail,
+  fileSignature,
+  type Logger,
+  pollFiles,
+  type Timer,
+} from "../../foundation/base/mod.ts";
 import { type Config, tlsListeners } from "../../foundation/config/mod.ts";
 import { runInWorker } from "../../foundation/async/mod.ts";
 import { authorityFiles, keyTypes, readAuthority } from "./authority-folder.ts";
@@ -67,7 +74,7 @@ export class LocalRenewal {
       logger.info("local CA: server certificates renewed", { folder });
       return true;
     } catch (error) {
-      const reason = isError(error) ? error.message : String(error);
+      const reason = errorDetail(error);
       logger.error("local CA: renewal failed; retrying every hour", { folder, reason });
       return false;
     }

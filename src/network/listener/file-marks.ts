@@ -1,4 +1,4 @@
-import { isError } from "../../foundation/base/mod.ts";
+import { errorDetail } from "../../foundation/base/mod.ts";
 import type { TlsMarks } from "./tls-credential.ts";
 import { TlsMaterial, type TlsSettings } from "./tls-material.ts";
 import type { TlsReloadOptions } from "./tls-reload.ts";
@@ -22,7 +22,7 @@ export function fileMarks(
         try {
           material = TlsMaterial.load(settings);
         } catch (error) {
-          const problem = isError(error) ? error.message : String(error);
+          const problem = errorDetail(error);
           logger.warn("TLS files cannot be read for the check of stored credentials", { listener: name, problem });
         }
         freshUntil = clock.now() + freshMilliseconds;

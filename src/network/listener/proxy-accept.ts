@@ -1,3 +1,4 @@
+import { errorDetail } from "../../foundation/base/mod.ts";
 import type { Channel, ChannelOwner } from "../transport/mod.ts";
 import type { Admit } from "./final-stage.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
@@ -42,7 +43,7 @@ class HeaderOwner implements ChannelOwner {
       const { header } = this.#reader;
       if (header !== null) channel.setPeer(peerBehindProxy(channel.peer, header, settings));
     } catch (error) {
-      handshake.refuse("proxy_header", error instanceof Error ? error.message : String(error));
+      handshake.refuse("proxy_header", errorDetail(error));
       return;
     }
     if (next < 0) return;

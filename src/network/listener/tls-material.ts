@@ -1,6 +1,13 @@
 import { constants, hkdfSync, type X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
-import { finishInSlices, finishNow, noUsersLine, type Steps, AkasaError } from "../../foundation/base/mod.ts";
+import {
+  AkasaError,
+  errorDetail,
+  finishInSlices,
+  finishNow,
+  noUsersLine,
+  type Steps,
+} from "../../foundation/base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
 import { decodeCertificateMark, keyDigestOf } from "./certificate-mark.ts";
 import { choicesOf, defaultCiphersFor } from "./certificate-choice.ts";
@@ -74,7 +81,7 @@ export class TlsMaterial {
     } catch (cause) {
       const names = files.pskFile ?? files.certificates.map(({ certFile }) => certFile).join(", ");
       const what = (settings.ciphers ?? null) === null ? "files" : "files or the ciphers";
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorDetail(cause);
       throw new AkasaError("file_malformed", `${names}: OpenSSL rejected the ${what}: ${reason}`, { cause });
     }
   }

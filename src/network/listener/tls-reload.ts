@@ -2,6 +2,7 @@ import {
   AkasaError,
   type Clock,
   coalesced,
+  errorDetail,
   type Fault,
   FaultLogger,
   fileSignature,
@@ -74,7 +75,7 @@ export class TlsReload {
       this.#hasFailed = true;
       this.#access = error instanceof AkasaError && error.code === "file_unreadable" ? "unreadable" : "readable";
       if (isRetry && this.#access === "unreadable") return;
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorDetail(error);
       logger.error("TLS reload failed; keeping the previous files", { listener: name, reason });
       return;
     }

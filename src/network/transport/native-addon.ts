@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 import { getSystemErrorName } from "node:util";
-import { isError } from "../../foundation/base/mod.ts";
+import { errorDetail, isError } from "../../foundation/base/mod.ts";
 
 /**
  * Unmasks client WebSocket frames (RFC 6455 section 5.3), many times faster than JavaScript. Both calls take their
@@ -207,7 +207,7 @@ function loadFile(file: string): LoadedAddon {
   try {
     addon = createRequire(import.meta.url)(file) as NativeAddon;
   } catch (error) {
-    return without(`the addon cannot be loaded: ${isError(error) ? error.message : String(error)}`);
+    return without(`the addon cannot be loaded: ${errorDetail(error)}`);
   }
   if (addon.interfaceVersion === addonInterface) return { addon, reason: null };
   return without("the addon was built from another version (rebuild it with node native/install.js)");

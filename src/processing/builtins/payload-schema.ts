@@ -4,6 +4,7 @@ import type { ValidateFunction } from "ajv";
 import {
   configuredValuesMax,
   defaultValuesMax,
+  errorDetail,
   exceedsValues,
   notUtf8,
   readTextFile,
@@ -111,7 +112,7 @@ function compiled(compiler: SchemaCompiler, schema: object, name: string): Valid
   try {
     return compiler.compile(schema);
   } catch (error) {
-    throw new TypeError(`${name}: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    throw new TypeError(`${name}: ${errorDetail(error)}`, { cause: error });
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Random } from "../../foundation/base/mod.ts";
+import { errorDetail, type Random } from "../../foundation/base/mod.ts";
 import { type Config, destinationsOf } from "../../foundation/config/mod.ts";
 import { isSharedJournal } from "../../storage/store/mod.ts";
 import type { Streams } from "../../mqtt/streams/mod.ts";
@@ -39,7 +39,7 @@ export class StreamsLoader {
       .readStreams({ kind: "watch", after: version })
       .then(this.load)
       .catch((error: unknown) => {
-        const fields = { error: error instanceof Error ? error.message : String(error) };
+        const fields = { error: errorDetail(error) };
         if (!this.#isStopped) this.#shard.hooks.logger.error("streams and queues could not be loaded", fields);
       });
   }

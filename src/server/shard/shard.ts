@@ -1,12 +1,14 @@
 import {
+  afterDeadline,
+  BackgroundWork,
   type Clock,
+  errorDetail,
+  errorStack,
   type Logger,
   type Loop,
   type Random,
-  type Timer,
-  afterDeadline,
-  BackgroundWork,
   RecentMaximum,
+  type Timer,
   TimerWheel,
 } from "../../foundation/base/mod.ts";
 import { type Authorizer, OpenAuthorizer } from "../../security/authentication/mod.ts";
@@ -508,11 +510,9 @@ export class Shard {
 
 /** Not for a shutdown, which closes the store during reads that no client waits for. */
 function logUnreadable(logger: Logger, clientId: string, error: unknown): void {
-  const text = error instanceof Error ? error.message : String(error);
-  logger.error("session queue could not be read from the store", { clientId, error: text });
+  logger.error("session queue could not be read from the store", { clientId, error: errorDetail(error) });
 }
 
 function logTimerBug(logger: Logger, error: unknown): void {
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  logger.error("internal error in timer callback", { error: text });
+  logger.error("internal error in timer callback", { error: errorStack(error) });
 }

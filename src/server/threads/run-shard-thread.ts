@@ -1,11 +1,12 @@
 import type { MessagePort } from "node:worker_threads";
 import {
+  AkasaError,
+  type AkasaErrorCode,
+  errorDetail,
+  FaultLogger,
   type LogFields,
   type Logger,
   plainFields,
-  AkasaError,
-  type AkasaErrorCode,
-  FaultLogger,
 } from "../../foundation/base/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import { PortCarrier } from "../../mqtt/mesh/mod.ts";
@@ -105,7 +106,7 @@ async function answer(
 
 function problemOf(error: unknown): { readonly code: AkasaErrorCode | null; readonly message: string } {
   const code = error instanceof AkasaError ? error.code : null;
-  return { code, message: error instanceof Error ? error.message : String(error) };
+  return { code, message: errorDetail(error) };
 }
 
 /** @param level read for each log entry, because a configuration reload can change it */

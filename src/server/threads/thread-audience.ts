@@ -1,4 +1,4 @@
-import type { Logger } from "../../foundation/base/mod.ts";
+import { errorStack, type Logger } from "../../foundation/base/mod.ts";
 import type {
   EventOf,
   LocalSubscription,
@@ -113,8 +113,7 @@ export class ThreadAudience {
     try {
       run();
     } catch (error) {
-      const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      this.#logger.warn(`application callback failed: ${what}`, { error: text });
+      this.#logger.warn(`application callback failed: ${what}`, { error: errorStack(error) });
     }
   }
 }

@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { AkasaError, isError } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail } from "../../foundation/base/mod.ts";
 import { openSqlite } from "../store/mod.ts";
 
 /** The file is worthless after a crash, so it needs neither a journal file nor a commit. */
@@ -63,7 +63,6 @@ export class SessionNumbers implements Disposable {
   }
 
   #failure(cause: unknown): AkasaError {
-    const reason = isError(cause) ? cause.message : String(cause);
-    return new AkasaError("file_unwritable", `${this.#path}: cannot be written (${reason})`, { cause });
+    return new AkasaError("file_unwritable", `${this.#path}: cannot be written (${errorDetail(cause)})`, { cause });
   }
 }

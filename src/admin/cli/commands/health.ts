@@ -2,7 +2,7 @@ import { connect } from "node:net";
 
 import type { Command } from "commander";
 
-import { AkasaError, systemClock } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, systemClock } from "../../../foundation/base/mod.ts";
 import { sendHttpRequest } from "../../../foundation/async/mod.ts";
 import {
   clientListeners,
@@ -87,7 +87,7 @@ async function probeHttp(address: ListenerAddress, milliseconds: number): Promis
     });
     return statusCode === 200 ? null : `${reasonIn(body)} (status ${statusCode})`;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return errorDetail(error);
   }
 }
 

@@ -1,7 +1,7 @@
 // `akasa queues work`: runs a command for each job of a queue.
 import { spawn } from "node:child_process";
 import type { Command } from "commander";
-import { systemClock } from "../../../foundation/base/mod.ts";
+import { errorDetail, systemClock } from "../../../foundation/base/mod.ts";
 import { isTopicFilter } from "../../../foundation/protocol/mod.ts";
 import { type Job, workQueue } from "../../../processing/queue-worker/mod.ts";
 import { addConnectionOptions, type ClientOptions, librarySettings } from "../client-options.ts";
@@ -48,7 +48,7 @@ async function workOn(name: string, command: readonly string[], options: WorkOpt
     onError: (error, job) => {
       // A program that cannot start would fail every job of the queue.
       if (error instanceof CommandError) return stop.abort(error);
-      const reason = safeText(error instanceof Error ? error.message : String(error));
+      const reason = safeText(errorDetail(error));
       const text = job === null ? `${reason}; reconnecting` : `job ${job.offset}, attempt ${job.attempt}: ${reason}`;
       return void process.stderr.write(`akasa: ${text}\n`);
     },

@@ -1,6 +1,6 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { exportLines } from "../../../storage/archive/mod.ts";
-import { AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail } from "../../../foundation/base/mod.ts";
 import { lowerThreadPriority } from "../../../foundation/async/mod.ts";
 import { settleStore } from "../../../server/broker/mod.ts";
 import { StoreView } from "../../../storage/store/mod.ts";
@@ -52,8 +52,7 @@ parentPort?.on("message", () => {
       parentPort?.postMessage({ kind: "part", bytes, isLast, lost } satisfies BackupAnswer, [bytes.buffer]);
     },
     (error: unknown) => {
-      const message = error instanceof Error ? error.message : String(error);
-      parentPort?.postMessage({ kind: "failed", message } satisfies BackupAnswer);
+      parentPort?.postMessage({ kind: "failed", message: errorDetail(error) } satisfies BackupAnswer);
     },
   );
 });

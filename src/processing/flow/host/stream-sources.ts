@@ -5,7 +5,7 @@
 //
 // The flow's session subscribes to a stream's address in the turn that records the first cursor. A subscription
 // without a cursor is therefore older than its stream, and the store deletes the cursor with the subscription.
-import type { Clock, Logger, Timer } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger, type Timer } from "../../../foundation/base/mod.ts";
 import {
   type Address,
   flowSubscriptionsOf,
@@ -186,7 +186,7 @@ export class StreamSources {
         await this.#update();
         this.#failure = "";
       } catch (error) {
-        const failure = `cannot open the streams: ${error instanceof Error ? error.message : String(error)}`;
+        const failure = `cannot open the streams: ${errorDetail(error)}`;
         if (failure !== this.#failure) this.#log(failure);
         this.#failure = failure;
       }

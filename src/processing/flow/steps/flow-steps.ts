@@ -1,4 +1,4 @@
-import { assert, defaultValuesMax, nextTurn, withSummary } from "../../../foundation/base/mod.ts";
+import { assert, defaultValuesMax, errorDetail, nextTurn, withSummary } from "../../../foundation/base/mod.ts";
 import {
   bytesPerValue,
   type Expression,
@@ -366,7 +366,7 @@ function located<Result>(place: string, run: () => Result): Result {
   try {
     return run();
   } catch (error) {
-    throw new TypeError(`${place}: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    throw new TypeError(`${place}: ${errorDetail(error)}`, { cause: error });
   }
 }
 

@@ -179,8 +179,7 @@ async function openModule(definition: ModuleStepDefinition, dependencies: Module
   try {
     return await runToCompletion(runnerOf(dependencies), () => moduleFrom(definition, dependencies));
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
-    throw new AkasaError("file_malformed", `${definition.module}: ${text}`, { cause: error });
+    throw new AkasaError("file_malformed", `${definition.module}: ${errorDetail(error)}`, { cause: error });
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Timer } from "../../../foundation/base/mod.ts";
 import { ShadowComparison, type ShadowStats, shownCharacters } from "../../rules/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import { addResults, partOf, problemsOf, type ModuleOutput } from "./module-results.ts";
@@ -170,8 +170,7 @@ export class ShadowModule {
         await this.#runPart(module, messages.slice(half), output);
         return;
       }
-      const problem = error instanceof Error ? error.message : String(error);
-      for (const message of messages) output.failures.push({ message, reason: problem });
+      for (const message of messages) output.failures.push({ message, reason: errorDetail(error) });
     }
   }
 
@@ -188,7 +187,7 @@ export class ShadowModule {
 
   #keepFailure([message]: readonly StepMessage[], error: unknown): void {
     if (message === undefined) return;
-    const shadow = `failed: ${error instanceof Error ? error.message : String(error)}`;
+    const shadow = `failed: ${errorDetail(error)}`;
     const { topic, payload } = shownOf(message);
     this.#comparison.keep({ topic, payload, live: "", shadow });
   }

@@ -1,5 +1,5 @@
 // Messages that a `where` step cannot evaluate. They are counted and sampled separately from filtered messages.
-import { attachedSummary, errorSummary, isError } from "../../../foundation/base/mod.ts";
+import { attachedSummary, errorDetail, errorSummary, isError } from "../../../foundation/base/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { StepMessage } from "./step-message.ts";
 
@@ -37,7 +37,7 @@ export function isMissingKey(error: unknown): boolean {
 
 /** The first line of an expression's error. It may quote the payload. */
 export function problemIn(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).split("\n")[0] ?? "";
+  return errorDetail(error).split("\n")[0] ?? "";
 }
 
 /** The latest sample of each of the most recent topics, oldest first. A busy device thus cannot displace the others. */

@@ -1,6 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 import {
   type Clock,
+  errorDetail,
   FaultLogger,
   type Logger,
   systemClock,
@@ -280,7 +281,7 @@ class FlowThread {
   async try({ test, definition, directory, messages }: StepsTest): Promise<void> {
     const publications = readBatch(messages).map(({ publication }) => publication);
     const failed = (error: unknown): readonly TriedMessage[] => {
-      const problem = error instanceof Error ? error.message : String(error);
+      const problem = errorDetail(error);
       return publications.map(({ topic, payload }) => {
         return {
           topic: localName(topic.name),

@@ -1,7 +1,7 @@
 // Validates the options of a rule and compiles its expressions.
 import { basename, resolve } from "node:path";
 
-import { configuredValuesMax } from "../../../foundation/base/mod.ts";
+import { configuredValuesMax, errorDetail } from "../../../foundation/base/mod.ts";
 import { ReasonCode, type TopicFilter } from "../../../foundation/protocol/mod.ts";
 import { Decoder } from "../decoders/decoder.ts";
 import { formatsOf, protoFilesOf } from "../decoders/formats.ts";
@@ -81,8 +81,7 @@ export function compileRule(
     try {
       return expressions.compile(String(value), type);
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error);
-      throw new OptionError(name, `${name}: ${text}`, error);
+      throw new OptionError(name, `${name}: ${errorDetail(error)}`, error);
     }
   };
   const one = (name: keyof RuleOptions, type?: "bool" | "string" | "int"): Expression | null =>

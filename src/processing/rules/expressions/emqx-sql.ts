@@ -1,4 +1,5 @@
 // Translates a rule in EMQX's SQL dialect into the topic filters and steps of a flow.
+import { errorDetail } from "../../../foundation/base/mod.ts";
 import { isTopicFilter } from "../../../foundation/protocol/mod.ts";
 import { binaryOf, decodingSteps, original, withBirths } from "./emqx-decoding.ts";
 import { inputOf, milliseconds, parsedPayload, type RuleInput } from "./emqx-fields.ts";
@@ -92,7 +93,7 @@ function checkedVariablesOf(steps: readonly TranslatedStep[]): string[] {
     try {
       return expressions.compile(text).variables;
     } catch (error) {
-      throw new TranslationError(`${text}: ${error instanceof Error ? error.message : String(error)}`);
+      throw new TranslationError(`${text}: ${errorDetail(error)}`);
     }
   });
 }

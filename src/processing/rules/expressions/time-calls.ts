@@ -1,7 +1,7 @@
 // The expression function `time(value, options)`.
 import type { ASTNode } from "@marcbachmann/cel-js";
 
-import { withSummary } from "../../../foundation/base/mod.ts";
+import { errorDetail, withSummary } from "../../../foundation/base/mod.ts";
 import type { FunctionTable } from "./function-table.ts";
 import type { Evaluate } from "./logic.ts";
 import { MessageNames } from "./message-names.ts";
@@ -83,6 +83,6 @@ function checkOptions(node: ASTNode): void {
   try {
     void new TimeReader(Object.fromEntries(options));
   } catch (error) {
-    throw new TypeError(`time(): ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    throw new TypeError(`time(): ${errorDetail(error)}`, { cause: error });
   }
 }

@@ -1,5 +1,5 @@
 // Reads a device's time with the options of the `time` step and of the function `time()`.
-import { ExactNumber, withSummary } from "../../../foundation/base/mod.ts";
+import { errorDetail, ExactNumber, withSummary } from "../../../foundation/base/mod.ts";
 import { isTimestampInRange } from "./time-arithmetic.ts";
 import { TimeFormat } from "./time-format.ts";
 import { ExactTime, nanosecondsPerMillisecond, type ParsedTime, parseTime } from "./time-value.ts";
@@ -45,7 +45,7 @@ export class TimeReader {
     try {
       this.#format = format === undefined ? null : new TimeFormat(format);
     } catch (error) {
-      throw new TypeError(`format: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+      throw new TypeError(`format: ${errorDetail(error)}`, { cause: error });
     }
     if (this.#format?.hasOffset === false && zone === undefined) {
       throw invalid("zone: required for a format without %z, such as UTC or Europe/Berlin");

@@ -1,4 +1,4 @@
-import { silentLogger, systemClock, unpredictableRandom } from "../../../foundation/base/mod.ts";
+import { errorDetail, silentLogger, systemClock, unpredictableRandom } from "../../../foundation/base/mod.ts";
 import { HostFunctions } from "./host-functions.ts";
 import { meterModule } from "./meter-module.ts";
 import type { ModuleLimits } from "./module-limits.ts";
@@ -40,7 +40,7 @@ function compile(bytes: Uint8Array): CompiledModule {
   try {
     return new WebAssembly.Module(bytes);
   } catch (error) {
-    const text = error instanceof Error ? error.message : String(error);
+    const text = errorDetail(error);
     const reason = text.replace(/^WebAssembly\.Module\(\): /u, "");
     const hint = bytes[0] === 0x28 ? "; it looks like the text format: compile it with wat2wasm" : "";
     throw new ModuleError(`is not a valid WebAssembly module: ${reason}${hint}`);

@@ -1,6 +1,6 @@
 // One instance of a WebAssembly module (a guest): calls into it, manages its memory, and converts its failures to
 // traps.
-import { errorSummary, finishNow, type Steps, withSummary } from "../../../foundation/base/mod.ts";
+import { errorDetail, errorSummary, finishNow, type Steps, withSummary } from "../../../foundation/base/mod.ts";
 import { CallTimer } from "./call-timer.ts";
 import {
   askedExport,
@@ -151,7 +151,7 @@ export class Guest {
     try {
       yield* restoreImage(image, guest.#exports);
     } catch (error) {
-      throw new GuestTrap("trap", textOf(error));
+      throw new GuestTrap("trap", errorDetail(error));
     }
     return guest;
   }
@@ -232,7 +232,7 @@ export class Guest {
       const [at, size] = this.#rangeOf(result);
       return this.#output.read(at, size, messages.length);
     } catch (error) {
-      throw new GuestTrap("output", textOf(error), invalidOutput);
+      throw new GuestTrap("output", errorDetail(error), invalidOutput);
     }
   }
 
@@ -329,7 +329,7 @@ export class Guest {
     const isFromEngine = error instanceof WebAssembly.RuntimeError || error instanceof RangeError;
     return new GuestTrap(
       "trap",
-      textOf(error),
+      errorDetail(error),
       `the module trapped: ${isFromEngine ? error.message : errorSummary(error)}`,
     );
   }
@@ -341,7 +341,7 @@ function instanceOf({ module }: GuestModule, host: HostFunctions): Exports {
   try {
     return new WebAssembly.Instance(module, imports).exports as unknown as Exports;
   } catch (error) {
-    throw new GuestTrap("trap", textOf(error));
+    throw new GuestTrap("trap", errorDetail(error));
   }
 }
 
@@ -349,10 +349,6 @@ function checked<Result>(run: () => Result): Result {
   try {
     return run();
   } catch (error) {
-    throw new GuestTrap("output", textOf(error), invalidOutput);
+    throw new GuestTrap("output", errorDetail(error), invalidOutput);
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -2,7 +2,7 @@
 import { webcrypto } from "node:crypto";
 import { readFile } from "node:fs/promises";
 
-import { isError, systemReason, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, isError, systemReason } from "../../../foundation/base/mod.ts";
 import { runInWorker } from "../../../foundation/async/mod.ts";
 import type { GuestImage } from "./guest-image.ts";
 import type { OutputLimits } from "./guest-message.ts";
@@ -118,8 +118,7 @@ async function compiled(task: CompileTask): Promise<CompileResult> {
     return await inThread<CompileResult>(task);
   } catch (error) {
     // For example, there is no memory for a thread. Reporting it as a file error keeps the previous version active.
-    const reason = isError(error) ? error.message : String(error);
-    return { problem: `cannot be compiled: ${reason}`, isSlow: false };
+    return { problem: `cannot be compiled: ${errorDetail(error)}`, isSlow: false };
   }
 }
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer as createHttpServer, type RequestListener } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
-import { cannotListen, type Clock, type Logger } from "../../../foundation/base/mod.ts";
+import { cannotListen, type Clock, errorDetail, type Logger } from "../../../foundation/base/mod.ts";
 import { sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type EtcdMember, hasRun, majorityOf, peerUrlOf } from "./etcd-members.ts";
 import { followRenewals, type NodeTls } from "../peer/node-tls.ts";
@@ -72,7 +72,7 @@ export async function probePeer(
     });
     return answerOf(status, JSON.parse(body.toString()));
   } catch (error) {
-    return { kind: "silent", reason: error instanceof Error ? error.message : String(error) };
+    return { kind: "silent", reason: errorDetail(error) };
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Agent } from "node:http";
-import type { Clock, Timer } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Timer } from "../../../foundation/base/mod.ts";
 import { keepAliveAgent, sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type DirectRoute, routeTo } from "./direct-route.ts";
 import type { EtcdHeader } from "./etcd-keys.ts";
@@ -259,7 +259,7 @@ export class EtcdClient {
         return await this.#withLogin(member, ask);
       } catch (error) {
         if (error instanceof EtcdError && !isRetryable(error)) throw error;
-        last = error instanceof Error ? error.message : String(error);
+        last = errorDetail(error);
         this.skipMember(member);
       }
     }

@@ -1,6 +1,6 @@
 // The rolling upgrade of the managed etcd: one minor version at a time, and one member at a time. The command posts an
 // order in etcd, and the node that it names restarts its member. Every intermediate state is one that etcd supports.
-import { AkasaError, type Clock } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, errorDetail } from "../../../foundation/base/mod.ts";
 import { type ClusterConfig, etcdUrls, memberOf } from "../../../foundation/config/mod.ts";
 import { readClusterTls } from "../node/cluster-connection.ts";
 import { readClusterState } from "../node/membership.ts";
@@ -138,7 +138,7 @@ class Upgrade {
 
   #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
     return retryFor(this.#options.clock, milliseconds, attempt).catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorDetail(error);
       const advice = "repeat the command when akasa cluster status shows only healthy members";
       throw new AkasaError("broker_unreachable", `the etcd upgrade cannot continue (${reason}): ${advice}`);
     });

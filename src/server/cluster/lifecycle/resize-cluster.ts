@@ -1,6 +1,6 @@
 // Makes the membership of a running cluster match `cluster.nodes`. Writes to etcd with the credentials of a node, so
 // that a deployment tool needs no API key.
-import { AkasaError, type Clock } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, errorDetail } from "../../../foundation/base/mod.ts";
 import { type ClusterConfig, etcdUrls, memberOf, nodeName } from "../../../foundation/config/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { clientUrlsOf, listMembers, peerUrlOf } from "../etcd/etcd-members.ts";
@@ -61,7 +61,7 @@ class Resize {
     try {
       members = namesOf((await this.#retry(contactMilliseconds, () => this.#read())).list);
     } catch (error) {
-      return { ok: false, error: "notRunning", reason: reasonOf(error) };
+      return { ok: false, error: "notRunning", reason: errorDetail(error) };
     }
     const wanted = this.#cluster.nodes.map(nodeName);
     if (!wanted.some((name) => members.includes(name))) {
@@ -134,11 +134,7 @@ class Resize {
   /** Also retries a change that is not safe, because a node that is restarting can make it safe. */
   #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
     return retryFor(this.#options.clock, milliseconds, attempt).catch((error: unknown) => {
-      throw error instanceof AkasaError ? error : new AkasaError("broker_unreachable", reasonOf(error));
+      throw error instanceof AkasaError ? error : new AkasaError("broker_unreachable", errorDetail(error));
     });
   }
-}
-
-function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,6 +1,13 @@
 import { readdir, stat, utimes } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, type Logger, pause, AkasaError, withoutSystemEntries } from "../../../foundation/base/mod.ts";
+import {
+  AkasaError,
+  type Clock,
+  errorDetail,
+  type Logger,
+  pause,
+  withoutSystemEntries,
+} from "../../../foundation/base/mod.ts";
 import { saveDocuments } from "../configuration/document-store.ts";
 import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
@@ -268,7 +275,7 @@ async function stateWithoutNodes(
   const until = clock.now() + cluster.lease_seconds * 1000 + leaseMarginMilliseconds;
   for (;;) {
     const state = await readClusterState(client).catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorDetail(error);
       const advice = "first start etcd on this machine, with --force-new-cluster if its data survived";
       throw new AkasaError("broker_unreachable", `etcd is unreachable or has no quorum (${reason}): ${advice}`);
     });

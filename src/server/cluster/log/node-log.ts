@@ -1,4 +1,4 @@
-import { type Clock, pause } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, pause } from "../../../foundation/base/mod.ts";
 import { callMilliseconds, compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
 import { encoded, type EtcdRange, listKey, Prefix, prefixEnd, valueOf } from "../etcd/etcd-keys.ts";
 import type { NodeList } from "../node/node-list.ts";
@@ -391,7 +391,7 @@ export class NodeLog {
     this.#waiting += size;
     this.#delivering = this.#delivering
       .then(() => (this.#closed ? undefined : this.#take(entry, previous, follower)))
-      .catch((error: unknown) => this.#lose(follower, error instanceof Error ? error.message : String(error)))
+      .catch((error: unknown) => this.#lose(follower, errorDetail(error)))
       .then(() => {
         this.#waiting -= size;
         if (this.#waiting <= waitingMax) this.#stream?.resume();
@@ -478,7 +478,7 @@ export class NodeLog {
       return await ask();
     } catch (error) {
       if (error instanceof EtcdError && error.code === compactedCode) throw error;
-      onFailed(error instanceof Error ? error.message : String(error));
+      onFailed(errorDetail(error));
       await pause(this.#options.clock, pauseMilliseconds);
       return null;
     }

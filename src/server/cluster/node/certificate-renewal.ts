@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { type Clock, type Logger, pause } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger, pause } from "../../../foundation/base/mod.ts";
 import { writeMemberTls } from "../etcd/member-tls.ts";
 import { checkHandshake, expiryOf, type NodeTls } from "../peer/node-tls.ts";
 
@@ -50,7 +50,7 @@ export class CertificateRenewal {
       if (existsSync(memberFolder)) await writeMemberTls(memberFolder, tls);
       await this.#reload();
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorDetail(error);
       this.#warn("cannot reload the cluster certificate; keeping the previous certificate", { reason });
     }
   }

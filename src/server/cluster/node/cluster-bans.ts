@@ -1,4 +1,4 @@
-import { type Clock, coalesced, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, coalesced, errorDetail } from "../../../foundation/base/mod.ts";
 import { changeSharedBans, readSharedBans, type SharedBans } from "./shared-bans.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { type BanChange, changedBans } from "../../shard/mod.ts";
@@ -44,8 +44,7 @@ export class ClusterBans {
       return isChanged;
     } catch (error) {
       if (error instanceof AkasaError) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new AkasaError("broker_unreachable", `failed to write the change to etcd: ${reason}`);
+      throw new AkasaError("broker_unreachable", `failed to write the change to etcd: ${errorDetail(error)}`);
     }
   }
 

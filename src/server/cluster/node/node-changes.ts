@@ -1,4 +1,4 @@
-import { AkasaError, pause } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, pause } from "../../../foundation/base/mod.ts";
 import { isLocal, memberPortsProblem, nodeName, parseNodeAddress } from "../../../foundation/config/mod.ts";
 import type { ClusterAddresses, ClusterChange } from "../../shard/mod.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
@@ -43,8 +43,7 @@ export class NodeChanges {
     const changing = kind === "join" ? this.#add(name) : this.#remove(name);
     const { nodes } = await changing.catch((error: unknown) => {
       if (error instanceof AkasaError) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new AkasaError("broker_unreachable", `failed to write the change to etcd: ${reason}`);
+      throw new AkasaError("broker_unreachable", `failed to write the change to etcd: ${errorDetail(error)}`);
     });
     logger.info(kind === "join" ? "node added to the cluster" : "node removed from the cluster", { other: name });
     const target = kind === "leave" ? await this.#failoverTarget(nodes.findIndex((each) => each.name === name)) : null;

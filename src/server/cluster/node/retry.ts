@@ -1,4 +1,4 @@
-import { type Clock, type Logger, pause, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, errorDetail, type Logger, pause } from "../../../foundation/base/mod.ts";
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { ObstacleCause } from "../../shard/mod.ts";
 
@@ -40,7 +40,7 @@ export async function retryUntilAvailable<T>(
       return await ask();
     } catch (error) {
       if (error instanceof AkasaError) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorDetail(error);
       const isUnavailable = error instanceof EtcdUnavailable;
       step.cause = isUnavailable ? "noQuorum" : "starting";
       step.message = isUnavailable ? noQuorumMessage : `waiting for etcd: ${reason}`;

@@ -1,4 +1,5 @@
 // What all operations on streams and queues share: finding a destination, timeouts, and failures as results.
+import { errorDetail } from "../../../foundation/base/mod.ts";
 import { destinationNameProblem } from "../../../foundation/config/mod.ts";
 import type { ConnectionContext } from "../../../mqtt/connection/mod.ts";
 import { isQualified, isTopicFilter, qualified, type TopicFilter } from "../../../foundation/protocol/mod.ts";
@@ -157,8 +158,7 @@ export class DestinationLookup {
       return await Promise.race([work, timeout]);
     } catch (error) {
       if (error instanceof OperationFailure) throw error;
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new OperationFailure("unavailable", `the store cannot be read: ${reason}`);
+      throw new OperationFailure("unavailable", `the store cannot be read: ${errorDetail(error)}`);
     } finally {
       timer.cancel();
     }

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError, isError, type Logger, silentLogger } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, type Logger, silentLogger } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
 import { CheckpointHost } from "../engine/checkpoint-host.ts";
 import { allKeys, type Database, type Entry, getValue, readEntries } from "../engine/database.ts";
@@ -174,7 +174,7 @@ export function openingError(path: string, error: unknown): AkasaError {
   }
   const problem = isOutOfSpace(error)
     ? "the disk is full, so the store cannot be opened. Free some space and restart. No stored data is lost"
-    : `the store cannot be opened (${isError(error) ? error.message : String(error)})`;
+    : `the store cannot be opened (${errorDetail(error)})`;
   return new AkasaError("file_unwritable", `${path}: ${problem}`, { cause: error });
 }
 

@@ -9,7 +9,7 @@ import { existsSync, statSync, truncateSync, utimesSync, writeFileSync } from "n
 import { connect, createServer } from "node:net";
 import { dirname, join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
-import { AkasaError, isError, systemCode } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, systemCode } from "../../../foundation/base/mod.ts";
 import { isBusy, isNotADatabase, openSqlite } from "../engine/sqlite.ts";
 
 /** The name of the lock in the store's directory. */
@@ -62,7 +62,7 @@ export async function lockStore(folder: string, mode: "exclusive" | "shared"): P
     }
     throw new AkasaError(
       "file_unwritable",
-      `${path}: the data folder cannot be locked (${isError(error) ? error.message : String(error)}); it has to be ` +
+      `${path}: the data folder cannot be locked (${errorDetail(error)}); it has to be ` +
         "writable, on a file system that supports locks, which network file systems do not always do",
       { cause: error },
     );

@@ -1,5 +1,6 @@
 // Reads the sessions and messages of a view in bounded memory. A restore reads one key space after the other, so its
 // visitor must remember every session. This reader joins the key spaces for one page of sessions at a time.
+import { errorDetail } from "../../../foundation/base/mod.ts";
 import { type DatabaseReader, type Entry, entriesOf, type KeyRange, pagesOf } from "../engine/database.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import { numberBytes } from "../events/event-type.ts";
@@ -11,7 +12,6 @@ import { openOfSession, openValue } from "../events/value-checksum.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import type { ForwardedMessage, StoreVisitor } from "../stored-message.ts";
 import { type QueuedMessage, type QueuesRequest, readAllQueues } from "../writer/read-all-queues.ts";
-import { messageOf } from "../writer/store-health.ts";
 
 /** Receives the contents of a view. A session precedes its data. */
 export interface ViewVisitor extends Omit<StoreVisitor, "queue" | "mark" | "forwarded"> {
@@ -133,7 +133,7 @@ export class ViewReader {
   }
 
   #damage(error: unknown): unknown {
-    return damagedStore(this.#path, messageOf(error), error);
+    return damagedStore(this.#path, errorDetail(error), error);
   }
 }
 

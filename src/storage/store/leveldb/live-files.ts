@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { isError, systemReason, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, isError, systemReason } from "../../../foundation/base/mod.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import { type Manifest, readManifest } from "./manifest.ts";
 
@@ -66,6 +66,6 @@ export function checkFile<T>(path: string, check: () => T): T {
   try {
     return check();
   } catch (error) {
-    throw damagedStore(path, isError(error) ? error.message : String(error), error);
+    throw damagedStore(path, errorDetail(error), error);
   }
 }

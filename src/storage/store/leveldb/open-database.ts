@@ -1,5 +1,5 @@
 import { ClassicLevel } from "classic-level";
-import { isError, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, isError } from "../../../foundation/base/mod.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 
 /** The database of formats 1 to 3. */
@@ -40,7 +40,7 @@ const heldLock = /temporarily unavailable|permission denied|already held|LockFil
 function openingError(path: string, error: unknown): AkasaError {
   const cause = isError(error) && isError(error.cause) ? error.cause : error;
   const code = isError(cause) && "code" in cause ? String(cause.code) : "";
-  const text = isError(cause) ? cause.message : String(cause);
+  const text = errorDetail(cause);
   if (code === "LEVEL_LOCKED" && !heldLock.test(text)) {
     return new AkasaError(
       "file_unwritable",

@@ -1,4 +1,4 @@
-import { AkasaError, assert, freeBuffer, type Lease } from "../../../foundation/base/mod.ts";
+import { AkasaError, assert, errorDetail, freeBuffer, type Lease } from "../../../foundation/base/mod.ts";
 import { isFailing, roomBytesMax } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
@@ -498,6 +498,5 @@ async function flush(parts: readonly PartWriter[]): Promise<void> {
 }
 
 function failure(id: number, error: unknown): FromStore {
-  const message = error instanceof Error ? error.message : String(error);
-  return { kind: "failed", id, code: error instanceof AkasaError ? error.code : null, message };
+  return { kind: "failed", id, code: error instanceof AkasaError ? error.code : null, message: errorDetail(error) };
 }

@@ -1,7 +1,6 @@
-import type { Clock, Logger, Timer } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger, type Timer } from "../../../foundation/base/mod.ts";
 import type { Database } from "../engine/database.ts";
 import { countedKeys } from "../engine/totals.ts";
-import { messageOf } from "./store-health.ts";
 
 /** The pause after a step is this multiple of its duration, within the following limits. */
 const pauseFactor = 20;
@@ -62,7 +61,7 @@ export class BacklogVerifier {
       this.#next = null;
       if (this.#isClosed) return;
       this.#logger.error("store verification failed; check the disk, and run akasa repair", {
-        error: messageOf(error),
+        error: errorDetail(error),
       });
     }
   }
@@ -72,7 +71,7 @@ export class BacklogVerifier {
       return (await this.#database.recountTotals?.()) === true;
     } catch (error) {
       if (this.#isClosed) return false;
-      this.#logger.warn("store recount failed; the next start may read all messages", { error: messageOf(error) });
+      this.#logger.warn("store recount failed; the next start may read all messages", { error: errorDetail(error) });
       return false;
     }
   }

@@ -1,4 +1,4 @@
-import { isError, type Logger } from "../../../foundation/base/mod.ts";
+import { errorDetail, type Logger } from "../../../foundation/base/mod.ts";
 import { roomBytesMax, type StoreState } from "../admission.ts";
 import type { DatabaseProblem } from "../engine/database.ts";
 import { isOutOfSpace } from "../engine/disk-space.ts";
@@ -70,9 +70,9 @@ export function healthOf({ commitFailure, problem, isDiskAlmostFull, bytes, limi
 export function logHealth(logger: Logger, before: StoreHealth, after: StoreHealth): void {
   switch (after.state) {
     case "failing":
-      return logger.error("store write failed; rejecting durable writes", { error: messageOf(after.error) });
+      return logger.error("store write failed; rejecting durable writes", { error: errorDetail(after.error) });
     case "degraded":
-      return logger.error("store checkpoint failed; rejecting durable writes", { error: messageOf(after.error) });
+      return logger.error("store checkpoint failed; rejecting durable writes", { error: errorDetail(after.error) });
     case "disk_full":
       return logger.error("store disk is full; rejecting durable writes");
     case "over_limit":
@@ -86,9 +86,4 @@ export function logHealth(logger: Logger, before: StoreHealth, after: StoreHealt
       if (before.state === "over_limit") return logger.info("store below size limit; accepting durable writes");
       return logger.info("store recovered; accepting durable writes");
   }
-}
-
-/** Returns the text of an error for the log. */
-export function messageOf(error: unknown): string {
-  return isError(error) ? error.message : String(error);
 }

@@ -1,5 +1,13 @@
 // Turns the events of all shards into batches of the database, one commit at a time, and serves the store's reads.
-import { AkasaError, assert, type Clock, type Logger, Semaphore, type Timer } from "../../../foundation/base/mod.ts";
+import {
+  AkasaError,
+  assert,
+  type Clock,
+  errorDetail,
+  type Logger,
+  Semaphore,
+  type Timer,
+} from "../../../foundation/base/mod.ts";
 import { conditionOf, healthy, isFailing, roomBytesMax, type StoreCondition, type StoreState } from "../admission.ts";
 import { allKeys, type Database, type Entry, entriesOf, type Flush, pagesOf } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
@@ -36,7 +44,7 @@ import {
 } from "./restore.ts";
 import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
-import { healthOf, logHealth, messageOf, refusesData, roundedRoom, stateOf, type StoreHealth } from "./store-health.ts";
+import { healthOf, logHealth, refusesData, roundedRoom, stateOf, type StoreHealth } from "./store-health.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { putTimeBound, readTimeMark, writeTimeMark } from "./time-record.ts";
 
@@ -173,7 +181,7 @@ export class StoreWriter {
     database.limitTo(limits.storeBytesMax);
     const warn = (message: string, error: unknown): void => {
       // The cause has been logged if the store rejects writes.
-      if (!refusesData(this.#health) && !this.#isClosed) logger.warn(message, { error: messageOf(error) });
+      if (!refusesData(this.#health) && !this.#isClosed) logger.warn(message, { error: errorDetail(error) });
     };
     this.#sweeper = new SessionSweeper({
       database,
@@ -420,7 +428,7 @@ export class StoreWriter {
         const isReported = isFailing(this.state) || (this.#store.reportsDamage === true && isDamage(error));
         if (error instanceof AkasaError && !isReported) throw damagedStore(this.#store.path, error.message, error);
         if (!isLogged && !isReported) {
-          this.#logger.error("store read failed; delivery paused, retrying", { error: messageOf(error) });
+          this.#logger.error("store read failed; delivery paused, retrying", { error: errorDetail(error) });
         }
         await this.#waitForRecovery();
       }
@@ -464,7 +472,7 @@ export class StoreWriter {
     try {
       return await read();
     } catch (error) {
-      throw damagedStore(this.#store.path, messageOf(error), error);
+      throw damagedStore(this.#store.path, errorDetail(error), error);
     }
   }
 
