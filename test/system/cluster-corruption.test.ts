@@ -152,7 +152,8 @@ function labelsOf(topic: string, count: number): string[] {
 
 function syncedPart(log: Buffer): Buffer {
   let synced = 0;
-  for (let at = 0; at + 18 <= log.length; at += 18 + log.readUInt32BE(at + 4)) synced = log.readUIntBE(at + 8, 6);
+  for (let at = 0; at + 18 <= log.length; at += 18 + log.readUInt32BE(at + 4))
+    synced = Math.max(synced, log.readUIntBE(at + 8, 6));
   return log.subarray(0, synced);
 }
 

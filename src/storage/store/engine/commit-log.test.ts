@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
@@ -23,7 +23,7 @@ async function writtenLog(folder: string): Promise<FolderLogFiles> {
   const { log } = await openLog(files);
   for (let count = 0; count < 6; count++) {
     if (count === 3) await log.rotate();
-    await log.append(batch, "now");
+    await log.append(batch, "now", "ample");
   }
   log.maintain();
   await log.close();
@@ -34,6 +34,7 @@ const damages: [name: string, damage: (path: string) => void, lostRecords: numbe
   ["is empty", (path) => truncateSync(path, 0), 3],
   ["is missing", (path) => rmSync(path), 3],
   ["ends after an earlier record", (path) => truncateSync(path, recordBytes), 2],
+  ["has zeros for its last record", (path) => writeFileSync(path, readFileSync(path).fill(0, 2 * recordBytes)), 1],
   ["has a corrupt last record", (path) => writeFileSync(path, readFileSync(path).fill(0, 3 * recordBytes - 1)), 1],
 ];
 
@@ -54,4 +55,42 @@ test("a corrupt high-water mark is not reported as lost data", async () => {
   const files = await writtenLog(folder.path);
   writeFileSync(join(folder.path, "SYNCED"), Buffer.alloc(16, 1));
   assert.equal((await readLog(files, 1, () => {})).interrupted, null);
+});
+
+test("small durable records rarely change the size of the file", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const files = new FolderLogFiles(folder.path);
+  const { log } = await openLog(files);
+  const sizes = new Set<number>();
+  for (let count = 0; count < 200; count++) {
+    await log.append(batch, "now", "ample");
+    sizes.add(statSync(files.pathOf(1)).size);
+  }
+  await log.close();
+  let records = 0;
+  const { interrupted } = await readLog(files, 1, () => records++);
+  assert.deepEqual([records, interrupted, [...sizes]], [200, null, [4096, 12_288, 28_672]]);
+});
+
+test("zeros at the end of an earlier log file are corruption", async () => {
+  using folder = testFolder();
+  const files = await writtenLog(folder.path);
+  writeFileSync(files.pathOf(1), readFileSync(files.pathOf(1)).fill(0, 2 * recordBytes));
+  await assert.rejects(openLog(files), /its end is corrupt/);
+});
+
+test("a reader that a running broker overtakes in the preallocated space reports no corruption", async () => {
+  using folder = testFolder();
+  const files = await writtenLog(folder.path);
+  rmSync(join(folder.path, "SYNCED"));
+  const read = files.read.bind(files);
+  let isOvertaken = true;
+  files.read = async (file) => {
+    const bytes = await read(file);
+    if (file === 2 && isOvertaken) bytes.fill(0, recordBytes, 2 * recordBytes);
+    isOvertaken &&= file !== 2;
+    return bytes;
+  };
+  assert.equal((await readLog(files, 1, () => {})).sizes.get(2), recordBytes);
 });

@@ -6,7 +6,7 @@ import { highWaterMark, type LogContents, recordHead, recordHeader } from "./log
 
 /**
  * The state of the current file.
- * * `intact`: it ends with its last record.
+ * * `intact`: only zeros follow its last record.
  * * `torn`: a write has failed, so other bytes may follow the last record.
  * * `unsure`: an fsync has failed. The kernel may have discarded the unsynced records, and would not report that again.
  * * `superseded`: creating the next file has failed, but that file may exist. Only the last file may get records.
@@ -15,6 +15,15 @@ type TailState = "intact" | "torn" | "unsure" | "superseded";
 
 /** While writes are frequent, the high-water mark follows after this many of them. */
 const writesPerMark = 64;
+
+/**
+ * An fsync that changes a file's size also commits the file system's journal, which costs more than a small record.
+ * After such a record, the file therefore grows by zeros that later records overwrite: by its size, up to `bytesMax`.
+ */
+const preallocation = { batchBytesMax: 2048, bytesMax: 64 * 1024 } as const;
+
+/** Zeros are written a page at a time. Linux caches a larger write as one unit, which each record would make dirty. */
+const zeroPage = Buffer.alloc(4096);
 
 /** Appends batches to the log. One call at a time. After a failure, the next call repairs the file first. */
 export class CommitLog {
@@ -31,6 +40,8 @@ export class CommitLog {
   #unrecovered: LogContents | null = null;
   #size: number;
   #syncedSize: number;
+  /** The end of the zeros that were last written to the current file; 0 if it has none. */
+  #zerosEnd = 0;
   /** Bytes of the batches after the synced size. */
   #unsyncedBytes = 0;
   /** Durable writes since the last call of {@link maintain}. */
@@ -87,8 +98,11 @@ export class CommitLog {
     return bytes;
   }
 
-  /** Appends a batch. An empty batch only flushes. */
-  async append(batch: Buffer, flush: Flush): Promise<void> {
+  /**
+   * Appends a batch. An empty batch only flushes.
+   * @param space `ample` if the file may take more space than its records need
+   */
+  async append(batch: Buffer, flush: Flush, space: "ample" | "short" = "short"): Promise<void> {
     if (this.#unrecovered !== null) {
       await recover(this.#files, this.#unrecovered);
       this.#unrecovered = null;
@@ -98,6 +112,8 @@ export class CommitLog {
     try {
       this.#state = "torn";
       if (batch.length > 0) await this.#write(batch, this.#size);
+      const isSmall = batch.length <= preallocation.batchBytesMax;
+      if (end > this.#zerosEnd && isSmall && flush === "now" && space === "ample") await this.#preallocate(end);
       this.#state = "unsure";
       if (flush === "now" && end > this.#syncedSize) await this.#handle.sync();
       this.#state = "intact";
@@ -128,6 +144,12 @@ export class CommitLog {
   async rotate(): Promise<void> {
     await this.append(Buffer.alloc(0), "now");
     if (this.#size === 0) return;
+    // Only the last file may end with zeros. In any other file, zeros are lost records.
+    if (this.#zerosEnd > this.#size) {
+      this.#state = "torn";
+      await this.#repair();
+    }
+    this.#zerosEnd = 0;
     this.#state = "superseded";
     await this.#repair();
   }
@@ -162,6 +184,17 @@ export class CommitLog {
     return this.#handle.write([recordHeader(batch, { file: this.file, offset }, this.#syncedSize), batch], offset);
   }
 
+  /** Never rejects: a record does not depend on the zeros after it. */
+  async #preallocate(start: number): Promise<void> {
+    const page = zeroPage.length;
+    this.#zerosEnd = Math.ceil((start + Math.min(start, preallocation.bytesMax)) / page) * page;
+    const writes: Promise<void>[] = [];
+    for (let at = start; at < this.#zerosEnd; at += page - (at % page)) {
+      writes.push(this.#handle.write([zeroPage.subarray(at % page)], at));
+    }
+    await Promise.allSettled(writes);
+  }
+
   async #repair(): Promise<void> {
     if (this.#state === "superseded") return this.#startNextFile();
     if (this.#state === "unsure" && this.#unsyncedBytes > 0) {
@@ -170,6 +203,7 @@ export class CommitLog {
       this.#size = this.#syncedSize + recordHead + this.#unsyncedBytes;
     }
     await this.#handle.truncate(this.#size);
+    this.#zerosEnd = 0;
     // Without an fsync, a power failure could bring the failed record back in the place of its successor.
     this.#state = "unsure";
     await this.#handle.sync();
@@ -199,7 +233,7 @@ export class CommitLog {
 /** Cuts off an interrupted write, and makes the rest durable. */
 async function recover(files: LogFiles, contents: LogContents): Promise<void> {
   for (const [file, size] of contents.sizes) {
-    if (size === 0 && contents.interrupted === null) continue;
+    if (size === 0 && contents.interrupted === null && !contents.endsWithZeros) continue;
     const handle = await files.open(file);
     try {
       // After a kill, the tail may exist only in the page cache, which a failed fsync may have marked as clean.

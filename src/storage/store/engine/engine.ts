@@ -323,7 +323,7 @@ export class Engine implements Database {
     else if (this.#table.length >= this.#tableBytes) await this.#makeRoom();
     for (let attempt = 1; ; attempt++) {
       try {
-        await this.#log.append(batch, flush);
+        await this.#log.append(batch, flush, this.#space.isAlmostFull || this.#space.isFull ? "short" : "ample");
         break;
       } catch (error) {
         if (!isOutOfSpace(error) || attempt > 2) throw error;

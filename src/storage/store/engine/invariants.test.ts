@@ -62,7 +62,8 @@ test("writes fail after a backlog while checkpoints fail, which bounds the memor
 test("a deletion succeeds on a disk that another program has filled", async () => {
   const disk = new FaultyDisk(new SeededRandom(1));
   const engine = await open(disk);
-  await engine.write(message(1), "now");
+  // Without an fsync the log has no preallocated space, which would have room for the deletion.
+  await engine.write(message(1), "later");
   disk.capacity = engine.bytes + (await disk.open().volume.reserved());
   await engine.write(new EntryList().delete(queuedKey(1, 1)), "now");
   assert.deepEqual([engine.problem, await readEntries(engine, allKeys)], [{ kind: "disk_full" }, []]);

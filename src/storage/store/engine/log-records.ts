@@ -6,6 +6,8 @@
 // corruption: an invalid record is corrupt if a later record says that it had been synced. The header's checksum
 // includes the record's file and offset, so a record is not valid anywhere else, not even inside a payload.
 //
+// The last file may end with zeros, which later records overwrite.
+//
 // No record can reveal that the end of the log is missing. A separate file holds a high-water mark for that:
 //
 //     checksum (4), file (6), synced size (6)
@@ -39,6 +41,8 @@ export interface LogContents {
   /** The size of the valid part of each file, by number in ascending order. */
   readonly sizes: ReadonlyMap<number, number>;
   readonly interrupted: InterruptedWrite | null;
+  /** True if only preallocated zeros follow the last record. */
+  readonly endsWithZeros: boolean;
   /** The last records, of which neither a record nor the mark says that they were synced; null if the log is empty. */
   readonly tail: (RecordPosition & { readonly bytes: Buffer }) | null;
 }
@@ -63,7 +67,7 @@ export function highWaterMark({ file, offset }: RecordPosition): Buffer {
 }
 
 /** The mark is only a lower bound, so an invalid mark counts as the start of the log. */
-function positionIn(mark: Buffer): RecordPosition {
+export function positionIn(mark: Buffer): RecordPosition {
   const isValid =
     mark.length >= markLayout.end && mark.readUInt32BE(0) === crc32(mark.subarray(markLayout.file, markLayout.end));
   if (!isValid) return { file: 0, offset: 0 };
@@ -84,13 +88,11 @@ export async function readLog(
   const last = Math.max(firstLog, (await files.list()).at(-1) ?? 0);
   const sizes = new Map<number, number>();
   let interrupted: InterruptedWrite | null = null;
+  let endsWithZeros = false;
   let tail: LogContents["tail"] = null;
   for (let file = firstLog; file <= last; file++) {
     const path = files.pathOf(file);
-    const bytes = await files.read(file).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === "EIO") throw damagedStore(path, "the disk cannot read a part of it", error);
-      throw error.code === "ENOENT" ? damagedStore(path, "it is missing", error) : error;
-    });
+    const bytes = await readFile(files, file);
     // A file is synced before the next file gets a record.
     if (interrupted !== null && bytes.length > 0) throw damagedStore(interrupted.file, "its end is corrupt");
     let offset = 0;
@@ -102,12 +104,29 @@ export async function readLog(
     if (size > 0) tail = { file, offset, bytes: bytes.subarray(offset, size) };
     sizes.set(file, size);
     if (size === bytes.length) continue;
-    if (wasSynced(bytes, { file, offset: size })) throw damagedStore(path, `the record at byte ${size} is corrupt`);
+    endsWithZeros = file === last && isZeroFrom(bytes, size);
+    if (endsWithZeros) continue;
+    const end = { file, offset: size };
+    // A running broker may have overwritten the zeros during the read, and has then completed the record by now.
+    if (wasSynced(bytes, end) && readRecords(await readFile(files, file), end, () => {}) === size)
+      throw damagedStore(path, `the record at byte ${size} is corrupt`);
     interrupted = { file: path, bytes: bytes.length - size };
   }
   const lostBytes = mark.file < firstLog ? 0 : mark.offset - (sizes.get(mark.file) ?? 0);
   if (lostBytes > 0) interrupted = { file: files.pathOf(mark.file), bytes: interrupted?.bytes ?? 0, lostBytes };
-  return { sizes, interrupted, tail };
+  return { sizes, interrupted, endsWithZeros, tail };
+}
+
+function readFile(files: LogFiles, file: number): Promise<Buffer> {
+  return files.read(file).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "EIO") throw damagedStore(files.pathOf(file), "the disk cannot read a part of it", error);
+    throw error.code === "ENOENT" ? damagedStore(files.pathOf(file), "it is missing", error) : error;
+  });
+}
+
+/** Returns true if a file has only zeros from an offset on. */
+export function isZeroFrom(bytes: Buffer, offset: number): boolean {
+  return bytes.subarray(offset).every((byte) => byte === 0);
 }
 
 /** Passes the batches of consecutive valid records to `apply`. Returns the offset after the last of these records. */

@@ -8,7 +8,7 @@ import { corruptValue, hasValidChecksum, isCorrupt } from "../events/value-check
 import { checkpointFile } from "./checkpoint-database.ts";
 import { asBuffer, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
-import { nextHeader, readRecords } from "./log-records.ts";
+import { isZeroFrom, nextHeader, positionIn, readRecords } from "./log-records.ts";
 import { type CheckpointHeader, RunReader } from "./run-reader.ts";
 import { intactEntries, isMessageSpace, runChecksum } from "./runs.ts";
 import { readBlock } from "./segment-files.ts";
@@ -43,6 +43,7 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
   const header = yield* salvageCheckpoint(folder, losses);
   const files = new FolderLogFiles(folder);
   const existing = await files.list();
+  const mark = positionIn(await files.readMark());
   const first = header?.firstLog ?? existing[0] ?? 1;
   // A run of missing files is one loss. A stray file with a high number must not cause millions.
   const later = existing.filter((file) => file >= first);
@@ -55,6 +56,8 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
       const end = readRecords(bytes, { file, offset }, (batch) => batches.push(batch));
       for (const batch of batches) markUpperBounds(losses, batch);
       yield* batches;
+      const isPastMark = mark.file < file || (mark.file === file && mark.offset <= end);
+      if (file === existing.at(-1) && isPastMark && isZeroFrom(bytes, end)) break;
       const next = nextHeader(bytes, { file, offset: end });
       offset = next < 0 ? bytes.length : next;
       if (offset > end) losses.push({ kind: "log", file: files.pathOf(file), bytes: offset - end });

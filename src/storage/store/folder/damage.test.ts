@@ -105,8 +105,9 @@ describe("a damaged store", () => {
       using copy = copyOf(folder);
       const expected = (await readQuietly(copy.path)) ?? assert.fail("the intact store has a problem");
       const bytes = readFileSync(fileOf(copy.path));
-      // Most of the checkpoint is unused space.
-      const used = [...bytes.keys()].filter((at) => name === "log" || (bytes[at] !== 0 && at % 3 === 0));
+      // Most of both files is unused space.
+      const logEnd = bytes.findLastIndex((byte) => byte !== 0) + 64;
+      const used = [...bytes.keys()].filter((at) => (name === "log" ? at < logEnd : bytes[at] !== 0 && at % 3 === 0));
       for (const at of used) {
         flipBit(fileOf(copy.path), at);
         assert.deepEqual((await readQuietly(copy.path)) ?? expected, expected, `byte ${at}`);
@@ -129,7 +130,7 @@ describe("a damaged store", () => {
   it("loses only the interrupted write at the end of its log", async () => {
     using copy = copyOf(killed);
     const log = logOf(copy.path);
-    truncateSync(log, readFileSync(log).length - 5);
+    truncateSync(log, readFileSync(log).indexOf("payload of t/3"));
     const interrupted: string[] = [];
     const store = await DiskStore.open(copy.path, { onInterrupted: ({ file }) => void interrupted.push(file) });
     await store.close();
