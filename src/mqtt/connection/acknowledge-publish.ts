@@ -53,9 +53,15 @@ export function publishAndAcknowledge(
   const receivers = origin.qos === 1 ? dispatcher.storeAdmission.unstoredReceiversOf(publication, topic) : null;
   if (receivers !== null) return publishUnstored(connection, origin, publication, topic, receivers);
   const log = origin.qos === 1 ? journal.log : null;
-  if (log !== null) log.resendable = publication;
+  if (log !== null) {
+    log.resendable = publication;
+    log.allowedDelayMilliseconds = connection.allowedCommitDelay();
+  }
   const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
-  if (log !== null) log.resendable = null;
+  if (log !== null) {
+    log.resendable = null;
+    log.allowedDelayMilliseconds = 0;
+  }
   if (!isAccepted(outcome)) refuse(connection, origin, outcome);
   else if (dispatcher.broadcasts.count === 0 || !awaitsBroadcast(connection, origin, publication))
     acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
+import { ManualJournal } from "../../../test/fixtures/store/manual-journal.ts";
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import { MemoryJournal } from "../../storage/store/mod.ts";
 
@@ -53,6 +54,29 @@ test("an acknowledgement is sent when its message is durable, and not before", a
   journal.finish();
   await broker.settled();
   assert.deepEqual(client.words(), ["puback #7 0x10"]);
+});
+
+test("devices that publish rarely share a commit, and a client that waits for each PUBACK starts it", async () => {
+  const journal = new ManualJournal();
+  journal.sink.isAutomatic = true;
+  await using broker = new MemoryBroker({}, { journal });
+  const [first, second, third] = [
+    await connected(broker, "1"),
+    await connected(broker, "2"),
+    await connected(broker, "3"),
+  ];
+  const publish = async (client: MemoryClient): Promise<number> => {
+    client.publish("state", "on", { qos: 1, retain: true });
+    for (let turn = 0; turn < 3; turn++) await broker.settled();
+    return client.take().length;
+  };
+  for (const client of [first, second, third]) assert.equal(await publish(client), 1);
+  broker.clock.advance(1000);
+  journal.pace.advance(1000);
+  const { commits } = journal.statistics;
+  assert.deepEqual([await publish(first), await publish(second), await publish(third)], [1, 0, 0]);
+  assert.equal(await publish(first), 1);
+  assert.deepEqual([second.take().length, third.take().length, journal.statistics.commits - commits], [1, 1, 2]);
 });
 
 test("a client that publishes faster than the store writes is paused until the store catches up", async () => {

@@ -42,6 +42,7 @@ import type { RateLimiter } from "./rate-limiter.ts";
 import type { LiveMessages } from "./live-messages.ts";
 import { type PendingAck, PendingAcks, PlainAck } from "./pending-acks.ts";
 import { retainSeen } from "./retain-seen.ts";
+import { PublisherPace } from "./publisher-pace.ts";
 import { pump } from "./pump.ts";
 import type { PendingRetained } from "./pending-retained.ts";
 import { sendLater } from "./send-later.ts";
@@ -103,6 +104,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Null unless a 3.x client must resend a message. None of its later messages is accepted on this connection. */
   publishRefusal: PublishRefusal | null = null;
   #acks: PendingAcks | null = null;
+  #pace: PublisherPace | null = null;
   /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
   connectBytes = 0;
   /** Bytes buffered before the client is accepted. */
@@ -586,6 +588,12 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.acknowledgeAgain(PacketType.pubrel, packetId, ReasonCode.success);
   }
 
+  /** Call for each QoS 1 message. Returns the milliseconds by which its commit may be delayed. */
+  allowedCommitDelay(): number {
+    const { now } = this.context.turn;
+    return (this.#pace ??= new PublisherPace(now)).published(now, this.#acks);
+  }
+
   /** Acknowledges a packet once its effects are committed, in the order in which packets arrived. */
   acknowledge(type: PacketType, packetId: number, reasonCode: number): void {
     const journal = this.context.dependencies.journal;
@@ -614,8 +622,12 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   respond(ack: PendingAck): void {
     if (ack.ticket <= this.context.dependencies.journal.committed && this.#acks?.isPassedBy(ack) !== false)
       return this.#write(ack);
-    if (this.#acks === null) this.context.waitingForCommit.add(this);
-    (this.#acks ??= new PendingAcks()).add(ack);
+    if (this.#acks === null) {
+      this.context.waitingForCommit.add(this);
+      this.#acks = new PendingAcks();
+      this.#acks.progressAt = this.context.turn.now;
+    }
+    this.#acks.add(ack);
     return undefined;
   }
 
@@ -630,6 +642,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     if (acks === null) return true;
     const { committed } = this.context.dependencies.journal;
     for (let ack = acks.take(committed); ack !== null; ack = acks.take(committed)) {
+      acks.progressAt = this.context.turn.now;
       if (this.phase === "open") this.#write(ack);
     }
     if ((this.held & Hold.output) !== 0) this.pumpLater();

@@ -43,6 +43,8 @@ const waitingMax = 16_384;
 export class PendingAcks {
   /** Total bytes of the messages queued after a pending CONNACK. */
   messageBytes = 0;
+  /** The turn's time at which the first entry was added, or an entry was last sent. */
+  progressAt = 0;
   #first: PendingAck | null = null;
   #last: PendingAck | null = null;
   #size = 0;

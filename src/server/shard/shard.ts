@@ -278,7 +278,7 @@ export class Shard {
       },
       afterTimers: (now) => this.#onTick(now),
       isIdle: () =>
-        journal.pending === 0 &&
+        journal.isIdle &&
         journal.admit("add") === "admitted" &&
         this.dispatcher.storeAdmission.unstored.isIdle &&
         (mesh === null || mesh.isIdle),
@@ -406,7 +406,7 @@ export class Shard {
     this.dispatcher.storeAdmission.unstored.onTick(now);
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
-    if (this.journal.admit("replace") !== "admitted" || this.journal.pending === 0) this.context.resumePausedForStore();
+    if (this.journal.admit("replace") !== "admitted" || this.journal.isIdle) this.context.resumePausedForStore();
     if (this.journal.isTaken) this.#disconnectDurableClients();
     this.context.denials.flush();
     this.#sweepRetained();

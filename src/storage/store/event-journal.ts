@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../foundation/base/mod.ts";
+import type { Clock } from "../../foundation/base/mod.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
 import {
   admissionRules,
@@ -11,6 +11,7 @@ import {
 } from "./admission.ts";
 import { BodyNumbers, type NumberRange } from "./body-numbers.ts";
 import type { CommitReserve } from "./commit-reserve.ts";
+import { CommitScheduler } from "./commit-scheduler.ts";
 import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
 import type { FlushPolicy } from "./flush-policy.ts";
@@ -31,12 +32,6 @@ export interface JournalDependencies {
   readonly reserve?: CommitReserve | null;
 }
 
-/** Milliseconds for which lazy events may stay unwritten. Losing one only causes a redelivery. */
-const lazyMilliseconds = 100;
-
-/** Lazy events are written immediately once they exceed this many bytes. */
-const lazyBytesMax = 1024 * 1024;
-
 /** Bytes of events buffered while the store is failing, not counting data that clients rely on. */
 const backlogBytesMax = 16 * 1024 * 1024;
 
@@ -56,28 +51,18 @@ export class EventJournal implements Journal {
   protected readonly bodyNumbers: BodyNumbers;
   /** Like {@link committed}, but only for the events of this shard's log. */
   protected ownCommitted = 0;
+  protected readonly scheduler: CommitScheduler;
   readonly #sink: EventSink;
-  readonly #pace: Clock;
   readonly #reserve: CommitReserve | null;
   /** Null if every write is durable. */
   readonly #policy: FlushPolicy | null;
   /** True if events stay in memory until the flush interval ends, and acknowledgements do not wait for them. */
   readonly #buffers: boolean;
-  /** Ends the flush interval; null while every event has been submitted with an fsync. */
-  #flushTimer: Timer | null = null;
-  /** True if the next write must be fsynced, and must happen even without events. */
-  #isFlushDue = false;
   /** True if the message of the current packet does not fit. */
   #lacksRoom = false;
   #handlesEnd = 0;
   #writing: EventSegment | null = null;
   #closing = false;
-  #timer: Timer | null = null;
-  // A time must not start as an integer: its first fraction would change this object's layout, and V8 would discard the
-  // optimized code of the whole publish path.
-  #timerDue = Infinity;
-  /** Monotonic milliseconds since which lazy events have waited; Infinity if there are none. */
-  #lazySince = Infinity;
   #idle: () => void = () => {};
   readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
   /** Number of segments submitted to the sink. */
@@ -95,9 +80,9 @@ export class EventJournal implements Journal {
     this.#policy = policy;
     this.#buffers = policy !== null && policy.bufferedBytesMax > 0;
     this.#sink = sink;
-    this.#pace = pace;
     this.#reserve = reserve;
     this.log = new EventLog(clock, time);
+    this.scheduler = new CommitScheduler(this.log, pace, policy, () => this.commit());
     // A search starts in the middle of a write, which `settled` must not start again.
     const findFree = (): Promise<NumberRange> => Promise.resolve().then(() => this.findFreeBodies());
     this.bodyNumbers = new BodyNumbers({ log: this.log, findFree });
@@ -120,7 +105,13 @@ export class EventJournal implements Journal {
 
   get pending(): number {
     if (this.#buffers) return 0;
-    return this.log.openTicket > 0 ? this.log.openTicket : (this.#writing?.ticket ?? 0);
+    if (this.log.openTicket === 0) return this.#writing?.ticket ?? 0;
+    this.log.delayMilliseconds = 0;
+    return this.log.openTicket;
+  }
+
+  get isIdle(): boolean {
+    return this.#buffers || (this.log.openTicket === 0 && this.#writing === null);
   }
 
   get state(): StoreState {
@@ -178,7 +169,9 @@ export class EventJournal implements Journal {
   }
 
   isSafe(handle: number): boolean {
-    return handle < this.#handlesEnd || handle <= 1 || this.#buffers;
+    const isSafe = handle < this.#handlesEnd || handle <= 1 || this.#buffers;
+    if (!isSafe) this.log.delayMilliseconds = 0;
+    return isSafe;
   }
 
   async readQueue(request: QueueRequest): Promise<readonly StoredMessage[]> {
@@ -199,8 +192,8 @@ export class EventJournal implements Journal {
   }
 
   settled(): Promise<void> {
-    if (this.#policy?.fsyncsAcknowledged === true && !this.#closing) this.#requestFlush();
-    const hasUnsubmitted = this.log.bytes > 0 || this.#isFlushDue;
+    if (this.#policy?.fsyncsAcknowledged === true && !this.#closing) this.scheduler.requestFlush();
+    const hasUnsubmitted = this.log.bytes > 0 || this.scheduler.isFlushDue;
     if (!hasUnsubmitted && this.#writing === null) return Promise.resolve();
     return new Promise((resolve) => {
       this.#settling.push({ segment: this.#segments + (hasUnsubmitted ? 1 : 0), resolve });
@@ -219,18 +212,21 @@ export class EventJournal implements Journal {
 
   commit(): void {
     if (this.#writing !== null || this.#closing) return;
-    const { log } = this;
-    const isAwaited = this.#buffers ? this.#isBufferFull || log.isUrgent || log.isPrompt : log.awaited > 0;
-    if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
+    const { log, scheduler } = this;
+    const isBufferDue = this.#buffers && (this.#isBufferFull || log.isUrgent || log.isPrompt);
+    if (isBufferDue || scheduler.isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
       this.#write();
-      return;
+    } else if (this.#buffers) {
+      if (log.bytes > 0) scheduler.startFlushInterval();
+    } else {
+      if (log.awaited === 0 && log.promised > this.ownCommitted) this.#skipCancelled();
+      this.#writeIfDue();
     }
-    if (this.#buffers) {
-      if (log.bytes > 0) this.startFlushInterval();
-      return;
-    }
-    if (log.promised > this.ownCommitted) this.#skipCancelled();
-    this.#writeWhenDue();
+  }
+
+  #writeIfDue(): void {
+    // Releasing acknowledgements can record events, and even start a write.
+    if (this.#writing === null && this.scheduler.isDue()) this.#write();
   }
 
   /** A full store buffers nothing, because only written deletions free space. */
@@ -240,18 +236,6 @@ export class EventJournal implements Journal {
       this.log.bytes >
       (this.admit("add") !== "admitted" ? 0 : Math.min(this.#policy?.bufferedBytesMax ?? 0, roomBytes >> 2))
     );
-  }
-
-  #writeWhenDue(): void {
-    const { log } = this;
-    // Releasing acknowledgements can record events, and even start a write.
-    if (this.#writing !== null || log.awaited + log.live.size + log.lazy === 0) return;
-    const now = this.#pace.now();
-    if (log.lazy > 0 && this.#lazySince === Infinity) this.#lazySince = now;
-    const lazyDue = log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity;
-    const liveDue = log.live.dueAt(now);
-    if (now >= Math.min(liveDue, lazyDue) || log.awaited > 0 || log.encodedBytes > lazyBytesMax) this.#write();
-    else this.#wakeAt(Math.min(log.live.timerAt(liveDue), lazyDue), now);
   }
 
   /** Completes the tickets whose messages all subscribers have acknowledged, so that there is nothing to write. */
@@ -275,8 +259,9 @@ export class EventJournal implements Journal {
 
   async close(): Promise<void> {
     if (this.#closing) return;
+    const { scheduler } = this;
     // Write everything now, including lazy events.
-    for (this.#requestFlush(); this.#writing !== null || this.#isFlushDue; this.#requestFlush()) {
+    for (scheduler.requestFlush(); this.#writing !== null || scheduler.isFlushDue; scheduler.requestFlush()) {
       if (this.#writing === null) this.#write();
       if (this.#isFailing) break;
       await new Promise<void>((resolve) => {
@@ -284,8 +269,7 @@ export class EventJournal implements Journal {
       });
     }
     this.#closing = true;
-    this.#timer?.cancel();
-    this.#flushTimer?.cancel();
+    scheduler.close();
     if (this.#reserve !== null) await this.#reserve.release();
     await this.#sink.close();
   }
@@ -304,41 +288,12 @@ export class EventJournal implements Journal {
 
   #write(): void {
     this.bodyNumbers.check();
-    const fsync = this.#needsFsync();
-    if (fsync) {
-      this.#flushTimer?.cancel();
-      this.#flushTimer = null;
-    } else {
-      this.startFlushInterval();
-    }
+    const fsync = this.scheduler.start();
     const events = this.seal();
     this.#segments++;
     this.#writing = events;
-    this.#lazySince = Infinity;
-    this.#isFlushDue = false;
     this.#sink.write(events.bytes, fsync);
   }
-
-  #needsFsync(): boolean {
-    const { log } = this;
-    if (this.#policy === null || this.#isFlushDue || log.isUrgent) return true;
-    return this.#policy.fsyncsAcknowledged && (log.isReliedOn || log.live.size > 0);
-  }
-
-  /** Makes the next commit fsync all events recorded so far, unless each was already submitted with an fsync. */
-  #requestFlush(): void {
-    if (this.log.bytes > 0 || this.#flushTimer !== null) this.#isFlushDue = true;
-  }
-
-  protected startFlushInterval(): void {
-    if (this.#policy === null || this.#flushTimer !== null) return;
-    this.#flushTimer = this.#pace.after(this.#policy.intervalMilliseconds, this.#onFlushInterval);
-  }
-
-  readonly #onFlushInterval = (): void => {
-    this.#requestFlush();
-    this.commit();
-  };
 
   #written(): void {
     const events = this.#writing;
@@ -351,18 +306,6 @@ export class EventJournal implements Journal {
     this.#settle();
     this.onCommitted();
     this.#idle();
-    if (this.#settling.length > 0 || this.#isFlushDue) this.commit();
-  }
-
-  #wakeAt(due: number, now: number): void {
-    if (this.#timer !== null) {
-      if (this.#timerDue <= due) return;
-      this.#timer.cancel();
-    }
-    this.#timerDue = due;
-    this.#timer = this.#pace.after(Math.max(1, due - now), () => {
-      this.#timer = null;
-      this.commit();
-    });
+    if (this.#settling.length > 0 || this.scheduler.isFlushDue) this.commit();
   }
 }

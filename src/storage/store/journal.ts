@@ -35,8 +35,10 @@ export interface Journal {
    * Read it only to wait for it: a retained QoS 0 message is fsynced only if its ticket was read.
    */
   readonly ticket: number;
-  /** Ticket of everything recorded so far; 0 if all of it is durable. */
+  /** Ticket of everything recorded so far; 0 if all of it is durable. Reading it ends a commit delay. */
   readonly pending: number;
+  /** True if no ticket is {@link pending}. */
+  readonly isIdle: boolean;
   /** Everything up to this ticket is durable. */
   readonly committed: number;
   /** To decide whether to record something, call {@link admit} instead. */
@@ -61,7 +63,7 @@ export interface Journal {
    * @param bytes size of the messages in the write. Default: 0, for a small record that needs no room on the disk.
    */
   admit(kind: WriteKind, bytes?: number): WriteAdmission;
-  /** Returns true if the entry with this handle from {@link EventLog.queued} is durable. */
+  /** Returns true if the entry with this handle from {@link EventLog.queued} is durable; else ends a commit delay. */
   isSafe(handle: number): boolean;
   /** Reads committed entries of a session's queue. Waits while the store is failing; rejects only after close. */
   readQueue(request: QueueRequest): Promise<readonly StoredMessage[]>;
@@ -94,6 +96,10 @@ export class MemoryJournal implements Journal {
 
   get pending(): number {
     return 0;
+  }
+
+  get isIdle(): boolean {
+    return this.pending === 0;
   }
 
   begin(): void {}

@@ -21,6 +21,7 @@ export {
   type WriteKind,
 } from "./admission.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
+export { commitDelayMillisecondsMax } from "./commit-scheduler.ts";
 export { CommitReserve } from "./commit-reserve.ts";
 export { freeBytes } from "./engine/folder-disk.ts";
 export { MessageSlab } from "./message-slab.ts";

@@ -99,6 +99,9 @@ export interface EventSegment {
 /** Handle of a message that is already durable. The log issues larger handles, and negative ones for live entries. */
 export const durableHandle = 1;
 
+/** An integer that exceeds every delay. */
+const anyDelay = 2 ** 30;
+
 /**
  * Records state that must survive a restart. Events are appended to one buffer until the storage engine takes them with
  * {@link seal}. Nothing is allocated per message.
@@ -129,6 +132,10 @@ export class EventLog {
   forwards = false;
   /** The message being published, if its publisher sends it again unless {@link ticket} completes. */
   resendable: Publication | null = null;
+  /** Milliseconds by which the events recorded since {@link begin} may delay their commit; see `CommitScheduler`. */
+  allowedDelayMilliseconds = 0;
+  /** The smallest {@link allowedDelayMilliseconds} of the open tickets. */
+  delayMilliseconds: number = anyDelay;
   /** Number of the last body. */
   lastBody = 0;
   /** Number of the last will of a client whose session is not stored. */
@@ -187,6 +194,7 @@ export class EventLog {
   begin(): void {
     this.ticket = 0;
     this.resendable = null;
+    this.allowedDelayMilliseconds = 0;
     this.#hasQos0Change = false;
   }
 
@@ -555,6 +563,7 @@ export class EventLog {
    */
   skipTickets(): number {
     if (this.promised === this.#number) this.#number++;
+    if (this.live.size === 0) this.delayMilliseconds = anyDelay;
     return (this.live.oldest?.ticket ?? this.#number) - 1;
   }
 
@@ -565,6 +574,7 @@ export class EventLog {
     this.#base += sealed.used;
     this.awaited = 0;
     this.lazy = 0;
+    this.delayMilliseconds = anyDelay;
     this.isReliedOn = false;
     this.isUrgent = false;
     this.isPrompt = false;
@@ -606,6 +616,7 @@ export class EventLog {
   #issueTicket(): void {
     this.ticket = this.#number;
     this.promised = this.#number;
+    if (this.allowedDelayMilliseconds < this.delayMilliseconds) this.delayMilliseconds = this.allowedDelayMilliseconds;
   }
 
   #presence(session: number, { offlineSince, sentTo, quota, shardIndex, lastConnection = "" }: Presence): void {

@@ -102,7 +102,7 @@ export class SharedJournal extends EventJournal {
     const fsync = flushPolicy?.fsyncsAcknowledged ?? true;
     const send = (id: number, events: Uint8Array<ArrayBuffer>): void => {
       this.onSubmit();
-      if (!fsync) this.startFlushInterval();
+      if (!fsync) this.scheduler.startFlushInterval();
       port.send({ kind: "live", id, events, fsync }, [events.buffer]);
     };
     const pace = dependencies.pace ?? dependencies.clock;
@@ -115,6 +115,10 @@ export class SharedJournal extends EventJournal {
 
   override get pending(): number {
     return Math.max(super.pending, this.#live?.pending ?? 0);
+  }
+
+  override get isIdle(): boolean {
+    return super.isIdle && (this.#live?.pending ?? 0) === 0;
   }
 
   override get state(): StoreState {

@@ -1,0 +1,122 @@
+// Decides when a journal writes its events, and whether it fsyncs them. docs/internals/store.md has the rules.
+import type { Clock, Timer } from "../../foundation/base/mod.ts";
+import type { EventLog } from "./events/event-log.ts";
+import type { FlushPolicy } from "./flush-policy.ts";
+
+/** The longest time between two commits for which an acknowledgement may wait. */
+export const commitDelayMillisecondsMax = 10;
+
+/** A group of this many events costs little per event, so it waits only for the shorter delay. */
+const groupEvents = 12;
+const groupDelayMilliseconds = 4;
+
+/** Milliseconds for which lazy events may stay unwritten. Losing one only causes a redelivery. */
+const lazyMilliseconds = 100;
+
+/** Encoded events are written immediately once they exceed this many bytes. */
+const waitingBytesMax = 1024 * 1024;
+
+/**
+ * Schedules the commits of one {@link EventLog}. A commit costs far more than a message, so commits keep a distance
+ * while all waiting publishers allow it. The distance counts from the previous commit: neither an isolated message nor
+ * a slow disk waits any longer.
+ */
+export class CommitScheduler {
+  /** True if the next write must be fsynced, and must happen even without events. */
+  isFlushDue = false;
+  readonly #log: EventLog;
+  readonly #pace: Clock;
+  /** Null if every write is durable. */
+  readonly #policy: FlushPolicy | null;
+  readonly #onDue: () => void;
+  /** Ends the flush interval; null while every event has been submitted with an fsync. */
+  #flushTimer: Timer | null = null;
+  #timer: Timer | null = null;
+  // A time must not start as an integer: its first fraction would change this object's layout, and V8 would discard the
+  // optimized code of the whole publish path.
+  #timerDue = Infinity;
+  /** Monotonic milliseconds since which lazy events have waited; Infinity if there are none. */
+  #lazySince = Infinity;
+  /** Monotonic milliseconds at which the last commit started. */
+  #startedAt = -Infinity;
+
+  /** @param onDue called by a timer when a commit may have become due */
+  constructor(log: EventLog, pace: Clock, policy: FlushPolicy | null, onDue: () => void) {
+    this.#log = log;
+    this.#pace = pace;
+    this.#policy = policy;
+    this.#onDue = onDue;
+  }
+
+  /** Returns true if a commit must start now. Otherwise a timer runs for the events that wait. */
+  isDue(): boolean {
+    const log = this.#log;
+    if (log.awaited + log.live.size + log.lazy === 0) return false;
+    const now = this.#pace.now();
+    if (log.lazy > 0 && this.#lazySince === Infinity) this.#lazySince = now;
+    const lazyDue = log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity;
+    const earliest = this.#startedAt + this.#delayMilliseconds;
+    // Subscribers may still cancel live entries, but not the other awaited events.
+    const liveDue = log.awaited > 0 ? -Infinity : log.live.dueAt(now);
+    if (now >= Math.min(Math.max(earliest, liveDue), lazyDue) || log.encodedBytes > waitingBytesMax) return true;
+    this.#wakeAt(Math.min(log.awaited > 0 ? earliest : Math.max(earliest, log.live.timerAt(liveDue)), lazyDue), now);
+    return false;
+  }
+
+  get #delayMilliseconds(): number {
+    const log = this.#log;
+    // Readers of streams and other shards wait for these events, and a delivery is never delayed.
+    if (log.isPrompt || log.forwards || log.isUrgent) return 0;
+    const isGroup = Math.max(log.awaited, log.live.size) >= groupEvents;
+    return Math.min(log.delayMilliseconds, isGroup ? groupDelayMilliseconds : commitDelayMillisecondsMax);
+  }
+
+  /** Call before the log is sealed for a commit. Returns true if the commit needs an fsync. */
+  start(): boolean {
+    const log = this.#log;
+    const policy = this.#policy;
+    const isReliedOn = policy === null || (policy.fsyncsAcknowledged && (log.isReliedOn || log.live.size > 0));
+    const fsync = isReliedOn || this.isFlushDue || log.isUrgent;
+    if (fsync) {
+      this.#flushTimer?.cancel();
+      this.#flushTimer = null;
+      this.#startedAt = this.#pace.now();
+    } else {
+      this.startFlushInterval();
+    }
+    this.#lazySince = Infinity;
+    this.isFlushDue = false;
+    return fsync;
+  }
+
+  /** Makes the next commit fsync all events recorded so far, unless each was already submitted with an fsync. */
+  requestFlush(): void {
+    if (this.#log.bytes > 0 || this.#flushTimer !== null) this.isFlushDue = true;
+  }
+
+  /** Call when data is buffered or written without an fsync. */
+  startFlushInterval(): void {
+    if (this.#policy === null || this.#flushTimer !== null) return;
+    this.#flushTimer = this.#pace.after(this.#policy.intervalMilliseconds, () => {
+      this.requestFlush();
+      this.#onDue();
+    });
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+    this.#flushTimer?.cancel();
+  }
+
+  #wakeAt(due: number, now: number): void {
+    if (this.#timer !== null && this.#timerDue <= due) return;
+    this.#timer?.cancel();
+    this.#timerDue = due;
+    this.#timer = this.#pace.after(Math.ceil(due - now), this.#onTimer);
+  }
+
+  readonly #onTimer = (): void => {
+    this.#timer = null;
+    this.#onDue();
+  };
+}
