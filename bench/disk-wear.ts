@@ -1,13 +1,14 @@
 // Measures how many bytes a broker writes to disk: under the load of a home, and for a stream at its retention limit.
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connectAsync } from "mqtt";
 import { cliFile } from "../scripts/compatibility/source-layout.ts";
+import { LoopDisk } from "../test/kit/loop-disk.ts";
 import { freePort, stopChild, untilReady } from "./broker-process.ts";
 import { buildGenerator, runGenerator } from "./generator.ts";
 import { brokerEnvironment } from "./peers.ts";
@@ -23,6 +24,7 @@ Prints the bytes that each broker's process sent to the disk (Linux only).
   --minutes N      duration of home and quiet-stream (default 31, because mosquitto saves every 30 minutes)
   --qos N          QoS of home and quiet-stream (default 0)
   --folder PATH    a folder on the disk to test; tmpfs counts no bytes
+  --image          gives each broker an ext4 image, and counts the writes of that device with the journal; needs root
   --beside FOLDER  also measures this other checkout of Akasa
 `;
 
@@ -32,6 +34,7 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "31" },
     qos: { type: "string", default: "0" },
     folder: { type: "string", default: tmpdir() },
+    image: { type: "boolean", default: false },
     beside: { type: "string" },
     help: { type: "boolean", default: false },
   },
@@ -51,6 +54,8 @@ type Subject = { readonly name: string } & (
 interface Running {
   readonly port: number;
   readonly pid: number;
+  /** Returns the bytes written so far. */
+  readonly written: () => number;
 }
 
 /** Runs a load, and returns its result with the unit. */
@@ -69,14 +74,24 @@ function start(subject: Subject, folder: string, port: number): ChildProcess {
   return spawn(process.execPath, [program, "start", "--config", file], { cwd: folder, stdio: "ignore" });
 }
 
+function writtenByProcess(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+}
+
+function writtenToDevice(folder: string): number {
+  const { dev } = statSync(folder);
+  const device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`;
+  const sectors = readFileSync(`/sys/dev/block/${device}/stat`, "utf8").trim().split(/\s+/)[6];
+  return Number(sectors) * 512;
+}
+
 /** Returns the bytes that the broker writes during `work`. */
-async function bytesWritten({ pid }: Running, work: () => Promise<unknown>): Promise<number> {
-  const read = (): number => Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
-  // Earlier writes are not part of the load.
-  await sleep(10_000);
-  const before = read();
+async function bytesWritten({ written }: Running, work: () => Promise<unknown>): Promise<number> {
+  // Earlier writes are not part of the load. Linux writes them to the device within 35 seconds.
+  await sleep(values.image ? 40_000 : 10_000);
+  const before = written();
   await work();
-  return read() - before;
+  return written() - before;
 }
 
 async function atRate(perMinute: number, publish: (index: number) => Promise<unknown>): Promise<void> {
@@ -124,12 +139,15 @@ async function busyStream(broker: Running): Promise<string> {
 }
 
 async function measure(subject: Subject, load: Load): Promise<string> {
-  const folder = mkdtempSync(join(values.folder, "akasa-wear-"));
+  using disk = values.image ? new LoopDisk("ext4") : null;
+  const folder = mkdtempSync(join(disk?.path ?? values.folder, "akasa-wear-"));
   const port = await freePort();
   const child = start(subject, folder, port);
   try {
     await untilReady(child, port, subject.name);
-    return `${subject.name}: ${await load({ port, pid: child.pid as number })}\n`;
+    const pid = child.pid as number;
+    const written = (): number => (disk === null ? writtenByProcess(pid) : writtenToDevice(folder));
+    return `${subject.name}: ${await load({ port, pid, written })}\n`;
   } finally {
     await stopChild(child);
     rmSync(folder, { recursive: true });

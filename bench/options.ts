@@ -1,6 +1,7 @@
 import { parseArgs } from "node:util";
 import { asBuilt, findPeer, flashmqPeer, namedPeer, peers, type Peer } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
+import { onSlowDisk } from "./slow-disk.ts";
 import type { Workload } from "./workload.ts";
 
 /** The benchmark's command-line options. */
@@ -27,6 +28,7 @@ const usage = `npm run bench -- [options]
   --repeat N        runs per case; the median is reported (default 3)
   --seconds N       measured time of one run (default 3)
   --built           run the build of Akasa (npm run build) instead of its sources, unless the sources are newer
+  --fsync-milliseconds N  add this time to each fsync, like a slower disk; implies --no-record
   --no-record       do not append to bench/results.ndjson
   --list            list the workloads and exit
 `;
@@ -57,6 +59,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
       peer: { type: "string", multiple: true, default: [] },
       repeat: { type: "string", default: "3" },
       seconds: { type: "string", default: "3" },
+      "fsync-milliseconds": { type: "string" },
       record: { type: "boolean", default: true },
       built: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
@@ -69,15 +72,17 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
       .map((workload) => `${workload.name.padEnd(28)}${workload.title}\n`)
       .join("");
   }
+  const chosen = [
+    ...values.peers.split(",").map((name) => (values.built ? asBuilt(selectPeer(name)) : selectPeer(name))),
+    ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
+    ...values.peer.map(namedPeer),
+  ];
+  const fsync = values["fsync-milliseconds"];
   return {
     workloads: selectWorkloads(values.workloads),
-    peers: [
-      ...values.peers.split(",").map((name) => (values.built ? asBuilt(selectPeer(name)) : selectPeer(name))),
-      ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
-      ...values.peer.map(namedPeer),
-    ],
+    peers: fsync === undefined ? chosen : chosen.map((peer) => onSlowDisk(peer, positive(fsync, "fsync-milliseconds"))),
     repeat: Math.ceil(positive(values.repeat, "repeat")),
     seconds: positive(values.seconds, "seconds"),
-    record: values.record,
+    record: values.record && fsync === undefined,
   };
 }

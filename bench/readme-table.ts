@@ -7,6 +7,7 @@ const texts = {
   en: {
     workload: "Workload",
     ratio: "Akasa ÷ fastest peer",
+    latency: "Median latency, µs: Akasa / fastest peer",
     version: "Akasa version",
     guarantee: "Acknowledged messages of persistent sessions survive a crash",
     yes: "yes",
@@ -15,6 +16,7 @@ const texts = {
   zh: {
     workload: "负载",
     ratio: "Akasa ÷ 最快的对手",
+    latency: "延迟中位数（微秒）：Akasa / 最快的对手",
     version: "Akasa 版本",
     guarantee: "持久会话中已确认的消息在崩溃后不丢失",
     yes: "是",
@@ -35,16 +37,24 @@ function costCells({ cells }: SummaryRow): string[] {
   const shown = costs.map((cost) =>
     cost === best && cost < Infinity ? `**${shortNumber(cost)}**` : shortNumber(cost),
   );
-  return [...shown, shortNumber(bestPeer < Infinity ? own / bestPeer : undefined), cells[0]?.result.version ?? "-"];
+  const ratio = shortNumber(bestPeer < Infinity ? own / bestPeer : undefined);
+  return [...shown, ratio, latencyCell(cells), cells[0]?.result.version ?? "-"];
+}
+
+/** Only a fixed message rate has a meaningful latency. At saturation, latency is the time in queues. */
+function latencyCell(cells: SummaryRow["cells"]): string {
+  if (cells[0]?.result.median["offered"] === undefined) return "-";
+  const [own, ...others] = cells.map((cell) => cell?.result.median["latency_p50_us"] ?? Infinity);
+  return `${shortNumber(own)} / ${shortNumber(Math.min(...others))}`;
 }
 
 /** The table of CPU times: each broker's cost with the lowest in bold, and what each broker guarantees. */
 export function writeCosts(rows: readonly SummaryRow[], language: Language): string {
-  const { workload, ratio, version, guarantee, yes, no } = texts[language];
+  const { workload, ratio, latency, version, guarantee, yes, no } = texts[language];
   const guarantees = summaryPeers.map(({ name }) => (name === "akasa" ? yes : no));
   return markdownTable(
-    [workload, ...summaryPeers.map(({ title }) => title), ratio, version],
-    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", ""]],
+    [workload, ...summaryPeers.map(({ title }) => title), ratio, latency, version],
+    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", "", ""]],
   );
 }
 

@@ -16,6 +16,8 @@ export const summaryWorkloads: readonly SummaryWorkload[] = (
     ["persistent-30ms", "Persistent sessions, saturated, 30 ms acks", "持久会话，满载，30 毫秒后确认"],
     ["persistent-5000", "Persistent sessions, QoS 1, 5,000/s", "持久会话，QoS 1，每秒 5,000 条"],
     ["persistent-5000-30ms", "Persistent sessions, 5,000/s, 30 ms acks", "持久会话，每秒 5,000 条，30 毫秒后确认"],
+    ["retained-5000", "Retained states, QoS 1, 5,000/s", "保留状态，QoS 1，每秒 5,000 条"],
+    ["retained-500", "Retained states, QoS 1, 500/s", "保留状态，QoS 1，每秒 500 条"],
     ["persistent-qos2", "Persistent sessions, QoS 2", "持久会话，QoS 2"],
     ["persistent-tls", "Persistent sessions over TLS", "持久会话，TLS"],
     ["persistent-shards", "Persistent sessions, two threads", "持久会话，两个线程"],
@@ -36,6 +38,8 @@ export const summaryWorkloads: readonly SummaryWorkload[] = (
 export const headlineWorkloads: ReadonlySet<string> = new Set([
   "persistent",
   "persistent-30ms",
+  "retained-5000",
+  "retained-500",
   "persistent-qos2",
   "offline-pipelined",
   "mixed-fleet",

@@ -118,10 +118,7 @@ function tell(phase: string, peer: string, measured: Measurement): void {
     (name) => `${name.replace("_", ".")} ${shortNumber(measured[`latency_${name}_us`])}`,
   );
   const others = measured["others_cores"] ?? 0;
-  const left = measured["left_out_seconds"] ?? 0;
-  const remark =
-    (left > 0 ? `; the machine paused, ${shortNumber(left)} s left out` : "") +
-    (others > 0.1 ? `; other processes used ${shortNumber(others)} cores` : "");
+  const remark = others > 0.1 ? `; other processes used ${shortNumber(others)} cores` : "";
   process.stdout.write(`${phase.padEnd(15)}${peer.padEnd(11)}${parts.join(", ")} us${remark}\n`);
 }
 

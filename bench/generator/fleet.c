@@ -56,7 +56,8 @@ static void receive(struct connection *connection, const struct packet *packet) 
   fleet.gaps += header.sequence - *expected;
   *expected = header.sequence + 1;
   fleet.delivered++;
-  histogram_record(&steady_slice()->delivery, loop.now - header.due);
+  /* The commands of an offline device have waited for its return. */
+  if (header.device < fleet.online) histogram_record(&fleet.latencies.delivery, loop.now - header.due);
 }
 
 static void on_packet(struct connection *connection, const struct packet *packet) {
@@ -65,7 +66,7 @@ static void on_packet(struct connection *connection, const struct packet *packet
   fleet.acknowledged++;
   if (connection == &fleet.backend) return;
   uint64_t state = ((struct device *)connection)->acknowledged++ * fleet.online + connection->index;
-  histogram_record(&steady_slice()->puback, loop.now - due_time(state));
+  histogram_record(&fleet.latencies.puback, loop.now - due_time(state));
 }
 
 static void publish(struct connection *connection, struct header header, uint64_t sent_before) {
@@ -95,7 +96,6 @@ static void send_command(uint64_t due) {
 
 static void offer_until(uint64_t end) {
   for (uint64_t now = clock_now(); now < end; now = clock_now()) {
-    steady_tick(now, &fleet.latencies);
     for (; due_time(fleet.states) <= now; fleet.states++) {
       struct header header = {due_time(fleet.states), fleet.states % fleet.online, fleet.states / fleet.online};
       publish(&fleet.devices[header.device].connection, header, header.sequence);
@@ -169,7 +169,6 @@ void fleet_run(const struct options *options) {
   result_number("gaps", (double)fleet.gaps);
   result_number("duplicates", (double)fleet.duplicates);
   result_usage(&from, &to);
-  result_number("left_out_seconds", steady_left_out());
   result_latency("latency", &fleet.latencies.delivery);
   result_latency("puback", &fleet.latencies.puback);
   result_end();

@@ -70,8 +70,6 @@ static void step(struct publisher *publisher, uint64_t sequence) {
   if (may_send(publisher)) connection_mark(&publisher->connection);
 }
 
-static struct latencies *current_latencies(void) { return flow.options->rate ? steady_slice() : &flow.latencies; }
-
 static uint64_t stamp_of(const struct publisher *publisher, uint64_t sequence) {
   if (flow.options->rate) return due_time(publisher, sequence);
   return publisher->stamps[sequence % (uint64_t)flow.options->window];
@@ -87,7 +85,7 @@ static void on_publisher_packet(struct connection *connection, const struct pack
     case PUBCOMP:
       /* [MQTT-4.6.0-2] acknowledgements keep the order of the messages. */
       if (wire_get16(packet->body) != publisher->acknowledged % 65535 + 1) fatal("acknowledgement out of order");
-      histogram_record(&current_latencies()->puback, loop.now - stamp_of(publisher, publisher->acknowledged));
+      histogram_record(&flow.latencies.puback, loop.now - stamp_of(publisher, publisher->acknowledged));
       flow.acknowledged++;
       step(publisher, publisher->acknowledged++);
       break;
@@ -132,7 +130,7 @@ static void on_delivery(struct connection *connection, const struct packet *pack
   }
   flow.delivered++;
   if (flow.options->backlog) return;
-  histogram_record(&current_latencies()->delivery, loop.now - stamp);
+  histogram_record(&flow.latencies.delivery, loop.now - stamp);
   step(&flow.publishers[from], sequence);
 }
 
@@ -145,6 +143,7 @@ static void prepare_publisher(struct publisher *publisher, const char *topic) {
   const struct options *options = flow.options;
   struct publish_shape shape = {.version = options->version,
                                 .qos = options->qos,
+                                .retain = options->retain,
                                 .topic = topic,
                                 .properties = options->alias,
                                 .payload_length = (uint32_t)options->payload};
@@ -301,7 +300,6 @@ static void turn_until(uint64_t end) {
       continue;
     }
     if (flow.options->rate) {
-      steady_tick(now, &flow.latencies);
       offer(now);
     }
     if (flow.options->bulk) bulk_tick(now);
@@ -363,7 +361,6 @@ void flow_run(const struct options *given) {
   result_begin();
   report(sent, delivered);
   result_usage(&from, &to);
-  if (options.rate) result_number("left_out_seconds", steady_left_out());
   result_latency("latency", &latencies.delivery);
   result_latency("puback", &latencies.puback);
   result_end();

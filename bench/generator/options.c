@@ -18,6 +18,7 @@ static const struct {
     {"version", offsetof(struct options, version), 4},
     {"carrier", offsetof(struct options, carrier), 0},
     {"qos", offsetof(struct options, qos), 0},
+    {"retain", offsetof(struct options, retain), 0},
     {"publishers", offsetof(struct options, publishers), 1},
     {"subscribers", offsetof(struct options, subscribers), 1},
     {"window", offsetof(struct options, window), 1},

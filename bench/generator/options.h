@@ -10,6 +10,7 @@ struct options {
   long version; /* protocol level: 3, 4 or 5 */
   long carrier; /* of carrier.h */
   long qos;
+  long retain;           /* publishers set the RETAIN flag */
   long publishers;
   long subscribers;
   long window;           /* messages of one publisher under way */

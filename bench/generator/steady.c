@@ -3,24 +3,17 @@
 
 #include <sched.h>
 #include <signal.h>
-#include <stdbool.h>
-#include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "measure.h"
 
-enum { CORES_MAX = 64, AWAKE_SECONDS_MAX = 600, SLICE_NANOSECONDS = 100000000 };
+enum { CORES_MAX = 64, AWAKE_SECONDS_MAX = 600 };
 
 static struct {
   pid_t awake[CORES_MAX];
   int cores;
-  struct latencies slice;
-  uint64_t ends;
-  unsigned long stolen;
-  bool after_pause;
-  uint64_t left_out;
 } steady;
 
 static void stay_awake(int core) {
@@ -34,14 +27,6 @@ static void stay_awake(int core) {
   alarm(AWAKE_SECONDS_MAX);
   /* Linux grants even that priority a whole tick now and then, while the broker waits. */
   for (;;) sched_yield();
-}
-
-static unsigned long read_stolen(void) {
-  unsigned long stolen = 0;
-  FILE *file = fopen("/proc/stat", "r");
-  if (!file || fscanf(file, "cpu %*u %*u %*u %*u %*u %*u %*u %lu", &stolen) != 1) fatal("cannot read /proc/stat");
-  fclose(file);
-  return stolen;
 }
 
 void steady_start(void) {
@@ -73,32 +58,7 @@ uint64_t steady_cpu(void) {
   return sum;
 }
 
-static void reset(struct latencies *latencies) {
-  histogram_reset(&latencies->delivery);
-  histogram_reset(&latencies->puback);
-}
-
 void steady_begin(struct latencies *kept) {
-  reset(kept);
-  steady.ends = 0;
-  steady.left_out = 0;
+  histogram_reset(&kept->delivery);
+  histogram_reset(&kept->puback);
 }
-
-struct latencies *steady_slice(void) { return &steady.slice; }
-
-void steady_tick(uint64_t now, struct latencies *kept) {
-  if (now < steady.ends) return;
-  unsigned long stolen = read_stolen();
-  bool paused = stolen != steady.stolen;
-  if (steady.ends != 0 && (paused || steady.after_pause)) steady.left_out += SLICE_NANOSECONDS;
-  if (steady.ends != 0 && !paused && !steady.after_pause) {
-    histogram_add(&kept->delivery, &steady.slice.delivery);
-    histogram_add(&kept->puback, &steady.slice.puback);
-  }
-  reset(&steady.slice);
-  steady.after_pause = paused;
-  steady.stolen = stolen;
-  steady.ends = now + SLICE_NANOSECONDS;
-}
-
-double steady_left_out(void) { return (double)steady.left_out / 1e9; }

@@ -1,8 +1,7 @@
-/* Latencies without the machine's own pauses, for messages at a fixed rate.
+/* Latencies of messages at a fixed rate.
  *
  * A core without work is given back to the host of a virtual machine, which may return it a tenth of a second late. So a
- * process of the lowest priority keeps each core awake, and gives way at once. What the host takes all the same, Linux
- * counts as stolen: the tenths of a second in which it did, and those that follow, are left out.
+ * process of the lowest priority keeps each core awake, and gives way at once.
  */
 #ifndef STEADY_H
 #define STEADY_H
@@ -20,8 +19,5 @@ void steady_stop(void);
 uint64_t steady_cpu(void); /* processor time of what keeps the cores awake, in nanoseconds */
 
 void steady_begin(struct latencies *kept); /* forgets what was before the measured time */
-struct latencies *steady_slice(void);     /* the latencies of the current tenth of a second */
-void steady_tick(uint64_t now, struct latencies *kept);
-double steady_left_out(void); /* seconds */
 
 #endif
