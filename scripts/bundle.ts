@@ -6,8 +6,8 @@ import { constantBindings } from "./constant-bindings.ts";
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
 
-/** Entry points: files that are run directly or imported as "akasa". All other code goes into a few shared chunks. */
-const entries = { main: "admin/cli/main.js", library: "mod.js" };
+/** Entry points: files that are run directly or imported from the package. Other code goes into a few shared chunks. */
+const entries = { main: "admin/cli/main.js", library: "mod.js", sink: "sink.js" };
 
 /** Worker thread entry points, by name. Callers locate them with new URL(`./NAME-thread.${...}`). */
 function threadPrograms(): [name: string, file: string][] {
@@ -56,4 +56,5 @@ export async function bundle(): Promise<void> {
   rmSync(made, { recursive: true });
   // Report an unsupported Node.js version before any other code loads.
   writeFileSync(join(dist, "mod.js"), 'import "./required-node.js";\nexport * from "./admin/cli/library.js";\n');
+  writeFileSync(join(dist, "sink.js"), 'import "./required-node.js";\nexport * from "./admin/cli/sink.js";\n');
 }

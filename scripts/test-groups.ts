@@ -59,8 +59,9 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   ],
   // Tests beside the source that start databases, Kafka or mosquitto, or mount a file system.
   servers: [
-    "src/processing/flow/sinks/{databases,influxdb,kafka,mqtt-driver,servers}.test.ts",
-    "src/processing/flow/sinks/database-access.test.ts",
+    "src/processing/flow/sinks/{mqtt-driver,servers}.test.ts",
+    "src/integrations/{influxdb/influxdb,kafka/kafka}.test.ts",
+    "src/integrations/sql/{database-access,databases,failing-rows}.test.ts",
     "src/admin/cli/mosquitto/dynamic-security.test.ts",
     "src/server/cluster/etcd/etcd-process.test.ts",
     "src/server/cluster/node/unready-reason.test.ts",

@@ -202,8 +202,9 @@ describe("programs in the documentation", () => {
   for (const [index, { from, code }] of programs.entries()) {
     it(`run to their end: number ${index + 1}, in ${from}`, async () => {
       const file = join(folder, `program-${index}.ts`);
-      const entry = pathToFileURL(join(root, "src/mod.ts")).href;
-      writeFileSync(file, code.replace('from "akasa"', `from ${JSON.stringify(entry)}`));
+      const sourceOf = (_: string, name = "mod"): string =>
+        `from "${pathToFileURL(join(root, `src/${name}.ts`)).href}"`;
+      writeFileSync(file, code.replaceAll(/from "akasa(?:\/(sink))?"/g, sourceOf));
       const { code: exitCode, output } = await runNode([file]);
       assert.equal(exitCode, 0, output);
     });

@@ -61,6 +61,25 @@ describe("layers", () => {
     );
   });
 
+  it("are closed to the integrations, which have only the public module for sinks", () => {
+    const breach = (from: string, to: string): string | undefined =>
+      breachOf({ from, to, typesOnly: true, isLate: false }, layers);
+    const s3 = "src/integrations/s3/s3.ts";
+    assert.equal(breach(s3, "src/sink.ts"), undefined);
+    for (const to of ["src/foundation/base/mod.ts", "src/processing/flow/driver.ts", "src/mod.ts"]) {
+      assert.match(breach(s3, to) ?? "", /imports only akasa\/sink/);
+    }
+    assert.match(breach("src/processing/flow/mod.ts", s3) ?? "", /through their mod\.ts/);
+    // The package's own name would load the built copy.
+    assert.deepEqual(
+      linesWith(
+        /(?:from |import\()"akasa\b/,
+        product.filter(({ path }) => path.startsWith("src/integrations/")),
+      ),
+      [],
+    );
+  });
+
   it("import nothing from a higher group", () => {
     // The previous test limits the imports between layers to these pairs.
     const pairs = [...layers].flatMap(([from, allowed]) => allowed.map((to) => ({ from, to })));
@@ -71,7 +90,7 @@ describe("layers", () => {
   });
 
   it("are the folders of the groups in src/, all of them in ARCHITECTURE.md", () => {
-    const found = code.flatMap(({ path }) => /^src\/[^/]+\/[^/]+/.exec(path) ?? []);
+    const found = code.flatMap(({ path }) => /^src\/(?!integrations\/)[^/]+\/[^/]+/.exec(path) ?? []);
     assert.deepEqual([...new Set(found)].toSorted(), folders.toSorted());
     assert.deepEqual([...layers.keys()].toSorted(), [...groups.values()].flat().toSorted());
   });

@@ -49,6 +49,14 @@ export function breachOf({ from, to }: Import, layers: Layers): string | undefin
 
 function rule(from: string, to: string, layers: Layers): string | undefined {
   if (to.startsWith("test/") && from.startsWith("src/") && !isTestCode(from)) return "that is test code";
+  if (isIntegration(from) && !isTestCode(from)) {
+    const isAllowed = to === "src/sink.ts" || (isIntegration(to) && !isTestCode(to));
+    return isAllowed ? undefined : "an integration imports only akasa/sink (src/sink.ts) and src/integrations";
+  }
+  if (isIntegration(to) && !isTestCode(from)) {
+    const isAllowed = layerOf(from) === "flow" && to === "src/integrations/mod.ts";
+    return isAllowed ? undefined : "only flow imports the integrations, through their mod.ts";
+  }
   if (!isLayered(to)) {
     return isLayered(from) && !(isTestCode(from) && to.startsWith("test/kit/"))
       ? "a layer imports from layers only (its tests also from test/kit/)"
@@ -72,14 +80,19 @@ function rule(from: string, to: string, layers: Layers): string | undefined {
     : `ARCHITECTURE.md does not let ${layer} import ${target}`;
 }
 
+function isIntegration(path: string): boolean {
+  return path.startsWith("src/integrations/");
+}
+
 function isLayered(path: string): boolean {
   return path.startsWith("src/") || layerOf(path) !== undefined;
 }
 
 /**
  * `codec` for src/foundation/codec/..., and for that layer's test code in test/contract, test/fixtures and test/fuzz;
- * undefined for what is in no layer.
+ * undefined for what is in no layer. The tests of the integrations run them in flows, and so count as `flow`.
  */
 export function layerOf(path: string): string | undefined {
+  if (isIntegration(path)) return "flow";
   return /^(?:src\/[^/]+|test\/(?:contract|fixtures|fuzz))\/([^/]+)\//.exec(path)?.[1];
 }

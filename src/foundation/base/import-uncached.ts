@@ -5,8 +5,18 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 
 import { entryImporter, generationKey, type ImportedCode, ModuleGraph, realDirectoryFor } from "./module-graph.ts";
 
-/** The running package. The specifier "akasa" always resolves to it, wherever the importing module is. */
-const akasa = new URL(import.meta.url.endsWith(".ts") ? "../../mod.ts" : "../../mod.js", import.meta.url).href;
+const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
+
+/** The modules of the running package. Their specifiers always resolve to it, wherever the importing module is. */
+const ownModules: ReadonlyMap<string, string> = new Map([
+  ["akasa", new URL(`../../mod.${extension}`, import.meta.url).href],
+  ["akasa/sink", new URL(`../../sink.${extension}`, import.meta.url).href],
+]);
+
+function resolveOwn(specifier: string): nodeModule.ResolveFnOutput | null {
+  const url = ownModules.get(specifier);
+  return url === undefined ? null : { url, shortCircuit: true };
+}
 
 /** Like the module cache that it describes, the graph stays for the life of the thread. So does its hook. */
 let graph: ModuleGraph | null = null;
@@ -54,7 +64,8 @@ export async function importUncached(
         return resolved;
       }
       if (context.parentURL?.endsWith(query) !== true) return next(wanted, context);
-      if (wanted === "akasa") return { url: akasa, shortCircuit: true };
+      const own = resolveOwn(wanted);
+      if (own !== null) return own;
       check(wanted, dirname(fileURLToPath(context.parentURL)));
       return next(wanted, context);
     },
@@ -81,8 +92,7 @@ export async function importPlugin(
   generation: string,
 ): Promise<{ readonly plugin: unknown; readonly code: ImportedCode }> {
   packageHook ??= registerIfSupported({
-    resolve: (wanted, context, next) =>
-      wanted === "akasa" ? { url: akasa, shortCircuit: true } : next(wanted, context),
+    resolve: (wanted, context, next) => resolveOwn(wanted) ?? next(wanted, context),
   });
   const { exports, code } = await importUncached(module, from, generation);
   const { plugin, default: exported } = exports;

@@ -1,19 +1,6 @@
 // Classifies the errors of MySQL, MariaDB and their client library.
 import { SetupError } from "./setup-error.ts";
 
-/**
- * Data errors without a specific SQLSTATE class: invalid value for the column (1265, 1366), check constraint violation
- * (3819), no matching partition (1526), row or packet too large (1118, 1153).
- */
-const dataErrors: ReadonlySet<number> = new Set([1118, 1153, 1265, 1366, 1526, 3819]);
-
-/** SQLSTATE 22 is a data exception, 23 a constraint violation, and 45 an error raised by a trigger. */
-export function isMysqlDataError(error: unknown): error is Error {
-  if (!(error instanceof Error)) return false;
-  const { sqlState = "" } = error as { sqlState?: string };
-  return /^(?:22|23|45)/.test(sqlState) || dataErrors.has(mysqlNumberOf(error));
-}
-
 /** Per-user connection and query limits. They are temporary, although their SQLSTATE suggests a setup error. */
 const userLimitErrors: ReadonlySet<number> = new Set([1203, 1226]);
 
@@ -37,7 +24,7 @@ export function mysqlSetupErrorOr(error: unknown): unknown {
 }
 
 /** The server's error number, or 0. */
-export function mysqlNumberOf(error: unknown): number {
+function mysqlNumberOf(error: unknown): number {
   return error instanceof Error && "errno" in error ? Number(error.errno) : 0;
 }
 

@@ -2,14 +2,6 @@
 import { SetupError } from "./setup-error.ts";
 
 /**
- * SQLSTATE 22 is a data exception, 23 a constraint violation, P0001 an error raised by a trigger, 54000 a value that is
- * too long for an index, and 21000 an upsert with two spellings of the same key.
- */
-export function isPostgresqlDataError(error: unknown): error is Error {
-  return /^(?:2[23]...|P0001|54000|21000)$/.test(postgresqlCodeOf(error));
-}
-
-/**
  * SQLSTATE 28 is an authentication error, 3D and 3F an unknown database or schema, 42 a name, type or permission error.
  * Returns other errors unchanged.
  */
@@ -19,6 +11,6 @@ export function postgresqlSetupErrorOr(error: unknown): unknown {
 }
 
 /** The SQLSTATE or Node.js code of an error, or an empty string. */
-export function postgresqlCodeOf(error: unknown): string {
+function postgresqlCodeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }

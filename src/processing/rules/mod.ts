@@ -28,13 +28,7 @@ export { payloadOf, plainValue, presentValue } from "./expressions/plain-value.t
 export { aliasOf, variableOf } from "./expressions/selected-names.ts";
 export { setMembers } from "./expressions/set-members.ts";
 export { type TimeOptions, TimeReader } from "./expressions/time-reader.ts";
-export {
-  ExactTime,
-  expectedTime,
-  floorDivide,
-  nanosecondsPerMillisecond,
-  parseTime,
-} from "./expressions/time-value.ts";
+export { ExactTime, parseTime } from "./expressions/time-value.ts";
 export { ShadowComparison, type ShadowStats, shownCharacters } from "./shadow-comparison.ts";
 export type { GuestMessage, GuestResult } from "./wasm/guest-message.ts";
 export { GuestTrap } from "./wasm/guest.ts";

@@ -1,4 +1,5 @@
 import { isMapping } from "../../foundation/config/mod.ts";
+import type { SinkKey, SinkKeys } from "../../processing/sink/mod.ts";
 import type { Plugin, PluginResponse } from "./plugin.ts";
 
 /** The type of each member of an object, or a pattern for a string. A name that ends with `?` is optional. */
@@ -26,6 +27,18 @@ const optionShape: Shape = {
   "maximum?": "number",
   "pattern?": /./,
 };
+const sinkKeyTypes = /^(string|integer|number|boolean|array|object|null)$/;
+const sinkKeyShape: Shape = {
+  ...optionShape,
+  // `checkSinkKey` checks these two.
+  type: "value",
+  description: "value",
+  "expects?": /./,
+  "items?": "object",
+  "properties?": "object",
+  "required?": "list",
+  "additionalProperties?": "value",
+};
 const routeShape: Shape = {
   method: /^(GET|POST|PUT|DELETE)$/,
   path: /^(\/(:\w+|\w[\w.-]*))+$/,
@@ -39,7 +52,11 @@ const schemaShape: Shape = { "query?": "object", "body?": "object", "response?":
 const metricShape: Shape = { type: /^(counter|gauge)$/, help: /./, read: "function" };
 const sinkShape: Shape = {
   connectionKeys: "object",
+  "connectionProblem?": "function",
   targetKeys: "object",
+  "targetProblem?": "function",
+  "overlap?": "function",
+  "holdsTopics?": "function",
   expressions: "function",
   open: "function",
   test: "function",
@@ -58,8 +75,8 @@ export function checkPlugin(value: unknown): Plugin {
   checkEach("metrics", metrics, metricShape);
   checkEach("sinks", sinks, sinkShape);
   for (const [type, { connectionKeys, targetKeys }] of Object.entries(sinks)) {
-    checkEach(`sinks.${type}.connectionKeys`, connectionKeys, optionShape);
-    checkEach(`sinks.${type}.targetKeys`, targetKeys, optionShape);
+    checkSinkKeys(`sinks.${type}.connectionKeys`, connectionKeys);
+    checkSinkKeys(`sinks.${type}.targetKeys`, targetKeys);
   }
   const seen = new Set<string>();
   for (const [index, route] of routes.entries()) {
@@ -94,6 +111,22 @@ export function checkResponse(response: unknown = {}): PluginResponse {
     if (typeof status === "number" && status >= 200 && Object.keys(others).length === 0) return { status, body };
   }
   throw new TypeError("expected the handler to return { status, body }, with the data in body");
+}
+
+function checkSinkKeys(path: string, keys: SinkKeys): void {
+  checkEach(path, keys, sinkKeyShape);
+  for (const [name, key] of Object.entries(keys)) checkSinkKey(`${path}.${name}`, key);
+}
+
+/** Unlike an option, the key of a sink may have several types, or only `enum`, and may contain further keys. */
+function checkSinkKey(path: string, key: SinkKey): void {
+  const { type = key.enum === undefined ? "" : [], description, properties = {}, items, additionalProperties } = key;
+  for (const each of [type].flat()) checkShape(path, { type: each }, { type: sinkKeyTypes });
+  for (const line of [description].flat()) checkShape(path, { description: line }, { description: /./ });
+  checkSinkKeys(`${path}.properties`, properties);
+  for (const [name, inner] of Object.entries({ items, additionalProperties })) {
+    if (typeof inner === "object" && "description" in inner) checkSinkKeys(path, { [name]: inner });
+  }
 }
 
 function checkEach(path: string, members: object, shape: Shape): void {

@@ -1,53 +1,14 @@
-// The public subset of the flow layer's sink interface.
+// Defines and tests the sink of a plugin.
 import type { TestContext } from "node:test";
-import type { OptionSchemas, OptionValues } from "./plugin.ts";
+import type { ExpressionText, Sink, SinkKeys, SinkValues } from "../../processing/sink/mod.ts";
 
-/** The output of a flow for one message. */
-export interface SinkRow {
-  /** Identifies the message within its flow, and is stable across retries. */
-  readonly id: number | bigint;
-  /** The values of the sink's expressions, by name. */
-  readonly values: Readonly<Record<string, unknown>>;
-}
-
-/** An open connection to a sink. It writes one batch at a time, in order. */
-export interface SinkDriver {
-  /**
-   * Resolves when all rows are stored, except the returned rows, which become dead letters. After an error, the flow
-   * closes the driver and retries the batch with a new driver: with backoff, or once a minute after a SetupError.
-   */
-  write(
-    rows: readonly SinkRow[],
-    signal: AbortSignal,
-  ): Promise<readonly { readonly row: SinkRow; readonly reason: string }[]>;
-  /** Closes the connection immediately, even during a write. */
-  close(): void;
-}
-
-/** A connection type for flows. Its drivers run in the flow thread. */
-export interface Sink<Connection extends OptionSchemas = OptionSchemas, Target extends OptionSchemas = OptionSchemas> {
-  /** The keys of a connection file. */
-  readonly connectionKeys: Connection;
-  /** The keys of a flow's `to`, besides `connection`. */
-  readonly targetKeys: Target;
-  /** Returns the expressions that the flow evaluates for each row, by name. */
-  expressions(target: OptionValues<Target>): Readonly<Record<string, string>>;
-  /** Connects. `signal` aborts on a timeout. */
-  open(settings: {
-    readonly flow: string;
-    readonly connection: OptionValues<Connection>;
-    readonly target: OptionValues<Target>;
-    readonly signal: AbortSignal;
-  }): Promise<SinkDriver>;
-  /** Connects, authenticates and disconnects, for `akasa connection test`. */
-  test(settings: { readonly connection: OptionValues<Connection>; readonly signal: AbortSignal }): Promise<void>;
-}
+export type { Sink, SinkDriver, SinkRow } from "../../processing/sink/mod.ts";
 
 /** Returns the sink unchanged, and infers the types of its settings. */
-export function defineSink<const Connection extends OptionSchemas, const Target extends OptionSchemas>(
-  sink: Sink<Connection, Target>,
+export function defineSink<const Connection extends SinkKeys, const Target extends SinkKeys>(
+  sink: Sink<Connection, Target, SinkValues<Connection>, SinkValues<Target>, ExpressionText>,
 ): Sink {
-  return sink;
+  return sink as unknown as Sink;
 }
 
 /** A running server for {@link testSink}. A test that needs a missing function is skipped. */

@@ -8,7 +8,7 @@ import { SkipTest } from "../../../test/kit/skip-test.ts";
 import { TestAuthority } from "../../../test/kit/test-certificates.ts";
 import type { Settings } from "../../../src/processing/flow/definition/flow-definition.ts";
 import { readFlowFolder } from "../../../src/processing/flow/definition/flow-files.ts";
-import { type Problem, problemOf } from "../../../src/processing/flow/problem.ts";
+import { type Problem, problemOf } from "../../../src/processing/sink/mod.ts";
 import { completeSettings, testConnection } from "../../../src/processing/flow/sinks/mod.ts";
 import { batchOf, numbered, openWriter, type SystemKind, type SystemUnderTest } from "./system-under-test.ts";
 import { testValues } from "./value-contract.ts";

@@ -3,7 +3,7 @@
 import type { IClientOptions } from "mqtt";
 import { type Timer, unpredictableRandom } from "../../../foundation/base/mod.ts";
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../sink/mod.ts";
 import { withDeadline } from "../worker/with-deadline.ts";
 import { type Dialed, Dialer } from "./dialer.ts";
 import { Inbox, type InboxOptions } from "./inbox.ts";

@@ -1,7 +1,7 @@
 // Chooses the address of a bridge's next connection, and finds out whether that broker accepts the bridge bit.
 import type { Clock } from "../../../foundation/base/mod.ts";
 import { SetupError } from "../driver.ts";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../sink/mod.ts";
 import { DeadlineExceeded, withDeadline } from "../worker/with-deadline.ts";
 import { addressOf, type LinkRequest, type MqttLink, NoConnack, openLink } from "./mqtt-link.ts";
 import { type MqttSettings, urlsOf } from "./mqtt-settings.ts";

@@ -1,4 +1,5 @@
 import type { TimeOptions } from "../../rules/mod.ts";
+import type { ExpressionText } from "../../sink/mod.ts";
 import type { SinkType } from "../sinks/mod.ts";
 
 /** A value in a YAML file, as plain data. */
@@ -11,8 +12,7 @@ export interface ConnectionDefinition {
   readonly settings: Settings;
 }
 
-/** An expression in YAML. Numbers and booleans need no quotes. */
-export type ExpressionText = string | number | boolean;
+export type { ExpressionText };
 
 /** A processing step. Exactly one of the keys that determine its kind, such as `where`, is set. */
 export interface StepDefinition {

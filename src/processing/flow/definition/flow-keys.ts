@@ -1,17 +1,7 @@
 // The schema of flow files.
 import { configuredValuesMax } from "../../../foundation/base/mod.ts";
 import { type KeySchema, section } from "../../../foundation/config/mod.ts";
-
-/** A key that takes an expression, or a YAML number or boolean as a literal. */
-export const expressionKey = {
-  type: ["string", "number", "boolean"],
-  expects: "an expression, such as payload.celsius",
-} as const;
-
-/** Named expressions. */
-export function expressionMap(description: string): KeySchema {
-  return { type: "object", description, additionalProperties: { ...expressionKey, description: "An expression." } };
-}
+import { expressionKey, expressionMap } from "../../sink/mod.ts";
 
 /** Default queue limits. */
 export const queueDefaults = { messages: 10_000_000, bytes: 10_000_000_000 } as const;

@@ -5,11 +5,10 @@ import { payloadOf } from "../../rules/mod.ts";
 import { Publication, type PublicationTopic } from "../../../storage/store/mod.ts";
 import { BatchWriter } from "../batch.ts";
 import { type Driver, type DriverSettings, PartlyWritten, type Refusal, type Row } from "../driver.ts";
-import { expressionKey } from "../definition/flow-keys.ts";
 import { topicIn } from "../steps/step-message.ts";
 import { isReservedClientId } from "../../../mqtt/session/mod.ts";
 import { countHop, hopKeys, loopRefusal, passFlow } from "./hops.ts";
-import type { Sink } from "./sink.ts";
+import { expressionKey, type SinkOf } from "../../sink/mod.ts";
 
 interface BrokerTarget {
   readonly topic: string;
@@ -31,7 +30,7 @@ export interface BrokerSettings {
 }
 
 /** The sink that publishes on this broker. */
-export const broker: Sink<BrokerSettings, BrokerTarget> = {
+export const broker: SinkOf<BrokerSettings, BrokerTarget> = {
   connectionKeys: {},
   targetKeys: {
     topic: { ...expressionKey, default: "topic", description: "Topic on this broker." },
@@ -110,7 +109,7 @@ class BrokerDriver implements Driver {
     if (left === undefined) return refusals;
     const error = withSummary(new Error("this broker is refusing messages: a limit is reached, or its store is full"));
     // Rows after the refused row are retried, and would otherwise be reported twice.
-    const done = new Set(rows.slice(0, left));
+    const done = new Set<Refusal["row"]>(rows.slice(0, left));
     const final = refusals.filter(({ row }) => done.has(row));
     throw new PartlyWritten(error, done, final);
   }

@@ -4,10 +4,8 @@ import { dirname, join } from "node:path";
 import { syncDirectory, systemClock, systemReason, withSummary } from "../../../foundation/base/mod.ts";
 import { plainValue } from "../../rules/mod.ts";
 import { type Driver, type DriverSettings, type Refusal, type Row, SetupError } from "../driver.ts";
-import { expressionKey } from "../definition/flow-keys.ts";
 import { completedName, FileCompressor } from "./file-compressor.ts";
-import { defaultDocument } from "./default-document.ts";
-import type { Sink } from "./sink.ts";
+import { defaultDocument, expressionKey, type SinkOf } from "../../sink/mod.ts";
 
 /** The `file` section of a connection. */
 interface FileSettings {
@@ -22,7 +20,7 @@ interface FileTarget {
 }
 
 /** The sink that appends newline-delimited JSON to files. */
-export const file: Sink<FileSettings, FileTarget> = {
+export const file: SinkOf<FileSettings, FileTarget> = {
   connectionKeys: { directory: { type: "string", description: "Output directory." } },
   targetKeys: {
     name: { type: ["string", "null"], default: null, description: "File name without .ndjson. null: the flow's name." },

@@ -1,17 +1,12 @@
 import { AkasaError, assert } from "../../../foundation/base/mod.ts";
 import { type KeySchema, section, withDefaults } from "../../../foundation/config/mod.ts";
+import { http, influxdb, kafka, mysql, postgresql, s3 } from "../../../integrations/mod.ts";
 import type { ConnectionSettings, Driver, DriverSettings, WriteOverlap } from "../driver.ts";
 import type { ExpressionText, Settings } from "../definition/flow-definition.ts";
 import { broker } from "./broker.ts";
 import { file } from "./file.ts";
-import { http } from "./http.ts";
-import { influxdb } from "./influxdb.ts";
-import { kafka } from "./kafka.ts";
 import { mqtt } from "./mqtt.ts";
-import { mysql } from "./mysql.ts";
-import { postgresql } from "./postgresql.ts";
-import { s3 } from "./s3.ts";
-import type { Sink } from "./sink.ts";
+import type { SinkOf } from "../../sink/mod.ts";
 
 /** A sink type, which is also its key in a connection file. */
 export type SinkType = string;
@@ -32,7 +27,7 @@ for (const [type, sink] of Object.entries({ mysql, postgresql, influxdb, kafka, 
 
 /**
  * Adds a sink type. A plugin may replace its own sink.
- * @param sink implements {@link Sink}
+ * @param sink implements `Sink`
  * @throws AkasaError `config_invalid` if the type is taken
  */
 export function registerSink(type: SinkType, sink: object, origin: SinkOrigin | null): void {
@@ -57,10 +52,10 @@ export function isSinkType(name: string): boolean {
 }
 
 /** The cast is safe: each sink's schema validates its settings when they are read. */
-function sinkOf(name: SinkType): Sink<unknown, unknown> {
+function sinkOf(name: SinkType): SinkOf<unknown, unknown> {
   const entry = sinks.get(name);
   assert(entry !== undefined, "a valid connection has a registered type");
-  return entry.sink as Sink<unknown, unknown>;
+  return entry.sink as SinkOf<unknown, unknown>;
 }
 
 /** The schema of a connection file, which must have exactly one sink type. */

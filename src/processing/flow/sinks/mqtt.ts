@@ -4,10 +4,9 @@ import { type MqttLink, openLink } from "../bridge/mqtt-link.ts";
 import { mqttKeys, type MqttSettings, mqttSettingsProblem, urlsOf } from "../bridge/mqtt-settings.ts";
 import { type OpenOutlet, ownOutlet } from "../bridge/outlet.ts";
 import { testBridge } from "../bridge/test-bridge.ts";
-import { expressionKey } from "../definition/flow-keys.ts";
 import { hopKeys } from "./hops.ts";
 import { MqttDriver, type MqttTarget } from "./mqtt-driver.ts";
-import type { Sink } from "./sink.ts";
+import { expressionKey, type SinkOf } from "../../sink/mod.ts";
 
 /** The settings of a connection, and the service that the flow thread adds for a shared connection. */
 export interface MqttSinkSettings extends MqttSettings {
@@ -16,7 +15,7 @@ export interface MqttSinkSettings extends MqttSettings {
 }
 
 /** The sink that publishes to another MQTT broker. */
-export const mqtt: Sink<MqttSinkSettings, MqttTarget> = {
+export const mqtt: SinkOf<MqttSinkSettings, MqttTarget> = {
   connectionKeys: mqttKeys,
   connectionProblem: mqttSettingsProblem,
   targetKeys: {

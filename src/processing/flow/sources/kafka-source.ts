@@ -5,7 +5,13 @@ import { encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
 import { topicName } from "../../../foundation/protocol/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
 import { IncomingBatch, ReceivingLoop, type Source, type SourceOptions } from "./source.ts";
-import { clientOptions, forceClose, kafkaLibrary, type KafkaSettings, setupErrorOr } from "../sinks/kafka.ts";
+import {
+  clientOptions,
+  forceClose,
+  kafkaLibrary,
+  type KafkaSettings,
+  setupErrorOr,
+} from "../../../integrations/mod.ts";
 
 /** Limits of a batch that is published before its offsets are committed. */
 const batchMessagesMax = 1000;

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { topicName } from "../../../foundation/protocol/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
 import { readBatch } from "../batch.ts";
-import { derivedId } from "../steps/module-results.ts";
+import { derivedId } from "../steps/derived-ids.ts";
 import { IncomingBatch } from "./source.ts";
 
 it("the messages of a source get other ids after a restart", () => {

@@ -3,7 +3,7 @@ import { firstFlowNumber, type Publication } from "../../../storage/store/mod.ts
 import { BatchWriter } from "../batch.ts";
 import type { RecordStore } from "../bridge/remote-subscriptions.ts";
 import type { WriterUpdate } from "../worker/flow-writer.ts";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../sink/mod.ts";
 
 /** Receives messages from an external system. */
 export interface Source {

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { temporaryFolder } from "../../../../test/kit/temporary-folder.ts";
 import { readFlowFile } from "../definition/flow-files.ts";
 import { FlowTrial } from "./flow-trial.ts";
-import { roleOf, type TableTarget } from "../sinks/table.ts";
+import { roleOf, type TableTarget } from "../../../integrations/sql/table.ts";
 
 const connections = {
   db: { postgresql: { host: "127.0.0.1", database: "plant", user: "ann" } },

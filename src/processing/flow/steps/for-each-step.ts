@@ -1,7 +1,8 @@
 // The `for_each` step, which splits a message into one part per element of a list or map.
 import { namesOfMessage, presentValue } from "../../rules/mod.ts";
 import type { PartAddress } from "../retry-envelope.ts";
-import { derivedId, type StepFailure } from "./module-results.ts";
+import { derivedId } from "./derived-ids.ts";
+import type { StepFailure } from "./module-results.ts";
 import type { StepMessage } from "./step-message.ts";
 
 /** Maximum number of parts of one message, across all `for_each` steps of a flow. */

@@ -27,6 +27,7 @@ import { Publication, type PublicationTopic } from "../../../storage/store/mod.t
 import type { BatchMessage } from "../batch.ts";
 import type { Row } from "../driver.ts";
 import type { PartAddress } from "../retry-envelope.ts";
+import { originOf } from "./derived-ids.ts";
 
 type Values = Readonly<Record<string, unknown>>;
 
@@ -396,6 +397,26 @@ export class StepRow implements Row {
 
   get message(): Publication {
     return this.input.publication;
+  }
+
+  get topic(): string {
+    return localName(this.message.topic.name);
+  }
+
+  get tenant(): string | null {
+    return tenantOf(this.message.topic.name) ?? null;
+  }
+
+  get payload(): Buffer {
+    return this.message.payload;
+  }
+
+  get receivedAt(): number {
+    return this.message.receivedAt;
+  }
+
+  get origin(): Row["origin"] {
+    return originOf(this.id);
   }
 
   secondsLeft(wallTime: number): number {

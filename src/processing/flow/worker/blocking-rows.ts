@@ -2,7 +2,7 @@
 // The sink does not report which row of a write is the cause, so the write is bisected first, and only a row that fails
 // alone becomes a dead letter. Without a retry limit, that row is held back instead; see held-rows.ts.
 import { LimitedRetry, PartlyWritten, type Refusal, type Row } from "../driver.ts";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../sink/mod.ts";
 
 /** What follows a failed write. */
 export type Verdict =
@@ -70,7 +70,8 @@ export class BlockingRows {
       return refuse(oldest, "skipped by an operator", error);
     }
     if (!(cause instanceof LimitedRetry)) return { kind: "retry" };
-    const { rows, retriesMax } = cause;
+    const { retriesMax } = cause;
+    const rows = cause.rows as readonly Row[];
     const [first] = rows;
     if (first === undefined) return { kind: "retry" };
     const count = rows.length;

@@ -15,7 +15,7 @@ import {
   type WriteOverlap,
 } from "../driver.ts";
 import type { FlowSteps, StepsResult } from "../steps/flow-steps.ts";
-import { isUnreachable, problemOf } from "../problem.ts";
+import { isUnreachable, problemOf } from "../../sink/mod.ts";
 import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
@@ -132,7 +132,7 @@ export class FlowWriter {
   /** Consecutive attempts that timed out. */
   #consecutiveTimeouts = 0;
   /** The row that the sink has been rejecting ambiguously, and since when. */
-  #rejected: { readonly row: Row | undefined; readonly since: number } | null = null;
+  #rejected: { readonly row: Refusal["row"] | undefined; readonly since: number } | null = null;
   /** Ends the current backoff. */
   #wake: () => void = () => {};
   /** The last queued write. The next write starts after it. */

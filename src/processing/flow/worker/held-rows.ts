@@ -3,7 +3,7 @@
 import { assert, type Clock } from "../../../foundation/base/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import { type Driver, PartlyWritten, type Refusal, refusalIn, type Row } from "../driver.ts";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../sink/mod.ts";
 import type { FlowSteps, StepsResult } from "../steps/flow-steps.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
@@ -222,7 +222,7 @@ export class HeldRows {
     } catch (error) {
       const { text: reason } = problemOf(error);
       const half = Math.ceil(rows.length / 2);
-      if (error instanceof PartlyWritten) this.#settle(error.done, error.refusals);
+      if (error instanceof PartlyWritten) this.#settle(error.done as ReadonlySet<Row>, error.refusals);
       if (error instanceof DeadlineExceeded) this.#rowsPerWrite = half;
       if (refusalIn(error) === null) return reason;
       if (rows.length > 1) return this.#writeRows(rows, half);

@@ -21,7 +21,7 @@ import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
 import type { HeldRequest } from "./held-rows.ts";
 import { hasQueue } from "../definition/has-queue.ts";
 import { openSource } from "../sources/source-types.ts";
-import { problemOf } from "../problem.ts";
+import { problemOf } from "../../sink/mod.ts";
 import { ConnectionSecrets } from "../definition/connection-secrets.ts";
 import type { BrokerSettings } from "../sinks/broker.ts";
 import type { Source } from "../sources/source.ts";

@@ -37,15 +37,13 @@ export class ExactTime extends Date implements ParsedTime {
 }
 
 /** Rounds toward negative infinity, so that times before 1970 have a positive fraction. */
-export function floorDivide(dividend: bigint, divisor: bigint): bigint {
+function floorDivide(dividend: bigint, divisor: bigint): bigint {
   return dividend / divisor - (dividend % divisor < 0n ? 1n : 0n);
 }
 
-/** Describes the accepted values, for the reason of a dead letter. */
-export const expectedTime =
-  "expected a timestamp, an RFC 3339 string, or epoch seconds, milliseconds, microseconds or nanoseconds after 1973";
-
-/** Returns null if the value is not a time. */
+/**
+ * Reads a timestamp, an RFC 3339 string, or an epoch in seconds to nanoseconds. Returns null if the value is not a time.
+ */
 export function parseTime(value: unknown): ParsedTime | null {
   if (value instanceof ExactTime) return value;
   if (value instanceof Date) return timeAt(value.getTime(), "", { hasZone: true });
