@@ -104,6 +104,7 @@ export class PostgresqlTable implements SqlTable {
       columns: described.map(({ name, baseType, category, isGenerated }) => {
         return { name, isGenerated, kind: postgresqlKind(baseType, category), encode: postgresqlEncoder(baseType) };
       }),
+      isCurrent: () => this.#hasSignature(signature),
       write: (groups) => this.#write(groups, description),
       findIds: ({ name }, ids) => this.#findIds(name, description.columns.get(name)?.type ?? "text", ids),
     };
@@ -126,6 +127,16 @@ export class PostgresqlTable implements SqlTable {
 
   collatedName(name: string): string {
     return name;
+  }
+
+  async #hasSignature(signature: string): Promise<boolean> {
+    try {
+      const { rows } = await this.#client.query<{ readonly string_agg: string | null }>(signatureQuery, [this.#table]);
+      return rows[0]?.string_agg === signature;
+    } catch {
+      // The description that follows reports the cause, such as a dropped table.
+      return false;
+    }
   }
 
   async #define(texts: readonly string[], action: string, waitSeconds = 3): Promise<void> {

@@ -86,6 +86,8 @@ export interface TableLayout {
   /** Differs between two layouts if a column differs. */
   readonly signature: string;
   readonly columns: readonly TableColumn[];
+  /** Returns true if the names and types of the columns are unchanged. Only present if cheaper than a description. */
+  readonly isCurrent?: () => Promise<boolean>;
   /** Writes all groups in order, or nothing. @throws DuplicateKey, LayoutChanged */
   readonly write: (groups: readonly RowGroup[]) => Promise<void>;
   /** Returns the given message ids that the column already has, as text. */

@@ -38,6 +38,8 @@ export class TableWriter {
   readonly #target: TableTarget;
   /** Names that are well-formed, but that this table cannot have. */
   readonly #rejectedNames = new Set<string>();
+  /** The rows of writes for which the table was described again. The flow repeats them when it bisects a batch. */
+  readonly #described = new WeakSet<FlowRow>();
   /** Null while the table does not exist. */
   #layout: TableLayout | null;
   #encoder: RowEncoder;
@@ -60,7 +62,8 @@ export class TableWriter {
     for (;;) {
       const batch = this.#encoder.encode(rows);
       const { rows: encoded, refusals, missing } = batch;
-      if ((refusals.length > 0 || missing.length > 0) && (await this.#refreshLayout())) continue;
+      if (missing.length > 0 && (await this.#refreshLayout())) continue;
+      if (missing.length === 0 && refusals.length > 0 && (await this.#refreshToReject(rows))) continue;
       try {
         if (missing.length > 0) {
           const inUse = await this.#createUnlessInUse(missing);
@@ -73,10 +76,15 @@ export class TableWriter {
         const mayBeStale = error instanceof LayoutChanged || error instanceof RowError || error instanceof SetupError;
         if (error instanceof Error && mayConcernOneRow(error)) throw new LimitedRetry(error, rows, Infinity);
         if (!mayBeStale) throw error;
-        const hasChanged = await this.#refreshLayout().catch((cause: unknown) => {
-          // MySQL closes the connection after an oversized statement. The batch must still be split.
-          throw cause instanceof SetupError ? cause : error;
-        });
+        const isRejection = error instanceof RowError && missing.length === 0;
+        // The flow only splits these rows again, which loses nothing if the layout is stale.
+        if (isRejection && rows.length > 1 && rows.every((row) => this.#described.has(row))) throw error;
+        const hasChanged = await (isRejection ? this.#refreshToReject(rows) : this.#refreshLayout()).catch(
+          (cause: unknown) => {
+            // MySQL closes the connection after an oversized statement. The batch must still be split.
+            throw cause instanceof SetupError ? cause : error;
+          },
+        );
         if (!hasChanged) throw error;
       }
     }
@@ -119,6 +127,13 @@ export class TableWriter {
   #encoderFor(layout: TableLayout | null): RowEncoder {
     const isValid = (name: string): boolean => this.#table.isValidName(name);
     return new RowEncoder(this.#target, layout?.columns ?? null, { isValid, rejected: this.#rejectedNames });
+  }
+
+  /** Like `#refreshLayout`, but describes the table only once for a batch, unless its columns have changed. */
+  async #refreshToReject(rows: readonly FlowRow[]): Promise<boolean> {
+    if (rows.every((row) => this.#described.has(row)) && (await this.#layout?.isCurrent?.()) === true) return false;
+    for (const row of rows) this.#described.add(row);
+    return this.#refreshLayout();
   }
 
   /** Returns true if the layout has changed. */
