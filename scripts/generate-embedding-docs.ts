@@ -24,19 +24,33 @@ const chapters: readonly (readonly [title: string, kinds: readonly string[]])[] 
 
 /** The generated files, by their path in the repository. */
 export function embeddingDocs(): Map<string, string> {
-  const entry = join(root, "src/mod.ts");
-  const exports = exportedNames(readFileSync(entry, "utf8")).map((name) => findExport(entry, name, name));
-  const lines = [
+  const embedding = [
     "# Embedding API",
     "",
     "Generated from the exports of `src/mod.ts` by `npm run docs`; do not edit. The [embedding guide](../guide/embedding.md)",
     "has examples, and the [configuration reference](config.md) lists the keys of `Config`.",
   ];
+  const sink = [
+    "# Sink API",
+    "",
+    "Generated from the exports of `src/sink.ts` by `npm run docs`; do not edit. Import these names from `akasa/sink`. The",
+    "[plugin guide](../guide/plugins.md#write-a-sink) has an example.",
+  ];
+  return new Map([
+    ["docs/reference/embedding.md", pageOf("src/mod.ts", embedding)],
+    ["docs/reference/sink-api.md", pageOf("src/sink.ts", sink)],
+  ]);
+}
+
+function pageOf(module: string, head: readonly string[]): string {
+  const entry = join(root, module);
+  const exports = exportedNames(readFileSync(entry, "utf8")).map((name) => findExport(entry, name, name));
+  const lines = [...head];
   for (const [title, kinds] of chapters) {
     const members = exports.filter(({ kind }) => kinds.includes(kind));
     lines.push("", `## ${title}`, ...members.toSorted((a, b) => a.name.localeCompare(b.name, "en")).flatMap(describe));
   }
-  return new Map([["docs/reference/embedding.md", `${lines.join("\n")}\n`]]);
+  return `${lines.join("\n")}\n`;
 }
 
 /** The `export { a as b } from "path"` entries of a module. */

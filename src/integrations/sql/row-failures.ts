@@ -7,8 +7,8 @@ interface DatabaseError extends Error {
 }
 
 /**
- * MySQL errors whose SQLSTATE is too general: a lock timeout (1205), a canceled statement (1317), SIGNAL (1644), and the
- * statement timeouts of MariaDB (1969) and MySQL (3024).
+ * MySQL errors whose SQLSTATE is too general: a lock timeout (1205), a canceled statement (1317), SIGNAL (1644), and
+ * the statement timeouts of MariaDB (1969) and MySQL (3024).
  */
 const mysqlErrors: ReadonlySet<unknown> = new Set([1205, 1317, 1644, 1969, 3024]);
 

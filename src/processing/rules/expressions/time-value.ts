@@ -42,7 +42,7 @@ function floorDivide(dividend: bigint, divisor: bigint): bigint {
 }
 
 /**
- * Reads a timestamp, an RFC 3339 string, or an epoch in seconds to nanoseconds. Returns null if the value is not a time.
+ * Reads a timestamp, an RFC 3339 string, or an epoch in seconds to nanoseconds. Returns null for any other value.
  */
 export function parseTime(value: unknown): ParsedTime | null {
   if (value instanceof ExactTime) return value;
