@@ -4,10 +4,12 @@ import * as kafka from "@platformatic/kafka";
 import { ManualClock, nextTurn } from "../../foundation/base/mod.ts";
 import { batchOf } from "../../../test/contract/flow/system-under-test.ts";
 import { problemOf } from "../../processing/sink/mod.ts";
+import { readBatch } from "../../processing/flow/batch.ts";
 import { FlowSteps } from "../../processing/flow/steps/flow-steps.ts";
+import { topicIn, withParts } from "../../processing/flow/steps/step-message.ts";
 import { FlowWriter, type WriterUpdate } from "../../processing/flow/worker/flow-writer.ts";
 import { KafkaDriver, setupErrorOr } from "./kafka.ts";
-import type { RecordSender } from "./kafka-sender.ts";
+import type { RecordSender, TopicRecord } from "./kafka-sender.ts";
 import { KafkaTopics } from "./kafka-topics.ts";
 
 /** A flow to a cluster that has only the topics in `existing`. */
@@ -87,4 +89,26 @@ it("a connection that is lost during the SASL handshake is not a configuration e
   const cause = new kafka.NetworkError("Connection closed");
   const error = new kafka.AuthenticationError("Cannot find a suitable SASL mechanism.", { cause });
   assert.equal(problemOf(setupErrorOr(new kafka.NetworkError("failed", { cause: error }))).isPermanent, false);
+});
+
+it("a tenant's record has the local topic and the tenant as headers, and keeps the partition of its topic", async () => {
+  const sent: TopicRecord[] = [];
+  const send: RecordSender["send"] = async (records) => {
+    sent.push(...records);
+    return { written: new Set(records), refused: new Map(), unavailable: new Map(), failure: null };
+  };
+  const driver = new KafkaDriver({ send, close: () => {} }, { topic: '"t"', key: "", value: null }, new ManualClock());
+  const names = ["a/ü", "$x/b"].map((local) => topicIn("acme", local) ?? assert.fail(local));
+  const messages = readBatch(batchOf(["1", "2"], 1)).map(({ number, publication }, index) => {
+    return { number, publication: withParts(publication, { topic: names[index] ?? assert.fail() }) };
+  });
+  const { rows } = await new FlowSteps([], { topic: '"t"', key: "null" }).run(messages);
+  assert.deepEqual(await driver.write([...rows.keys()], new AbortController().signal), []);
+  assert.deepEqual(
+    sent.map(({ group, headers }) => [group, ...headers.slice(1).map((header) => header.join("="))]),
+    [
+      [names[0]?.name, "mqtt-topic=a/ü", "akasa-tenant=acme"],
+      [names[1]?.name, "mqtt-topic=$x/b", "akasa-tenant=acme"],
+    ],
+  );
 });

@@ -42,7 +42,7 @@ it("PostgreSQL with rows that it rejects", async (t) => {
     const query = test.mock.method(Client.prototype, "query");
     const { written, dead } = await opened.writer.write(batchOf(payloadsOf([...Array(200).keys()]), 2));
     assert.deepEqual([written, dead.length], [100, 100]);
-    const texts = query.mock.calls.map((call) => String(call.arguments[0]));
+    const texts = query.mock.calls.map((call) => call.arguments[0]);
     assert.equal(texts.filter((text) => text.includes("WITH RECURSIVE")).length, 1);
     // Only a row that is about to become a dead letter needs a check of the layout.
     assert.equal(texts.filter((text) => !text.startsWith("INSERT")).length, 1 + dead.length);

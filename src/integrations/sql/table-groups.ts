@@ -52,7 +52,7 @@ function segmentsOf(rows: readonly EncodedRow[], keyIndexes: readonly number[]):
     const parts = keyIndexes.map((index) => keyText(encoded.values[index] ?? null));
     const key = JSON.stringify(parts);
     const similar = JSON.stringify(parts.map(looseKey));
-    const isRetry = encoded.row.isRetry === true;
+    const { isRetry } = encoded.row;
     let segment = segments.at(-1);
     if (segment?.isRetry !== isRetry || (segment.byKey.get(similar)?.key ?? key) !== key) {
       segment = { isRetry, byKey: new Map() };

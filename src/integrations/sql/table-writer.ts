@@ -117,7 +117,7 @@ export class TableWriter {
     // Without a version, a deferred row would overwrite the newer rows that have passed it.
     if (this.#layout === null || upserts?.retried.version.length === 0 || lacksOrder) throw inUse;
     // An upsert sets the existing columns now, because its retry cannot if a newer row has passed it.
-    const ready = rows.filter(({ row }) => !incomplete.has(row) || (upserts !== null && row.isRetry !== true));
+    const ready = rows.filter(({ row }) => !incomplete.has(row) || (upserts !== null && !row.isRetry));
     if (ready.length > 0) await this.#store(ready, this.#layout);
     else await new Promise<void>((resolve) => void systemClock.after(deferralMilliseconds, resolve));
     const { message: reason } = inUse;
