@@ -442,7 +442,7 @@ groups:
           severity: warning
           problem: pluginProblem
         annotations:
-          summary: A plugin reports a problem.
+          summary: A plugin reports a problem, or its sink has an uncaught error.
           description: See the log and the plugin's documentation.
       - alert: AkasaEventLoopLate
         expr: akasa_problems{problem="eventLoopLate"} > 0

@@ -94,7 +94,7 @@ export const brokerProblems: ProblemRows<Name> = {
   },
   pluginProblem: {
     severity: "warning",
-    summary: "A plugin reports a problem.",
+    summary: "A plugin reports a problem, or its sink has an uncaught error.",
     remedy: "See the log and the plugin's documentation.",
     // /health is unauthenticated, so it gets only the plugin's name.
     find: faultsOf("pluginProblem", (subject) => `plugin ${subject.split(":")[0]}: reports a problem`),

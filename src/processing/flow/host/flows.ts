@@ -749,7 +749,11 @@ export class Flows {
   }
 
   #reportFaults(flow: Flow | IncomingFlow, faults: readonly Fault[]): void {
-    const named = faults.map(({ kind, subject }) => ({ kind, subject: `flow ${flow.definition.name}: ${subject}` }));
+    const named = faults.map(({ kind, subject }) => {
+      const place = `flow ${flow.definition.name}`;
+      // The subject of a plugin's problem begins with the plugin's name.
+      return { kind, subject: kind === "pluginProblem" ? `${subject} (${place})` : `${place}: ${subject}` };
+    });
     FaultLogger.report(this.#dependencies.logger, flow, named);
   }
 

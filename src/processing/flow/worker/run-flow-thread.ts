@@ -10,6 +10,7 @@ import {
 import { type Outcome, PendingCalls } from "../../../foundation/async/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
+import type { Driver } from "../driver.ts";
 import { BatchWriter, readBatch } from "../batch.ts";
 import { isBridge, sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { emptyRecord, type SessionRecord } from "../bridge/remote-subscriptions.ts";
@@ -25,8 +26,9 @@ import { problemOf } from "../../sink/mod.ts";
 import { ConnectionSecrets } from "../definition/connection-secrets.ts";
 import type { BrokerSettings } from "../sinks/broker.ts";
 import type { Source } from "../sources/source.ts";
+import { SinkGuard } from "./sink-guard.ts";
 import { UnhandledErrorTracker } from "./unhandled-errors.ts";
-import { expressionsOf, holdsTopics, openDriver, overlapOf, testConnection } from "../sinks/mod.ts";
+import { expressionsOf, holdsTopics, openDriver, overlapOf, sinkOrigins, testConnection } from "../sinks/mod.ts";
 import type { ConnectionTest, FromFlowThread, StepsTest, ToFlowThread } from "./thread-message.ts";
 import { ThreadBridges } from "./thread-bridges.ts";
 import type { ThreadHeartbeat } from "./thread-heartbeat.ts";
@@ -166,7 +168,9 @@ class FlowThread {
       else this.#running.splice(this.#running.lastIndexOf(flow), 1);
       this.#heartbeat.flow = this.#running.at(-1) ?? 0;
     };
-    const logger = new FaultLogger(this.#loggerOf(name), (faults) => this.#post({ kind: "faults", flow, faults }));
+    const logger = new FaultLogger(this.#loggerOf({ flow: name }), (faults) =>
+      this.#post({ kind: "faults", flow, faults }),
+    );
     const dependencies = {
       directory,
       clock: this.#clock,
@@ -189,13 +193,15 @@ class FlowThread {
       live,
       valuesMax: definition.max_values,
     });
+    const open = (signal: AbortSignal): Promise<Driver> => {
+      const settings = connection.system === "broker" ? { ...own } : { ...secrets.resolve(), ...shared };
+      return openDriver(connection.system, { flow: name, connection: settings, target, signal });
+    };
+    const guard = this.#guardOf(connection.system, logger, secrets);
     const writer = new FlowWriter({
       holdsTopics: hasQueue(definition) && holdsTopics(connection.system, target),
       steps,
-      open: (signal) => {
-        const settings = connection.system === "broker" ? { ...own } : { ...secrets.resolve(), ...shared };
-        return openDriver(connection.system, { flow: name, connection: settings, target, signal });
-      },
+      open: guard === null ? open : (signal) => guard.open(open, signal),
       workOn: this.#marker?.workOn.bind(this.#marker, name),
       overlap: overlapOf(connection.system, target),
       redact: (text) => secrets.redact(text),
@@ -271,7 +277,8 @@ class FlowThread {
       await (isBridge(connection) ? this.bridges.test(connection.name, signal, testAlone) : testAlone());
     };
     const deadline = { clock: this.#clock, milliseconds: testMilliseconds, closing: this.#closing.signal };
-    const outcome = await withDeadline(connect, deadline).then(
+    const guard = this.#guardOf(connection.system, this.#loggerOf({ connection: connection.name }), secrets);
+    const outcome = await withDeadline((signal) => guard?.test(connect, signal) ?? connect(signal), deadline).then(
       (): Outcome => ({ ok: true }),
       (error: unknown): Outcome => ({ ok: false, error: secrets.redact(problemOf(error).text) }),
     );
@@ -327,12 +334,20 @@ class FlowThread {
     }
   }
 
-  /** A logger that forwards a flow's entries to the broker's log. */
-  #loggerOf(flow: string): Logger {
+  /** Returns null for a built-in sink, whose uncaught errors are bugs of the broker. */
+  #guardOf(type: string, logger: Logger, secrets: ConnectionSecrets): SinkGuard | null {
+    const origin = sinkOrigins().get(type);
+    if (origin === undefined) return null;
+    const redact = (text: string): string => secrets.redact(text);
+    return new SinkGuard(origin.plugin, { unhandledErrors: this.#unhandledErrors, clock: this.#clock, logger, redact });
+  }
+
+  /** A logger that forwards the entries of a flow or a connection to the broker's log. */
+  #loggerOf(subject: { readonly flow: string } | { readonly connection: string }): Logger {
     const forward =
       (level: "debug" | "info" | "warn" | "error"): Logger["info"] =>
       (message, fields = {}) =>
-        this.#post({ kind: "log", level, message, fields: { flow, ...fields } });
+        this.#post({ kind: "log", level, message, fields: { ...subject, ...fields } });
     return { debug: forward("debug"), info: forward("info"), warn: forward("warn"), error: forward("error") };
   }
 
@@ -355,7 +370,9 @@ class FlowThread {
       this.#post({ kind: "done", flow, result: { written: 0, filtered: 1, expired: [], dead: [] } });
       if (hasWarned) return;
       hasWarned = true;
-      this.#loggerOf(name).warn("flow source receives topics that are not in source.topics; ignoring them", { topic });
+      this.#loggerOf({ flow: name }).warn("flow source receives topics that are not in source.topics; ignoring them", {
+        topic,
+      });
     };
     const onRejected = (reason: string): void => {
       const result = { written: 0, filtered: 0, expired: [], dead: [{ index: 0, reason }], deadSummary: reason };
@@ -368,7 +385,7 @@ class FlowThread {
     return openSource(connection.system, {
       record: { initial: this.#records.get(flow) ?? record ?? emptyRecord, save },
       onRejected,
-      logger: this.#loggerOf(name),
+      logger: this.#loggerOf({ flow: name }),
       onIgnored,
       flow: name,
       settings: () => secrets.resolve(),

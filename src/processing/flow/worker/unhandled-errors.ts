@@ -9,8 +9,12 @@ import { type Clock, errorDetail, errorSummaryWithStack, type Logger } from "../
  */
 export type ModuleRunner = <Result>(work: () => Result, fail?: (error: unknown) => boolean) => Result;
 
-/** The error reporting state of one flow's modules. */
+/** The kind of user code that a runner runs. */
+type Culprit = "flow module" | "plugin sink";
+
+/** The error reporting state of one flow's modules, or of its sink. */
 interface Origin {
+  readonly culprit: Culprit;
   readonly logger: Logger;
   /** Errors since the last log entry. */
   count: number;
@@ -27,8 +31,8 @@ interface Work {
 const quietMilliseconds = 60_000;
 
 /**
- * Attributes unhandled rejections and uncaught exceptions to the flow whose module caused them, for example with `void
- * fetch()` or in a timer. Otherwise they would crash the shared flow thread on every redelivery.
+ * Attributes unhandled rejections and uncaught exceptions to the flow whose module or sink caused them, for example
+ * with `void fetch()` or in a timer. Otherwise they would crash the shared flow thread on every redelivery.
  */
 export class UnhandledErrorTracker {
   readonly #clock: Clock;
@@ -40,21 +44,24 @@ export class UnhandledErrorTracker {
     this.#clock = clock;
   }
 
-  /** Returns the runner for all module calls of one flow. @param logger identifies the flow */
-  runnerFor(logger: Logger): ModuleRunner {
-    const origin: Origin = { logger, count: 0, quietUntil: -Infinity };
+  /** Returns the runner for all calls of one flow's modules, or of its sink. @param logger identifies the flow */
+  runnerFor(logger: Logger, culprit: Culprit = "flow module"): ModuleRunner {
+    const origin: Origin = { culprit, logger, count: 0, quietUntil: -Infinity };
     return (work, fail = () => false) => this.#running.run({ origin, fail }, work);
   }
 
-  /** Handles an unhandled rejection. @throws the reason if no module caused it */
+  /** Handles an unhandled rejection. @throws the reason if no user code caused it */
   unhandled(reason: unknown): void {
-    this.#log(this.#workOf(reason).origin, "unhandled promise rejection in flow module", reason);
+    const { origin, fail } = this.#workOf(reason);
+    // The promise may have been a part of a write, which must not be acknowledged then.
+    if (origin.culprit === "plugin sink") fail(reason);
+    this.#log(origin, `unhandled promise rejection in ${origin.culprit}`, reason);
   }
 
-  /** Handles an uncaught exception. @throws the error if no module caused it */
+  /** Handles an uncaught exception. @throws the error if no user code caused it */
   uncaught(error: unknown): void {
     const { origin, fail } = this.#workOf(error);
-    if (!fail(error)) this.#log(origin, "uncaught exception in flow module", error);
+    if (!fail(error)) this.#log(origin, `uncaught exception in ${origin.culprit}`, error);
   }
 
   #workOf(error: unknown): Work {
