@@ -62,6 +62,12 @@ function describe({ name, doc, signature, members: declared }: Declaration): str
     const description = `${memberDoc.text}${thrown === undefined ? "" : ` Throws ${thrown}`}`.trim();
     return `* \`${text.replaceAll("`", "'")}\`${description === "" ? "" : `: ${description}`}`;
   });
-  const parts = [[`### ${name}`], ["```typescript", signature, "```"], doc.text === "" ? [] : [doc.text], tags, members];
+  const parts = [
+    [`### ${name}`],
+    ["```typescript", signature, "```"],
+    doc.text === "" ? [] : [doc.text],
+    tags,
+    members,
+  ];
   return parts.flatMap((part) => (part.length === 0 ? [] : ["", ...part]));
 }

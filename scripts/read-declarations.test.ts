@@ -78,7 +78,10 @@ describe("the reference of the package", () => {
     assert.ok(sections.some((section) => section.startsWith("Plugin\n")));
     for (const section of sections) {
       const [name = ""] = section.split("\n", 1);
-      const listed = Array.from(section.matchAll(/^\* `(?:readonly |get |set )?(\w*)/gm), ([, member]) => member).join();
+      const listed = Array.from(
+        section.matchAll(/^\* `(?:readonly |get |set )?(\w*)/gm),
+        ([, member]) => member,
+      ).join();
       // This check does not use the parser: the formatter indents members by two columns.
       const head = `export interface ${new RegExp(`(\\w+) as ${name}\\b`).exec(entry)?.[1] ?? name}`;
       const pattern = new RegExp(`^${head}\\b[^]*?(?:\\{\\}$|\\{\\n([^]*?)^\\})`, "m");

@@ -59,7 +59,11 @@ export function exportsOf(text: string): Exports {
     reexports: statements.flatMap(({ source: from, specifiers }) =>
       from === null
         ? []
-        : specifiers.map(({ exported, local }) => ({ name: nameOf(exported), original: nameOf(local), path: from.value })),
+        : specifiers.map(({ exported, local }) => ({
+            name: nameOf(exported),
+            original: nameOf(local),
+            path: from.value,
+          })),
     ),
   };
 }

@@ -157,6 +157,7 @@ export {
   defineSink,
   type DeviceRequest,
   type DeviceResponse,
+  type HookCounter,
   type Plugin,
   type PluginClient,
   type PluginClientOptions,

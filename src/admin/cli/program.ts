@@ -89,6 +89,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
   ],
   Other: [
     ["plugin", async () => (await import("./commands/plugin.ts")).addPlugin],
+    ["plugins", async () => (await import("./commands/plugins.ts")).addPlugins],
     ["completion", async () => completionOfAll((await import("./commands/completion.ts")).addCompletion)],
   ],
 };

@@ -881,6 +881,15 @@ export interface ApiSchemas {
     readonly messagesOutPerSecond: number;
     readonly alerts: readonly ApiSchemas["Alert"][];
   };
+  readonly Plugin: {
+    readonly name: string;
+    readonly module?: string;
+    readonly state: "running" | "stopped";
+    readonly hasHooks: boolean;
+    readonly hasService: boolean;
+    readonly sinks: readonly string[];
+    readonly routes: readonly string[];
+  };
   readonly Rule: {
     readonly name: string;
     readonly filters: readonly string[];

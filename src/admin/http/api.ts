@@ -213,7 +213,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       api.addHook("onClose", async () => history.stop());
       addMetricRoutes(api, history, clock);
       addLogRoutes(api, log);
-      addPluginRoutes(api, broker.plugins?.host);
+      addPluginRoutes(api, broker.plugins);
     },
     { prefix: "/api/v1" },
   );

@@ -48,7 +48,7 @@ export class BrokerReader {
     const { broker, build, listener, faults } = this.#dependencies;
     const stats = await broker.read();
     const { gauges } = stats;
-    const plugins = broker.plugins?.host?.read();
+    const plugins = broker.plugins?.host?.read(stats.hooks.counters);
     const own = listener?.() ?? null;
     return {
       ...stats,

@@ -82,4 +82,6 @@ export class HookStatistics {
   reloads = 0;
   /** Counters by rule name. */
   readonly rules: Record<string, RuleCounts> = {};
+  /** The counters of the hooks of plugins, by `PLUGIN/KEY`. */
+  readonly counters: Record<string, number> = {};
 }

@@ -9,6 +9,7 @@ const pluginShape: Shape = {
   name: /^[a-z][a-z0-9-]{0,39}$/,
   "options?": "object",
   "hooks?": "function",
+  "counters?": "object",
   "sinks?": "object",
   "start?": "function",
   "reload?": "function",
@@ -70,9 +71,12 @@ export function checkPlugin(value: unknown): Plugin {
   if (!isMapping(value)) throw new TypeError("expected `export const plugin = definePlugin({ ... })`");
   checkShape("plugin", value, pluginShape);
   const plugin = value as unknown as Plugin;
-  const { options = {}, routes = [], metrics = {}, sinks = {} } = plugin;
+  const { options = {}, routes = [], metrics = {}, counters = {}, sinks = {} } = plugin;
   checkEach("options", options, optionShape);
   checkEach("metrics", metrics, metricShape);
+  checkEach("counters", counters, { help: /./ });
+  const taken = Object.keys(counters).find((key) => Object.hasOwn(metrics, key));
+  if (taken !== undefined) throw new TypeError(`counters.${taken}: a metric has the same name`);
   checkEach("sinks", sinks, sinkShape);
   for (const [type, { connectionKeys, targetKeys }] of Object.entries(sinks)) {
     checkSinkKeys(`sinks.${type}.connectionKeys`, connectionKeys);

@@ -1,8 +1,9 @@
+import { isDeepStrictEqual } from "node:util";
 import { AkasaError, type Fault } from "../../foundation/base/mod.ts";
 import type { HookReference } from "../../foundation/config/mod.ts";
 import { checkResponse } from "./check-plugin.ts";
 import type { DeviceCalls, DeviceRequest, DeviceResponse } from "./device-calls.ts";
-import { type LoadedPlugin, loadPlugins, pluginError, redacted } from "./loader.ts";
+import { counterKey, type LoadedPlugin, loadPlugins, pluginError, redacted } from "./loader.ts";
 import type { Plugin, PluginMetric, PluginRequest, PluginResponse, PluginRoute } from "./plugin.ts";
 import { Service, type ServiceDependencies } from "./service.ts";
 
@@ -33,6 +34,11 @@ export class PluginHost {
 
   get plugins(): readonly LoadedPlugin[] {
     return this.#plugins;
+  }
+
+  /** False during a restart of the service, and after a failed rollback. */
+  isRunning(name: string): boolean {
+    return this.#services.has(name);
   }
 
   /** The routes to register, by plugin name. */
@@ -101,23 +107,35 @@ export class PluginHost {
     }
   }
 
-  /** Reads all metrics and problems. A plugin that throws has a problem, and does not affect other plugins. */
-  read(): { readonly metrics: readonly PluginMetricValue[]; readonly faults: readonly Fault[] } {
+  /**
+   * Reads all metrics and problems. A plugin that throws has a problem, and does not affect other plugins.
+   * @param counts the counters of hooks, summed over the shards
+   */
+  read(counts: Readonly<Record<string, number>> = {}): {
+    readonly metrics: readonly PluginMetricValue[];
+    readonly faults: readonly Fault[];
+  } {
     const metrics = new Map<string, PluginMetricValue>();
     const stopped = this.#plugins.filter(({ plugin }) => !this.#services.has(plugin.name));
     const problems = stopped.map(({ plugin }) => `${plugin.name}: not running`);
+    const add = (plugin: Plugin, key: string, { type, help }: Omit<PluginMetric, "read">, value: unknown): void => {
+      const name = `akasa_plugin_${plugin.name.replaceAll("-", "_")}_${key}`;
+      const isValid = typeof value === "number" && Number.isFinite(value) && (type === "gauge" || value >= 0);
+      if (isValid && !metrics.has(name)) metrics.set(name, { name, type, help, value });
+      else problems.push(`${plugin.name}: the metric ${key} is invalid`);
+    };
+    for (const { plugin } of this.#plugins) {
+      for (const [key, { help }] of Object.entries(plugin.counters ?? {}))
+        add(plugin, key, { type: "counter", help }, counts[counterKey(plugin, key)] ?? 0);
+    }
     for (const [owner, { loaded, value: service }] of this.#services) {
       const texts = readSafely(() => loaded.plugin.problems?.(service) ?? []);
       if (Array.isArray(texts) && texts.every((text) => typeof text === "string"))
         for (const text of texts) problems.push(`${owner}: ${redacted(loaded, text)}`);
       else problems.push(`${owner}: problems() throws, or does not return a list of strings`);
       for (const [key, metric] of Object.entries(loaded.plugin.metrics ?? {})) {
-        const { type, help } = metric;
-        const name = `akasa_plugin_${owner.replaceAll("-", "_")}_${key}`;
         const value = readSafely(() => metric.read(service));
-        const isValid = typeof value === "number" && Number.isFinite(value) && (type === "gauge" || value >= 0);
-        if (isValid && !metrics.has(name)) metrics.set(name, { name, type, help, value });
-        else problems.push(`${owner}: the metric ${key} is invalid`);
+        add(loaded.plugin, key, metric, value);
       }
     }
     return { metrics: [...metrics.values()], faults: problems.map((subject) => ({ kind: "pluginProblem", subject })) };
@@ -191,9 +209,13 @@ function declarationsOf({ routes = [], sinks = {} }: Partial<Plugin>): string {
   return JSON.stringify([routes, sinks]);
 }
 
-/** Changed code replaces a service. Running code gets only options that fit its own schemas. */
+/**
+ * Changed code replaces a service, and so do changed options unless the service has `reload`. Running code gets only
+ * options that fit its own schemas.
+ */
 function keepsRunning(before: LoadedPlugin, next: LoadedPlugin): boolean {
   const identityOf = ({ plugin, reference, digest }: LoadedPlugin): string =>
-    JSON.stringify([reference?.module, plugin.options, digest]);
-  return before.plugin.reload !== undefined && identityOf(before) === identityOf(next);
+    JSON.stringify([reference?.module, reference?.from, plugin.options, digest]);
+  const hasSameOptions = isDeepStrictEqual(before.options, next.options) && before.fileStamps === next.fileStamps;
+  return identityOf(before) === identityOf(next) && (hasSameOptions || before.plugin.reload !== undefined);
 }

@@ -1,11 +1,12 @@
 // Imports plugins and validates their options. Each thread that runs a part of a plugin imports the plugin itself.
+import { statSync } from "node:fs";
 import { AkasaError, importPlugin, randomToken, Redactor } from "../../foundation/base/mod.ts";
 import { loadErrorText } from "../../processing/builtins/mod.ts";
 import { dotted, type HookReference, schemaProblems, section, withDefaults } from "../../foundation/config/mod.ts";
 import { checkHooks, type HookModule } from "../../mqtt/hooks/mod.ts";
 import { withSecrets } from "../../foundation/outbound/mod.ts";
 import { checkPlugin, checkRouteSchemas } from "./check-plugin.ts";
-import type { Plugin, PluginContext, PluginOption, PluginUse } from "./plugin.ts";
+import type { HookCounter, Plugin, PluginContext, PluginOption, PluginUse } from "./plugin.ts";
 
 /** A valid plugin with its complete options. */
 export interface LoadedPlugin {
@@ -15,6 +16,8 @@ export interface LoadedPlugin {
   readonly reference: HookReference | null;
   /** Identifies the content of the plugin's files; absent without a reference. */
   readonly digest?: string;
+  /** Identifies the versions of the files that the `*_file` options name. */
+  readonly fileStamps?: string;
 }
 
 /** @throws AkasaError `config_invalid`, which names the plugin */
@@ -37,7 +40,8 @@ export async function loadPlugins(
     if (reference === null && plugin.sinks !== undefined) {
       throw new TypeError("sinks run in another thread; list the plugin's module under `plugins` in the configuration");
     }
-    loaded.push({ plugin, options: optionsOf(plugin, given, reference?.from ?? process.cwd()), ...origin });
+    const options = optionsOf(plugin, given, reference?.from ?? process.cwd());
+    loaded.push({ plugin, options, fileStamps: fileStampsOf(options), ...origin });
   };
   let label = "";
   try {
@@ -69,6 +73,20 @@ function optionsOf({ options = {} }: Plugin, given: object, directory: string): 
   return values;
 }
 
+function fileStampsOf(options: LoadedPlugin["options"]): string {
+  const stamps = Object.entries(options).map(([name, path]) => {
+    if (!name.endsWith("_file") || typeof path !== "string") return "";
+    try {
+      const { ino, size, mtimeMs } = statSync(path);
+      return `${ino}:${size}:${mtimeMs}`;
+    } catch {
+      // The service reports a file that it needs and cannot read.
+      return "";
+    }
+  });
+  return stamps.join();
+}
+
 /** Adds the text for an invalid value. The broker's own keys spell this text out. */
 function withExpectation(option: PluginOption): PluginOption & { readonly expects?: string } {
   const { type, pattern, minimum, maximum } = option;
@@ -95,14 +113,30 @@ export function pluginError(loaded: LoadedPlugin, step: string, error: unknown):
   return new AkasaError("config_invalid", `plugin ${loaded.plugin.name}: ${step} failed: ${reason}`);
 }
 
-/** Creates the hooks of one shard. */
-export async function hooksOf(plugins: readonly LoadedPlugin[]): Promise<HookModule[]> {
+/** The key of a plugin's counter in the statistics of hooks. */
+export function counterKey({ name }: Plugin, key: string): string {
+  return `${name}/${key}`;
+}
+
+function counterIn(counts: Record<string, number>, key: string): HookCounter {
+  return {
+    add(amount = 1) {
+      if (!Number.isFinite(amount) || amount < 0) throw new RangeError(`counter ${key}: expected a number from 0`);
+      counts[key] = (counts[key] ?? 0) + amount;
+    },
+  };
+}
+
+/** Creates the hooks of one shard. @param counts belongs to the shard, so the counters survive a reload */
+export async function hooksOf(plugins: readonly LoadedPlugin[], counts: Record<string, number>): Promise<HookModule[]> {
   const modules: HookModule[] = [];
   for (const loaded of plugins) {
     const { plugin, options } = loaded;
+    const keys = Object.keys(plugin.counters ?? {});
+    const counters = Object.fromEntries(keys.map((key) => [key, counterIn(counts, counterKey(plugin, key))]));
     try {
       if (plugin.hooks !== undefined)
-        modules.push({ name: plugin.name, hooks: checkHooks(await plugin.hooks(options)) });
+        modules.push({ name: plugin.name, hooks: checkHooks(await plugin.hooks(options, { counters })) });
     } catch (error) {
       throw pluginError(loaded, "hooks", error);
     }

@@ -6,6 +6,7 @@ export type { LoadedPlugin } from "./loader.ts";
 export { NodePlugins, pluginLoader } from "./node-plugins.ts";
 export {
   definePlugin,
+  type HookCounter,
   type Plugin,
   type PluginContext,
   type PluginMetric,

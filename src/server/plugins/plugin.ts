@@ -89,18 +89,35 @@ export interface PluginMetric<Service = unknown> {
   read(service: Service): number;
 }
 
+/** A counter that a plugin's hooks increase. The broker sums it over the shards, and keeps it across reloads. */
+export interface HookCounter {
+  /**
+   * Adds `amount`, by default 1.
+   * @throws RangeError if `amount` is negative or not finite
+   */
+  add(amount?: number): void;
+}
+
 /** An extension of the broker. `Service` is the result of `start`, which the other functions receive. */
 export interface Plugin<Schemas extends OptionSchemas = OptionSchemas, Service = unknown> {
   /** Lowercase letters, digits and hyphens. */
   readonly name: string;
   readonly options?: Schemas;
-  /** Creates the hooks of one shard. Hooks share no memory with the service. */
-  hooks?(options: OptionValues<Schemas>): Hooks | Promise<Hooks>;
+  /**
+   * Creates the hooks of one shard. Hooks share no memory with the service; they count in `counters`. The broker always
+   * passes `context`.
+   */
+  hooks?(
+    options: OptionValues<Schemas>,
+    context?: { readonly counters: Readonly<Record<string, HookCounter>> },
+  ): Hooks | Promise<Hooks>;
+  /** The counters of the hooks. Each key becomes the metric `akasa_plugin_NAME_KEY`. */
+  readonly counters?: Readonly<Record<string, { readonly help: string }>>;
   /** Sinks for flows, by connection type. */
   readonly sinks?: Readonly<Record<string, Sink>>;
   /** Starts the service, once per node, after the listeners have opened. */
   start?(context: PluginContext<OptionValues<Schemas>>): Service | Promise<Service>;
-  /** Applies options to the running service. Without `reload`, a reload stops the service and starts the new code. */
+  /** Applies options to the running service. Without `reload`, changed options restart the service. */
   reload?(service: Service, options: OptionValues<Schemas>): void | Promise<void>;
   /** Stops the service while the broker still runs. */
   stop?(service: Service): void | Promise<void>;
@@ -114,9 +131,21 @@ export interface Plugin<Schemas extends OptionSchemas = OptionSchemas, Service =
 /** A plugin that the embedding application passes to the broker, with or without options. */
 export type PluginUse = Plugin | { readonly plugin: Plugin; readonly options: Readonly<Record<string, unknown>> };
 
-/** Returns the plugin unchanged, and infers the types of its options and its service. */
-export function definePlugin<const Schemas extends OptionSchemas, Service = undefined>(
-  plugin: Plugin<Schemas, Service>,
+/** A plugin as its author writes it: the hooks get exactly the declared counters. */
+interface PluginDefinition<Schemas extends OptionSchemas, Service, Counter extends string> extends Plugin<
+  Schemas,
+  Service
+> {
+  readonly counters?: Readonly<Record<Counter, { readonly help: string }>>;
+  hooks?(
+    options: OptionValues<Schemas>,
+    context: { readonly counters: Readonly<Record<Counter, HookCounter>> },
+  ): Hooks | Promise<Hooks>;
+}
+
+/** Returns the plugin unchanged, and infers the types of its options, its service and its counters. */
+export function definePlugin<const Schemas extends OptionSchemas, Service = undefined, Counter extends string = string>(
+  plugin: PluginDefinition<Schemas, Service, Counter>,
 ): Plugin {
   return plugin;
 }

@@ -55,8 +55,8 @@ export class Service {
   }
 
   /** Passes new options to the running code. */
-  async reload({ options, reference }: LoadedPlugin): Promise<void> {
-    const next = { ...this.#loaded, options, reference };
+  async reload({ options, reference, fileStamps = "" }: LoadedPlugin): Promise<void> {
+    const next = { ...this.#loaded, options, reference, fileStamps };
     await this.#run("reload", next, () => next.plugin.reload?.(this.#value, options));
     this.#loaded = next;
   }

@@ -58,9 +58,9 @@ export async function openPlugins(
   return plugins;
 }
 
-/** Creates the hooks of plugins. */
-export async function pluginHooks(plugins: readonly LoadedPlugin[]): Promise<readonly HookModule[]> {
-  return plugins.length === 0 ? [] : (await pluginLoader()).hooksOf(plugins);
+/** Creates the hooks of plugins. Without a runner, their counts are discarded. */
+export async function pluginHooks(plugins: readonly LoadedPlugin[], runner?: HookRunner): Promise<HookModule[]> {
+  return plugins.length === 0 ? [] : (await pluginLoader()).hooksOf(plugins, runner?.statistics.counters ?? {});
 }
 
 /** An invalid rule prevents the start, because the broker would otherwise accept messages that the rule refuses. */
@@ -107,9 +107,10 @@ export class HookSet {
   ): Promise<void> {
     this.#references = hooks;
     this.#plugins = plugins.flatMap(({ reference }) => reference ?? []);
-    const ofPlugins = await pluginHooks(plugins.filter(({ reference }) => reference !== null));
+    const { own = [], listed = [] } = Object.groupBy(plugins, ({ reference }) => (reference ? "listed" : "own"));
+    const ofPlugins = await pluginHooks(listed, this.#runner);
     this.#configured = [...(await loadModules(hooks)), ...ofPlugins];
-    this.#own = [...(await pluginHooks(plugins.filter(({ reference }) => reference === null))), ...this.#own];
+    this.#own = [...(await pluginHooks(own, this.#runner)), ...this.#own];
     this.#rules = await loadRules(rules_dir);
     const modules = [...this.#configured, ...this.#rules.values(), ...this.#own];
     this.#warnOfSwitches(modules);
@@ -185,7 +186,7 @@ export class HookSet {
 
   async #reload(references: readonly HookReference[], plugins: readonly HookReference[]): Promise<void> {
     const loaded = plugins.length === 0 ? [] : await (await pluginLoader()).loadPlugins(plugins);
-    const modules = [...(await loadModules(references)), ...(await pluginHooks(loaded))];
+    const modules = [...(await loadModules(references)), ...(await pluginHooks(loaded, this.#runner))];
     await replaceHooks(this.#runner, modules, [...this.#rules.values(), ...this.#own]);
     this.#references = references;
     this.#plugins = plugins;

@@ -1,6 +1,6 @@
 import { types } from "node:util";
 import { AuthenticationCounters } from "../../security/authentication/mod.ts";
-import { HookStatistics, noRuleCounts, type RuleCounts } from "../../mqtt/hooks/mod.ts";
+import { HookStatistics } from "../../mqtt/hooks/mod.ts";
 import { type DestinationStats, joinTenants, type StepStats, type StepStatsByName } from "../operations/mod.ts";
 import { Statistics } from "../../mqtt/session/mod.ts";
 import { type BrokerGauges, type BrokerStats, type ListenerStats, noneQueued } from "../shard/mod.ts";
@@ -65,7 +65,7 @@ function plus(left: BrokerStats, right: BrokerStats): BrokerStats {
     gauges: sumOfGauges(left.gauges, right.gauges),
     authentication: sum(left.authentication, right.authentication),
     journal: sum(left.journal, right.journal),
-    hooks: { ...sum(left.hooks, right.hooks), rules: sumOfRules(left.hooks.rules, right.hooks.rules) },
+    hooks: sumOfHooks(left.hooks, right.hooks),
     flows: [...left.flows, ...right.flows],
     queued: sum(left.queued, right.queued),
     shards: [...left.shards, ...right.shards],
@@ -109,14 +109,10 @@ function joinByName<Report extends DestinationStats["streams" | "queues"][number
   return [...joined.values()];
 }
 
-type Rules = Readonly<Record<string, RuleCounts>>;
-
-/** During a hook reload, a rule may exist on only some of the shards. */
-function sumOfRules(left: Rules, right: Rules): Record<string, RuleCounts> {
-  const names = new Set([...Object.keys(left), ...Object.keys(right)]);
-  return Object.fromEntries(
-    Array.from(names, (name) => [name, sum(left[name] ?? noRuleCounts(), right[name] ?? noRuleCounts())]),
-  );
+/** During a hook reload, a rule or a counter may exist on only some of the shards. */
+function sumOfHooks(left: BrokerStats["hooks"], right: BrokerStats["hooks"]): BrokerStats["hooks"] {
+  const { rules, counters, ...others } = sum(left, right);
+  return { ...others, rules: { ...right.rules, ...rules }, counters: { ...right.counters, ...counters } };
 }
 
 function sumOfSteps(left: StepStatsByName, right: StepStatsByName): StepStatsByName {

@@ -244,3 +244,24 @@ it("the error for an invalid option states what is expected", async () => {
   const plugins = [{ plugin: definePlugin({ name: "a", options }), options: { code: "y", ratio: -1 } }];
   await assert.rejects(createBroker({ listeners }, { plugins }).start(), /matches \^x.*a number from 0/);
 });
+
+it("a counter rejects an amount that would corrupt its total", async () => {
+  const errors: unknown[] = [];
+  const plugin = definePlugin({
+    name: "a",
+    counters: { bytes_total: { help: "Bytes." } },
+    hooks(_options, { counters }) {
+      for (const amount of [2, -1, NaN, Infinity, 0.5]) {
+        try {
+          counters.bytes_total.add(amount);
+        } catch (error) {
+          if (error instanceof RangeError) errors.push(amount);
+        }
+      }
+      return {};
+    },
+  });
+  await using broker = createBroker({ listeners }, { plugins: [plugin] });
+  await broker.start();
+  assert.deepEqual([errors, (await broker.read()).hooks.counters], [[-1, NaN, Infinity], { "a/bytes_total": 2.5 }]);
+});

@@ -1,13 +1,67 @@
 import type { FastifyInstance } from "fastify";
-import type { PluginHost, PluginRequest } from "../../../server/plugins/mod.ts";
+import { type Static, Type } from "typebox";
+import type { LoadedPlugin, NodePlugins, PluginHost, PluginRequest } from "../../../server/plugins/mod.ts";
 import { tenantOfRequest } from "../auth/tenant-scope.ts";
 import { Problem } from "../problem.ts";
+import { pageQuery } from "../schemas/page-schema.ts";
+import { orNull } from "../schemas/schema-types.ts";
 
 const bodyBytesMax = 1024 * 1024;
 
-/** Registers the routes of each plugin under /plugins/NAME. */
-export function addPluginRoutes(api: FastifyInstance, host: PluginHost | null = null): void {
-  if (host === null) return;
+const Plugin = Type.Object(
+  {
+    name: Type.String(),
+    module: Type.Optional(
+      Type.String({ description: "The file or package. Only for admins, and only for a configured plugin." }),
+    ),
+    state: Type.Union([Type.Literal("running"), Type.Literal("stopped")]),
+    hasHooks: Type.Boolean(),
+    hasService: Type.Boolean(),
+    sinks: Type.Array(Type.String(), { description: "The connection types." }),
+    routes: Type.Array(Type.String(), { description: "Such as `GET /status`, below /plugins/NAME." }),
+  },
+  { $id: "Plugin" },
+);
+
+/** Registers /plugins, and the routes of each plugin under /plugins/NAME. */
+export function addPluginRoutes(api: FastifyInstance, plugins: NodePlugins | undefined): void {
+  api.addSchema(Plugin);
+  const next = orNull(Type.String(), { description: "Cursor of the next page. Null on the last page." });
+  api.get<{ Querystring: { readonly after?: string; readonly limit?: number } }>(
+    "/plugins",
+    {
+      config: { role: "viewer" },
+      schema: {
+        summary: "List the plugins of this node",
+        querystring: Type.Object(pageQuery),
+        response: { 200: Type.Object({ items: Type.Array(Type.Ref("Plugin")), next }) },
+      },
+    },
+    async ({ query: { after = "", limit = 100 }, owner }) => {
+      // A reload can load the first plugin.
+      const host = plugins?.host ?? null;
+      const all = host?.plugins.map((loaded) => describe(loaded, host, owner?.role)) ?? [];
+      const rest = all.filter(({ name }) => name > after).toSorted((one, other) => (one.name < other.name ? -1 : 1));
+      return { items: rest.slice(0, limit), next: rest.length > limit ? rest[limit - 1]?.name : null };
+    },
+  );
+  if (plugins?.host) addOwnRoutes(api, plugins.host);
+}
+
+function describe({ plugin, reference }: LoadedPlugin, host: PluginHost, role?: string): Static<typeof Plugin> {
+  return {
+    name: plugin.name,
+    // Like the rest of the configuration, a path is only for admins.
+    ...(role === "admin" && reference !== null && { module: reference.module }),
+    state: host.isRunning(plugin.name) ? "running" : "stopped",
+    hasHooks: plugin.hooks !== undefined,
+    hasService: plugin.start !== undefined,
+    sinks: Object.keys(plugin.sinks ?? {}),
+    routes: (plugin.routes ?? []).map(({ method, path }) => `${method} ${path}`),
+  };
+}
+
+function addOwnRoutes(api: FastifyInstance, host: PluginHost): void {
   for (const [name, routes] of host.routes) {
     for (const [index, { method, path, summary, role = "admin", tenantScoped, schema = {} }] of routes.entries()) {
       // Fastify changes schemas in place, and a reload compares them.
