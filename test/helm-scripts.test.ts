@@ -50,7 +50,7 @@ test("a rollout does not spread a broken update to pods that fail meanwhile", ()
   assert.equal(at(40, "stopped", "unready", "stopped current"), "wait 0,1,2");
 });
 
-test("a rollout replaces several pods together only if they were down, or run version 0.1.0", () => {
+test("a rollout replaces several pods together only if they were down, or run a version before 0.4.0", () => {
   assert.equal(newRollout()(0, "unready", "stopped", "unready"), "replace 0,1,2");
   assert.equal(newRollout()(0, "stopped", "stopped", "unready", "ready", "ready"), "replace 0,1");
   assert.equal(newRollout()(0, "ready incompatible", "ready incompatible", "unready current"), "replace 0,1");

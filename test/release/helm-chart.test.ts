@@ -113,10 +113,10 @@ function upgrade(version: string, readyReplicas: number, values: object = {}): s
   return manifests(JSON.stringify({ replicas: 3, updateStrategy: { type: "RollingUpdate" }, ...values }), chart);
 }
 
-scenario("the Helm chart leaves a degraded or 0.1.0 cluster to its rollout job", () => {
-  for (const version of ["0.1.0", "0.2.0"])
+scenario("the Helm chart leaves a degraded or outdated cluster to its rollout job", () => {
+  for (const version of ["0.1.0", "0.3.0", "0.4.0"])
     assert.match(upgrade(version, 2, { updateStrategy: {} }), /type: OnDelete[^]*post-upgrade,post-rollback/);
-  assert.doesNotMatch(upgrade("0.2.0", 3), /OnDelete|kind: Role/);
+  assert.doesNotMatch(upgrade("0.4.0", 3), /OnDelete|kind: Role/);
   return Promise.resolve();
 });
 
@@ -134,17 +134,19 @@ scenario("the Helm chart generates an API key, unless the values decide on acces
 scenario(
   "without its rollout job, the Helm chart refuses a rollout while only some pods are down, unless forced",
   () => {
-    upgrade("0.2.0", 3);
-    upgrade("0.2.0", 0);
-    upgrade("0.2.0", 2, { cluster: { allowDegradedUpgrade: true } });
-    assert.throws(() => upgrade("0.2.0", 2), /only 2 of 3 pods are ready/);
+    upgrade("0.4.0", 3);
+    upgrade("0.4.0", 0);
+    upgrade("0.4.0", 2, { cluster: { allowDegradedUpgrade: true } });
+    assert.throws(() => upgrade("0.4.0", 2), /only 2 of 3 pods are ready/);
     return Promise.resolve();
   },
 );
 
-scenario("without its rollout job, the Helm chart upgrades a 0.1.0 cluster only by stopping it", () => {
-  assert.match(upgrade("0.1.0", 3, { replicas: 0 }), /replicas: 0/);
-  assert.throws(() => upgrade("0.1.0", 3), /upgrade with replicas=0 first/);
+scenario("without its rollout job, the Helm chart upgrades a cluster before 0.4.0 only by stopping it", () => {
+  for (const version of ["0.1.0", "0.2.0", "0.3.0"]) {
+    assert.match(upgrade(version, 3, { replicas: 0 }), /replicas: 0/);
+    assert.throws(() => upgrade(version, 3), /upgrade with replicas=0 first/);
+  }
   return Promise.resolve();
 });
 

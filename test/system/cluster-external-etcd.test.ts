@@ -125,8 +125,7 @@ scenario(
     await using stack = new AsyncDisposableStack();
     const client = stack.use(new TestClient(await runEtcd(stack)));
     await client.touch();
-    const protocol = { versions: { wire: 0, log: 2 } };
-    const logs = [0, 1].map((node) => new NodeLog({ client, node, clock: systemClock, protocol }));
+    const logs = [0, 1].map((node) => new NodeLog({ client, node, clock: systemClock }));
     for (const log of logs) stack.defer(() => log.close());
     const append = async (node: number, text: string): Promise<number> => {
       const log = logs[node] ?? assert.fail();

@@ -1,4 +1,4 @@
-// Upgrades clusters of earlier releases, taken from the repository's history, node by node.
+// Upgrades a cluster of the last release, taken from the repository's history, node by node.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readdirSync, rmSync } from "node:fs";
@@ -14,10 +14,10 @@ import { orderChecks } from "./publisher-order.ts";
 import { releases } from "./released-data/recordings.ts";
 import { scenario } from "./scenario.ts";
 
-const previous = releases.at(-1) ?? assert.fail("there is no release");
+const release = releases.at(-1) ?? assert.fail("there is no release");
 const persistent = { clean: false, properties: { sessionExpiryInterval: 3600 } };
 
-async function upgradeFrom(release: string): Promise<void> {
+async function upgrade(): Promise<void> {
   if (spawnSync("git", ["cat-file", "-e", release], { cwd: import.meta.dirname }).status !== 0) {
     throw new SkipTest(`the git history does not contain commit ${release}`);
   }
@@ -28,7 +28,7 @@ async function upgradeFrom(release: string): Promise<void> {
   const options = {
     folder,
     logs: join(folder, "logs"),
-    ownEtcd: release === previous,
+    ownEtcd: true,
     leaseSeconds: 60,
     startSeconds: 180,
   };
@@ -80,30 +80,24 @@ async function upgradeFrom(release: string): Promise<void> {
     }
   }
   for (const check of Object.values(orderChecks)) await check(connect);
-  if (release === previous) {
-    // The documented rollback of a node, which copies the sessions and the group's backlog from an upgraded peer.
-    for (const clientId of Object.keys(filters))
-      await (await connect(0, { ...persistent, clientId })).client.endAsync();
-    const queued = await publish("rollback");
-    await machines.end(0, "node", "SIGTERM");
-    for (const name of readdirSync(machines.dataOf(0))) {
-      if (name !== "managed" && name !== "acme") rmSync(join(machines.dataOf(0), name), { recursive: true });
-    }
-    machines.run(0, "node", old);
-    await machines.listens(0);
-    for (const clientId of Object.keys(filters)) {
-      await using session = await connect(0, { ...persistent, clientId });
-      await hasAll(session, queued);
-    }
+  // The documented rollback of a node, which copies the sessions and the group's backlog from an upgraded peer.
+  for (const clientId of Object.keys(filters)) await (await connect(0, { ...persistent, clientId })).client.endAsync();
+  const queued = await publish("rollback");
+  await machines.end(0, "node", "SIGTERM");
+  for (const name of readdirSync(machines.dataOf(0))) {
+    if (name !== "managed" && name !== "acme") rmSync(join(machines.dataOf(0), name), { recursive: true });
+  }
+  machines.run(0, "node", old);
+  await machines.listens(0);
+  for (const clientId of Object.keys(filters)) {
+    await using session = await connect(0, { ...persistent, clientId });
+    await hasAll(session, queued);
   }
   checkLogs(machines);
 }
 
-// Nodes of 0.3.0 know neither the order between the inbox and the mesh nor the backlogs of shared groups.
-for (const release of ["4927181d", previous]) {
-  scenario(
-    `a ${release} cluster delivers every message at each step of a rolling upgrade, and afterwards in order`,
-    () => upgradeFrom(release),
-    { within: 600_000 },
-  );
-}
+scenario(
+  `a ${release} cluster delivers every message at each step of a rolling upgrade, and afterwards in order`,
+  upgrade,
+  { within: 600_000 },
+);

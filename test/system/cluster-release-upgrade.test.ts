@@ -20,9 +20,9 @@ import { MqttJs } from "./mqttjs-client.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
-const release = "690a1324";
+const release = "cb751d19";
 
-// The release runs Debian's etcd 3.4.
+// The cluster starts with Debian's etcd 3.4.
 process.env["TEST_ETCD"] = "debian";
 
 // The log is then retained for a stopped node only up to 4 MiB.
@@ -150,7 +150,9 @@ scenario(
     if (spawnSync("git", ["cat-file", "-e", release], { cwd: import.meta.dirname }).status !== 0) {
       throw new SkipTest(`the git history does not contain commit ${release}`);
     }
+    const withoutShippedEtcd = process.env["PATH"];
     needShippedEtcd();
+    process.env["PATH"] = withoutShippedEtcd;
     using checkout = checkOut(release);
     const old = { main: cliFile(checkout.path, "main.ts") };
     const folder = temporaryFolder("release-upgrade");
@@ -160,20 +162,19 @@ scenario(
     await bridged.client.subscribeAsync("events", { qos: 1 });
     const flowsOf = (node: number): string => join(folder, `flows-${node}`);
     for (const node of [0, 1, 2]) writeFlows(flowsOf(node), sink, remote.port);
-    const upgraded = new Set<number>();
     const [apiKey, keys_file] = [makeApiKey("test", "admin"), join(folder, "keys")];
     writeFileSync(keys_file, apiKey.line);
     const apis = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-    const request = async (method: string, path: string): Promise<string> => {
+    const request = async (node: number, method: string, path: string): Promise<string> => {
       const headers = { authorization: `Bearer ${apiKey.key}` };
-      return (await fetch(`http://${apis[0]}/api/v1/streams/${path}`, { method, headers })).text();
+      return (await fetch(`http://${apis[node]}/api/v1/streams/${path}`, { method, headers })).text();
     };
     const settingsOf = (node: number): ConfigSettings => ({
       flows_dir: flowsOf(node),
       listeners: { mqtt: { addr: site.machines[node]?.mqtt ?? "" }, http: { addr: apis[node] ?? "", keys_file } },
       streams: {
         events: { filter: "events" },
-        gated: { filter: "gated", ...(upgraded.has(node) && { max_messages_per_topic: 1, order_by: "levels:0" }) },
+        latest: { filter: "latest", max_messages_per_topic: 1, order_by: "levels:0" },
       },
       // The checkout has no native addon.
       transport: "node",
@@ -182,6 +183,7 @@ scenario(
     const options = { folder, logs: join(folder, "logs"), ownEtcd: true, leaseSeconds: 60, startSeconds: 180 };
     const site = await loopbackMachines(3);
     await using machines = await ClusterMachines.start(site, { ...options, settingsOf, firstStart: () => old });
+    needShippedEtcd();
     const logOf = (node: number): string => readFileSync(join(machines.logs, `node-${node}.log`), "utf8");
     const connect = (node: number, clientId: string): Promise<MqttJs> =>
       eventually(() => MqttJs.connected(machines.endpointOf(node), 5, { ...persistent, clientId }));
@@ -211,7 +213,6 @@ scenario(
       await machines.end(node, "node", "SIGTERM");
       if (downtime === "long") await outlastLog(machines, traffic.node);
       const before = logOf(node).length;
-      if (as === "new") upgraded.add(node);
       machines.run(node, "node", as === "old" ? old : {});
       await machines.listens(node).catch((error: unknown) => {
         throw new Error(`${String(error)}\n${logOf(node).slice(before)}`, { cause: error });
@@ -220,41 +221,32 @@ scenario(
     };
     const copiedFrom = (node: number): string => `copying a snapshot from a peer other=${site.machines[node]?.node}`;
 
-    /** Tries a consumer group, a purge and the new keys of the configuration, which need log version 2. */
-    const checkStreamFeatures = (expected: "refused" | "available"): Promise<void> =>
+    /** Tries a consumer group, a purge and the keys that need log version 2. */
+    const checkStreamFeatures = (node: number): Promise<void> =>
       eventually(async () => {
-        const isRefused = expected === "refused";
-        await using member = await MqttJs.connected(machines.endpointOf(0), 5, { keepalive: 0 });
-        const subscribing = member.client.subscribeAsync("$share/g/$stream/gated");
-        await (isRefused ? assert.rejects(subscribing) : subscribing);
-        assert.match(
-          await request("DELETE", "gated/messages?filter=gated"),
-          isRefused ? /needs all nodes to be upgraded/ : /"messages":0/,
-        );
-        assert.match(
-          await request("GET", "gated"),
-          isRefused ? /PerTopic":null,"orderBy":"topic"/ : /PerTopic":1,"orderBy":"levels:0"/,
-        );
+        await using member = await MqttJs.connected(machines.endpointOf(node), 5, { keepalive: 0 });
+        await member.client.subscribeAsync("$share/g/$stream/latest");
+        assert.match(await request(node, "DELETE", "latest/messages?filter=latest"), /"messages":0/);
+        assert.match(await request(node, "GET", "latest"), /PerTopic":1,"orderBy":"levels:0"/);
       });
 
     const versionsBefore = await versionsOf(machines);
-    assert.match(await restart(0, "new", "long"), new RegExp(`store migration finished[^]*${copiedFrom(1)}`));
+    assert.match(await restart(0, "new", "long"), new RegExp(copiedFrom(1)));
     await checkStore(0, "copied-by-new");
-    await checkStreamFeatures("refused");
+    for (const node of [0, 2]) await checkStreamFeatures(node);
     assert.match(await restart(1, "old", "long"), new RegExp(copiedFrom(0)));
     await checkStore(1, "copied-by-old");
-    assert.match(await restart(1, "new", "short"), /store migration finished/);
+    await restart(1, "new", "short");
     assert.deepEqual(await versionsOf(machines), versionsBefore);
-    assert.match(await akasa(machines, 0, ["cluster", "upgrade-etcd"]), /upgrade Akasa on all nodes first/);
     await machines.end(2, "node", "SIGTERM");
     assert.match(
       await akasa(machines, 2, ["start"], dirname(currentEtcd)),
       /uses etcd 3\.4, but this node has only 3\.7/,
     );
-    assert.match(await restart(2, "new", "short"), /store migration finished[^]*etcd 3\.4 is outdated/);
+    assert.match(await restart(2, "new", "short"), /etcd 3\.4 is outdated/);
     const { wire, log } = supportedBy(encodings);
     await eventually(async () => assert.deepEqual(await versionsOf(machines), [wire.max, log.max]));
-    await checkStreamFeatures("available");
+    await checkStreamFeatures(0);
     await checkEtcdVersion(machines, /^3\.4\./);
     assert.match(await akasa(machines, 0, ["cluster", "upgrade-etcd"]), /all members run etcd 3\.7/);
     await checkEtcdVersion(machines, /^3\.7\./);

@@ -8,10 +8,8 @@ export function packageVersion(): string {
 }
 
 /**
- * Versions of the frames and mesh batches between nodes. Add a version for every change that an older node would
- * misread, and keep an encoding for the previous version: see docs/internals/protocol-versions.md.
+ * The newest version of the frames and mesh batches between nodes. Add a version for every change that the previous
+ * release would misread, and keep an encoding for that release: see docs/internals/protocol-versions.md. A change
+ * requires a new version of Akasa.
  */
-const WireFormat = { first: 1, servingNodes: 2, retainedCopies: 3, oldSlotKeepsAll: 4, publishedTopics: 5 } as const;
-
-/** The newest wire format of this build. Changing it requires a new version of Akasa. */
-export const wireFormat: number = WireFormat.publishedTopics;
+export const wireFormat: number = 5;

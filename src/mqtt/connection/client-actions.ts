@@ -10,12 +10,6 @@ import { closeConnection } from "./close.ts";
 import { unsubscribe } from "./handle-unsubscribe.ts";
 import { subscribe } from "./subscribe.ts";
 
-/** Returns the connected client with this identifier, or null. */
-export function connectedClient(context: ConnectionContext, clientId: string): Client | null {
-  const connection = connectionOf(context, clientId);
-  return connection === null ? null : new ConnectedClient(clientId, connection);
-}
-
 /** A connected client's identity, limits and throttling state. */
 export interface ClientStatus {
   readonly client: Client;

@@ -3,7 +3,6 @@ export { AccessRechecks, type RecheckSettings } from "./access-rechecks.ts";
 export { closeBannedClients, forEachConnection, renewClientLimits } from "./admit.ts";
 export { checkClientId, checkListenerRules } from "./negotiate.ts";
 export {
-  connectedClient,
   disconnectClient,
   mayPublish,
   type ClientStatus,

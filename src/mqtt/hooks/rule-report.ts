@@ -27,10 +27,10 @@ export interface RuleReport {
   readonly filters: readonly string[];
   /** The replaceable module or expression file. Null if the rule is defined inline in the configuration. */
   readonly file: RuleFile | null;
-  /** The active module. Absent in the report of a 0.3.0 node, like `data`. */
-  readonly module?: RuleFile | null;
+  /** The active module. */
+  readonly module: RuleFile | null;
   /** The data file of the module. */
-  readonly data?: RuleFile | null;
+  readonly data: RuleFile | null;
   /** The shadow module. */
   readonly shadow: RuleFile | null;
   /** How the shadow module compares with the active module. Null without a shadow module. */

@@ -155,8 +155,6 @@ export class BatchMesh implements Mesh {
       buffers,
       onControl,
       pendingShards: () => this.pendingShards(),
-      onReceiptRequest: (shard: number, timestamp: number) =>
-        this.#links.get(shard)?.begin(Record.echo).number(timestamp),
     };
     const journal = isSharedJournal(dependencies.journal) ? dependencies.journal : null;
     this.forwarding = journal === null ? null : new DurableForwarding({ ...forwardingDependencies, journal });
@@ -183,7 +181,7 @@ export class BatchMesh implements Mesh {
     const ofLinks = { links: this.#links, journal: dependencies.journal, forwarding, shard: carrier.shard, loop };
     this.#receipts = new Receipts({ ...ofLinks, restored: this.#restored, clock: this.#clock, reachability });
     this.#backlogs = new BacklogRecords(this.#links, dependencies.sessions.groups.backlogs);
-    this.#unstored = new UnstoredForwarding({ ...ofLinks, upgraded: this.#backlogs.shards, dispatcher, router });
+    this.#unstored = new UnstoredForwarding({ ...ofLinks, dispatcher, router });
     const ofClaims = { ...ofLinks, unstored: this.#unstored, peers, receipts: this.#receipts, buffers };
     this.#confirmations = new RouteConfirmations(ofClaims);
     this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#announcements.roundTrip() });
@@ -198,7 +196,7 @@ export class BatchMesh implements Mesh {
     if (journal !== null) journal.onConflict = (...conflict) => this.#claims.conflict(...conflict);
     const backPressure = this.#backPressure;
     this.#sender = new BatchSender({ carrier, links: this.#links, clock: this.#clock, backPressure, loop });
-    this.#pacing = new Pacing({ ...dependencies, sender: this.#sender, reachability, upgraded: this.#backlogs.shards });
+    this.#pacing = new Pacing({ ...dependencies, sender: this.#sender, reachability });
     this.#claims = new Claims({
       ...ofClaims,
       confirmations: this.#confirmations,
@@ -632,8 +630,6 @@ export class BatchMesh implements Mesh {
         return this.calls.asked(link, reader);
       case Record.limitUpdates:
         return this.limitUpdates.receive(link, reader);
-      case Record.barrier:
-        return void reader.word();
       case Record.clock:
         return this.#claimClock.saw(reader.number());
       case Record.reply:

@@ -4,7 +4,6 @@ export { type CreateMesh, loadMesh } from "./load-mesh.ts";
 export { Calls } from "./calls.ts";
 export type { Carrier, ShardEnd } from "./link/carrier.ts";
 export { LinkState } from "./link/link-state.ts";
-export { LoopbackNetwork } from "./link/loopback.ts";
 export { deliverLeft, type LeftDependencies } from "./handoff/deliver-left.ts";
 export type { Mesh } from "./mesh.ts";
 export { shardsMax } from "./mesh-clock.ts";

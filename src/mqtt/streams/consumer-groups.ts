@@ -48,9 +48,6 @@ export class ConsumerGroups {
   /** Resolves when the group is durable. Only a reset changes an existing group. Rejects if the store is unreadable. */
   async define(group: GroupIdentity, offset: number, action: "create" | "reset"): Promise<GroupResult> {
     const { access, destinations } = this.#dependencies;
-    if ((await access.read({ kind: "supports", logVersion: 2 })) !== true) {
-      return { ok: false, cause: "unavailable", error: "a consumer group needs all nodes to be upgraded" };
-    }
     if (access.isCutOff || !(await access.commit({ kind: "group", group, offset, isReset: action === "reset" }))) {
       return { ok: false, cause: "unavailable", error: "the store is failing, or the cluster has no quorum" };
     }

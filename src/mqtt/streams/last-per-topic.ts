@@ -29,7 +29,6 @@ export class LastPerTopic {
 
   async load({ read }: StreamAccess, from: number): Promise<void> {
     const found = await read({ kind: "lastPerTopic", ...this.#stream, from, before: this.before, consistency: "all" });
-    if (found === undefined) throw new Error("the storage node has not been upgraded yet");
     this.#offsets = found?.offsets ?? new Float64Array(0);
     this.#to = found === null || found.to <= from ? this.before : found.to;
   }

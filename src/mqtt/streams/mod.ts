@@ -6,7 +6,6 @@ export { parsePosition, type PositionResult, splitMarker } from "./address.ts";
 export { driftingNodes } from "./agreed-limits.ts";
 export { groupProblem } from "./consumer-groups.ts";
 export type { KnownDestination, KnownGroup } from "./destinations.ts";
-export { gatedKeysOf } from "./gated-settings.ts";
 export { LastPerTopic } from "./last-per-topic.ts";
 export { type QueueDelivery, type QueueOutput, QueueWorker } from "./queue-worker.ts";
 export { isNarrowed } from "./readers.ts";

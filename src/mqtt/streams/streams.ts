@@ -16,7 +16,6 @@ import { DestinationAppender } from "./appender.ts";
 import { ClientSubscriptions } from "./client-subscriptions.ts";
 import { ConsumerGroups } from "./consumer-groups.ts";
 import { Destinations, type KnownDestination } from "./destinations.ts";
-import { gatedKeysOf, withoutGatedKeys } from "./gated-settings.ts";
 import { QueuePump } from "./queue-pump.ts";
 import { Readers } from "./readers.ts";
 import { StreamAccess } from "./stream-access.ts";
@@ -56,15 +55,12 @@ export class Streams {
   readonly #observers = new Set<() => void>();
   /** The destinations of this node's configuration. */
   #configured: readonly DestinationDefinition[] = [];
-  /** The same destinations, without the settings that wait for the upgrade of other nodes. */
-  #declared: readonly DestinationDefinition[] = [];
   /** By queue name: the dead letters that have not been logged yet. */
   readonly #newDeadLetters = new Map<string, number>();
   #hasDeclared = false;
   /** The number of running declarations. */
   #declaring = 0;
   #ticks = 0;
-  #upgradeTimer: Timer | null = null;
   #timer: Timer | null = null;
 
   private constructor(dependencies: StreamsDependencies) {
@@ -113,43 +109,16 @@ export class Streams {
     const previous = this.#configured;
     this.#configured = configured;
     try {
-      const mustWait = await this.#mustWaitForUpgrade(configured);
-      const declared = mustWait ? configured.map(withoutGatedKeys) : configured;
-      const definitions = this.#agreed(declared).map((agreed, index) => {
+      const definitions = this.#agreed(configured).map((agreed, index) => {
         const before = previous.find(({ kind, name }) => kind === agreed.kind && name === agreed.name);
-        return cause === "start" ? agreed : withEditedLimits(agreed, declared[index] ?? agreed, before);
+        return cause === "start" ? agreed : withEditedLimits(agreed, configured[index] ?? agreed, before);
       });
-      this.#declared = declared;
       this.#warnOfDrift(definitions);
-      if (mustWait) this.#waitForUpgrade();
       await this.#store(definitions);
     } finally {
       this.#declaring--;
     }
     this.#correctWantedLimits();
-  }
-
-  async #mustWaitForUpgrade(definitions: readonly DestinationDefinition[]): Promise<boolean> {
-    if (this.#dependencies.node === "" || definitions.flatMap(gatedKeysOf).length === 0) return false;
-    return (await this.access.read({ kind: "supports", logVersion: 2 })) !== true;
-  }
-
-  #waitForUpgrade(): void {
-    const { access } = this;
-    const keys = [...new Set(this.#configured.flatMap(gatedKeysOf))].join(" ");
-    const message = "stream or queue settings need all nodes to be upgraded; applying them after the upgrade";
-    this.#dependencies.context.dependencies.logger.warn(message, { keys });
-    const poll = async (): Promise<void> =>
-      (await this.#mustWaitForUpgrade(this.#configured)) ? schedule() : this.declare(this.#configured, "start");
-    const schedule = (): void => {
-      this.#upgradeTimer?.cancel();
-      if (access.isStopped) return;
-      this.#upgradeTimer = access.loop.after(
-        tickMilliseconds,
-        () => void poll().catch((error: unknown) => access.retryLater(error, schedule)),
-      );
-    };
-    schedule();
   }
 
   async #store(definitions: readonly DestinationDefinition[]): Promise<void> {
@@ -180,7 +149,7 @@ export class Streams {
 
   /** Stores the configured destinations that were deleted with their tenant. */
   async declareAgain(): Promise<void> {
-    const isMissing = this.#declared.some(
+    const isMissing = this.#configured.some(
       ({ kind, name }) =>
         this.destinations.find(kind, name)?.destination.declaredBy?.includes(this.#dependencies.node) !== true,
     );
@@ -188,9 +157,8 @@ export class Streams {
   }
 
   /** Notes the destinations of this node's configuration, which another shard of the node has stored. */
-  async adopt(definitions: readonly DestinationDefinition[]): Promise<void> {
+  adopt(definitions: readonly DestinationDefinition[]): void {
     this.#configured = definitions;
-    this.#declared = (await this.#mustWaitForUpgrade(definitions)) ? definitions.map(withoutGatedKeys) : definitions;
   }
 
   /** Withdraws the declarations of all nodes that are not among the cluster's members. */
@@ -204,7 +172,7 @@ export class Streams {
 
   /** True if this node's configuration declares the destination. */
   isDeclared({ kind, name }: Pick<DestinationDefinition, "kind" | "name">): boolean {
-    return this.#declared.some((each) => each.kind === kind && each.name === name);
+    return this.#configured.some((each) => each.kind === kind && each.name === name);
   }
 
   /** Returns the `max_queued_bytes` of the tenant that owns a destination; Infinity if there is none. */
@@ -273,7 +241,6 @@ export class Streams {
   stop(): void {
     this.access.isStopped = true;
     this.#timer?.cancel();
-    this.#upgradeTimer?.cancel();
     for (const pump of this.pumps.values()) pump.stop();
   }
 
@@ -288,7 +255,7 @@ export class Streams {
   /** Nodes that start at the same time overwrite each other's wanted limits, so each node repeats its own. */
   #correctWantedLimits(): void {
     const { node } = this.#dependencies;
-    for (const own of node !== "" && this.#hasDeclared && this.#declaring === 0 ? this.#declared : []) {
+    for (const own of node !== "" && this.#hasDeclared && this.#declaring === 0 ? this.#configured : []) {
       const stored = this.destinations.find(own.kind, own.name)?.destination;
       if (own.kind !== "stream" || stored?.definition.kind !== "stream" || !stored.definition.wantedLimits) continue;
       const wanted = stored.definition.wantedLimits[node] ?? limitsOf(stored.definition);
@@ -300,7 +267,7 @@ export class Streams {
 
   #warnOfDrift(agreed: readonly DestinationDefinition[]): void {
     const { logger } = this.#dependencies.context.dependencies;
-    for (const [index, own] of this.#declared.entries()) {
+    for (const [index, own] of this.#configured.entries()) {
       if (settingsOf(own) === settingsOf(agreed[index])) continue;
       const message = "configuration drift: stream has lower limits on this node; keeping the cluster's limits";
       logger.warn(message, { stream: localName(own.name), ...tenantField(own.name) });
@@ -322,14 +289,18 @@ export class Streams {
   #defined(): void {
     const { context } = this.#dependencies;
     const { all } = this.destinations;
-    const pending = this.#declared.filter(({ kind, name }) => this.destinations.find(kind, name) === null);
+    const pending = this.#configured.filter(({ kind, name }) => this.destinations.find(kind, name) === null);
     this.#appender.define(
       all.values(),
       pending.flatMap((definition) => destinationFilters(definition)),
     );
     // Another node may have deleted a destination that this node still declares.
     if (pending.length > 0)
-      this.access.record({ kind: "declare", node: this.#dependencies.node, definitions: this.#agreed(this.#declared) });
+      this.access.record({
+        kind: "declare",
+        node: this.#dependencies.node,
+        definitions: this.#agreed(this.#configured),
+      });
     this.#correctWantedLimits();
     context.dependencies.dispatcher.appender = this.#appender.isEmpty ? null : this.#appender;
     for (const [id, pump] of this.pumps) {

@@ -51,7 +51,7 @@ export class StreamsLoader {
     const streams = await this.#streams;
     streams?.restart(this.#node === null ? slots : null);
     // During a rolling change, a failover must not bring back the settings of a node that has not been updated yet.
-    if (this.#node?.isHome === false) await streams?.adopt(destinationsOf(config));
+    if (this.#node?.isHome === false) streams?.adopt(destinationsOf(config));
     else await this.declare(config, "start");
   }
 

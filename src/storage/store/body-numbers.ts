@@ -8,7 +8,7 @@ export type NumberRange = readonly [after: number, before: number];
 
 const numbersEnd = 2 ** 48;
 
-/** A store counts upwards until this number, as older nodes do. The rest lasts a busy shard three weeks. */
+/** A store counts upwards until this number. The rest lasts a busy shard three weeks. */
 const reuseFrom = numbersEnd - 2 ** 44;
 
 const buckets = 4096;
@@ -59,9 +59,9 @@ export class BodyNumbers {
     this.#dependencies = dependencies;
   }
 
-  /** Call after a restore, which has set the log's last body. @param free unknown if an older node has the store */
-  restored(free: NumberRange | undefined): void {
-    if (free !== undefined && this.#dependencies.log.lastBody >= reuseFrom) this.#use(free);
+  /** Call after a restore, which has set the log's last body. */
+  restored(free: NumberRange): void {
+    if (this.#dependencies.log.lastBody >= reuseFrom) this.#use(free);
   }
 
   /** Call before events are written. */

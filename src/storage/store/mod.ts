@@ -52,7 +52,6 @@ export type { CommittedChange, RetainedListener } from "./ports/retained-followe
 export type { SharedJournal, SharedJournalDependencies } from "./ports/shared-journal.ts";
 export type { SessionDirectory } from "./writer/session-directory.ts";
 export { inboxBodyBytes, withInboxBodies } from "./writer/inbox-bodies.ts";
-export { withoutWillConditions } from "./events/stored-event.ts";
 export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
@@ -135,7 +134,6 @@ export {
   recordKinds,
   recordOfFilter,
   type StateRecord,
-  withRecordsAsSubscriptions,
 } from "./events/state-record.ts";
 export {
   firstFlowNumber,

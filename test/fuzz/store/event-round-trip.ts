@@ -8,6 +8,7 @@ import type { StoredEvent } from "../../../src/storage/store/events/stored-event
 import { arbitraryPublication, publicationOf } from "../../fixtures/store/arbitrary-publication.ts";
 import { MapStore } from "../../fixtures/store/map-store.ts";
 import { eventsOf } from "./queue-history.ts";
+import { recordMarker } from "../../fixtures/store/handoff-marker.ts";
 
 const number = fc.oneof(fc.nat(300), fc.integer({ min: 0, max: 2 ** 48 - 1 }));
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
@@ -45,7 +46,7 @@ const arbitraryRecord: fc.Arbitrary<Recorded> = fc.oneof(
   fc
     .tuple(number, number, uint16, uint16, number)
     .map(([session, timestamp, old, next, arrivesBehind]): Recorded => (log) => {
-      log.mark(session, timestamp, { old, new: next, arrivesBehind });
+      recordMarker(log, session, timestamp, { old, new: next, arrivesBehind });
       const header = Buffer.alloc(20);
       header.writeUIntBE(session, 0, 6);
       header.writeDoubleBE(timestamp, 6);

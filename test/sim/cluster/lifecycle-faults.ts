@@ -34,7 +34,8 @@ export class SimulatedVersions {
     let isAdmitted = false;
     const negotiate = (): void => {
       if (!isAdmitted) {
-        const admission = admit(this.#stored, { name: `${node}`, supported: supportedBy(encodings), isAlone: false });
+        const running = Object.values(this.#stored.members);
+        const admission = admit(this.#stored, { name: `${node}`, supported: supportedBy(encodings), running });
         if (!admission.ok) throw new Error(`node ${node} is refused: ${admission.error}`);
         [this.#stored, isAdmitted] = [admission.versions, true];
       }

@@ -138,7 +138,7 @@ export class NodeRun {
     this.#versions = surroundings.versions.start(node.index);
     const { protocol } = this.#versions;
     this.#relay = new SimulatedRelay(surroundings.network, life, { node: node.index, run: name, protocol });
-    this.#log = new NodeLog({ client: this.#client, node: node.index, clock: life, protocol });
+    this.#log = new NodeLog({ client: this.#client, node: node.index, clock: life });
     this.#lease = new Lease(life);
     const { etcd, machines, network } = surroundings;
     const reaches = (other: number): boolean => !network.between(node.index, other).isBroken;

@@ -9,7 +9,7 @@ export interface Pod {
   readonly name: string;
   readonly uid: string;
   readonly state: "ready" | "unready" | "stopped" | "absent";
-  /** `incompatible`: Akasa 0.1.0, next to which no later node becomes ready. */
+  /** `incompatible`: Akasa before 0.4.0, next to which no node of this release becomes ready. */
   readonly revision: "current" | "outdated" | "incompatible";
 }
 
@@ -98,7 +98,8 @@ async function readPod(name: string, { status: { updateRevision } }: StatefulSet
   const isRunning = containerStatuses.some((each) => each.name === "akasa" && each.state.running !== undefined);
   const state = isReady ? "ready" : isRunning ? "unready" : "stopped";
   if (labels["controller-revision-hash"] === updateRevision) return { name, uid, state, revision: "current" };
-  return { name, uid, state, revision: labels["app.kubernetes.io/version"] === "0.1.0" ? "incompatible" : "outdated" };
+  const isTooOld = /^0\.[1-3]\./.test(labels["app.kubernetes.io/version"] ?? "");
+  return { name, uid, state, revision: isTooOld ? "incompatible" : "outdated" };
 }
 
 /** Performs one step, and returns its description. Returns null when nothing is left to do. */

@@ -13,8 +13,8 @@
 {{- fail (printf "restore.claim needs a new release, and would stop this release: %s#restoring-a-backup" $help) }}
 {{- end }}
 {{- if and (gt $wanted 1) (int .Values.replicas) (not (include "akasa.hasRolloutJob" .)) }}
-{{- if eq (dig "metadata" "labels" "app.kubernetes.io/version" "" $installed) "0.1.0" }}
-{{- fail (printf "a 0.1.0 cluster has no rolling upgrade; upgrade with replicas=0 first: %s#upgrading-from-chart-010" $help) }}
+{{- if regexMatch "^0[.][1-3][.]" (dig "metadata" "labels" "app.kubernetes.io/version" "" $installed) }}
+{{- fail (printf "a cluster before 0.4.0 has no rolling upgrade; upgrade with replicas=0 first: %s#upgrading-from-charts-before-040" $help) }}
 {{- end }}
 {{- /* Without any ready pod there is nothing to lose, and the upgrade may be the repair. */}}
 {{- if and $ready (lt $ready $wanted) (not (.Values.cluster).allowDegradedUpgrade) }}

@@ -7,6 +7,7 @@ import type { PacedChannel } from "../../../../test/fixtures/store/paced-ports.t
 import { DurableBroker } from "../../../../test/fixtures/shard/durable-broker.ts";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
 import type { MemoryClient } from "../../../../test/fixtures/shard/memory-client.ts";
+import { recordMarker } from "../../../../test/fixtures/store/handoff-marker.ts";
 
 const seed = 11;
 const shards = 3;
@@ -223,7 +224,7 @@ for (const [whence, from, move] of [
     await using scene = await Scene.start(folder.path);
     const { cluster } = scene;
     const session = cluster.shards[0]?.sessions.get("c")?.durable?.session ?? 0;
-    cluster.journals[from]?.log.mark(session, 1, { ...move, arrivesBehind: 0 });
+    recordMarker(cluster.journals[from]?.log ?? assert.fail(), session, 1, { ...move, arrivesBehind: 0 });
     await cluster.settled();
     await scene.crash(0);
     await scene.publish("after");

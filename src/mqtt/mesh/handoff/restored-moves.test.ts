@@ -4,6 +4,7 @@ import { publicationOf } from "../../../../test/fixtures/session/test-publicatio
 import { openLocal, testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import type { EventLog } from "../../../storage/store/mod.ts";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
+import { recordMarker } from "../../../../test/fixtures/store/handoff-marker.ts";
 
 const session = 1;
 const lastAtOldShard = 7;
@@ -23,7 +24,7 @@ function forwarded(log: EventLog, shardIndex: number, payload: string): void {
 /** What shard 0, to which the session moves from shard 1, has recorded when everything ends. */
 function movingHere(log: EventLog): void {
   log.shardIndex = 0;
-  log.mark(session, 1, { old: 1, new: 0, arrivesBehind });
+  recordMarker(log, session, 1, { old: 1, new: 0, arrivesBehind });
 }
 
 describe("a session that was moving when the process ended", () => {
@@ -55,7 +56,7 @@ describe("a session that was moving when the process ended", () => {
         movingHere(log);
         forwarded(log, 1, "too late for the old place");
         log.shardIndex = 1;
-        log.mark(session, 1, { old: 1, new: 0, arrivesBehind: 0 });
+        recordMarker(log, session, 1, { old: 1, new: 0, arrivesBehind: 0 });
         forwarded(log, 0, "1");
       },
       ["1"],
@@ -64,7 +65,7 @@ describe("a session that was moving when the process ended", () => {
       "gets what a third shard sent to its new place before the mark of that was safe",
       (log: EventLog): void => {
         log.shardIndex = 2;
-        log.mark(session, 1, { old: 1, new: 0, arrivesBehind: 0 });
+        recordMarker(log, session, 1, { old: 1, new: 0, arrivesBehind: 0 });
         forwarded(log, 0, "1");
       },
       ["1"],

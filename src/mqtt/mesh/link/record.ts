@@ -48,8 +48,6 @@ export const Record = {
   ready: 18,
   /** kind(1), name, number(8): see `LimitUpdates`. */
   limitUpdates: 19,
-  /** number(4). Only nodes up to 0.3.0 send it, and it is ignored. */
-  barrier: 20,
   /** timestamp(8): the sender's claim clock. Sent only in a cluster. */
   clock: 21,
   /** version(8): the receiver's next changes of unstored retained messages must be later; see `ClockOrder`. */
@@ -70,24 +68,17 @@ export const Record = {
   confirm: 38,
   /** round(8): the sender has committed all messages that it routed before it received the request. */
   confirmed: 39,
-  // The next three records have the fields of `online`. Nodes that do not know them read them as that record.
   /** client id, timestamp(8) of the connection's claim: the sender is about to publish that connection's will. */
   willDue: 40,
   /** client id, timestamp(8): the will was discarded, or is committed and has reached all shards. */
   willSettled: 41,
   /** client id, timestamp(8) of a claim that some slot has not responded to: its connection begins to publish. */
   published: 42,
-  /**
-   * `Claimant`, timestamp(8): the user of the {@link Record.claim} that follows directly. Nodes that do not know this
-   * record read it as `online` for a client that cannot exist.
-   */
+  /** `Claimant`, timestamp(8): the user of the {@link Record.claim} that follows directly. */
   claimant: 43,
-  /**
-   * empty text, sequence number(8): the next record, a message or an `ask`, follows that inbox entry of the
-   * sender. Nodes that do not know this record read it as `online` for a client that cannot exist.
-   */
+  /** empty text, sequence number(8): the next record, a message or an `ask`, follows that inbox entry of the sender. */
   after: 44,
-  /** U+0000, 0(8): the sender reads the next seven records. 0.3.0 reads this as `online` for no client. */
+  /** U+0000, 0(8): the first record on a link. Akasa 0.4.0 sends the next seven records only after it. */
   backlogSupport: 60,
   /** ShareName, filter, sender's number of the group(4), 1 if it has messages(1), messages moved(4). */
   backlogStatus: 61,

@@ -23,10 +23,7 @@ export const ForwardedKind = {
   forward: 1 as typeof ForwardedContentKind.message,
   /** A message for one member of a shared group. Header: unused(1), filter, ShareName, progress, stamp. */
   handOn: 3,
-  /**
-   * Written only up to 0.3.0. Header: sending shard(4), number(4), and optionally a timestamp(8) that the receiver
-   * echoes over the mesh.
-   */
+  /** Written up to 0.3.0. It is deleted without effect. */
   barrier: 4,
   /** A second copy of a retained message, written up to format 2. It is deleted without being delivered. */
   copy: 5,
@@ -63,8 +60,6 @@ export interface DurableForwardingDependencies {
   readonly onControl: (entry: ForwardedMessage) => void;
   /** See `SessionClaims.pendingShards`. */
   readonly pendingShards: () => Promise<void> | null;
-  /** Called for a barrier that asks for a receipt. */
-  readonly onReceiptRequest: (shard: number, timestamp: number) => void;
 }
 
 /** Size of an entry's stamp: the sending shard(2), and that shard's sequence number(6); see `SentEntries`. */
@@ -297,7 +292,7 @@ export class DurableForwarding {
   }
 
   #take(entry: ForwardedMessage): void {
-    const { from, what, header, publication } = entry;
+    const { from, what, publication } = entry;
     const { source, onControl } = this.#dependencies;
     if (what >= ForwardedKind.redirect) return onControl(entry);
     const pending = what === ForwardedKind.handOn ? this.#dependencies.pendingShards() : null;
@@ -309,7 +304,6 @@ export class DurableForwarding {
       this.#deliver(entry, publication);
       source.shard = own;
     }
-    if (what === ForwardedKind.barrier) this.#passBarrier(header);
     return this.remove(entry);
   }
 
@@ -321,13 +315,6 @@ export class DurableForwarding {
     source.shard = storeSource(from);
     dispatcher.deliverForwarded(publication, topic);
     source.shard = own;
-  }
-
-  #passBarrier(header: Buffer): void {
-    const reader = new BatchReader(header);
-    const shard = reader.word();
-    reader.skip(4);
-    if (!reader.done) this.#dependencies.onReceiptRequest(shard, reader.number());
   }
 
   #hasMember({ header }: ForwardedMessage): boolean {

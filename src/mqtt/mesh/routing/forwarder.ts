@@ -157,8 +157,8 @@ export class Forwarder {
   }
 
   #sendUnstored(publication: Publication, shard: number, tracker: AckTracker): void {
-    const { backPressure, unstored, loop, sendIfLarge } = this.#dependencies;
-    const link = unstored.linkTo(shard);
+    const { links, backPressure, unstored, loop, sendIfLarge } = this.#dependencies;
+    const link = links.get(shard);
     if (link === undefined || backPressure.refuses(link, publication)) return tracker.settle("failed");
     const writer = link.begin(null);
     this.#followInbox(link, publication);

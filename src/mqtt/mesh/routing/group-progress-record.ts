@@ -6,7 +6,7 @@ const kinds = ["online", "offline", "moved"] as const;
 
 /**
  * Writes a shared-group message's routing state: kind(1), rounds(1), position(4), count(1) and list of shards tried.
- * For a moved message, the list ends with the sender. Older nodes read such a message as `offline`.
+ * For a moved message, the list ends with the sender.
  */
 export function writeGroupProgress(writer: BatchWriter, progress: GroupProgress): void {
   writer.byte(kinds.indexOf(progress.kind));

@@ -16,8 +16,6 @@ export interface PacingDependencies {
   readonly carrier: Carrier;
   readonly sender: BatchSender;
   readonly reachability: Reachability;
-  /** The shards that read staged payloads. */
-  readonly upgraded: ReadonlySet<number>;
   readonly router: Router;
   readonly dispatcher: Dispatcher;
   readonly loop: Loop;
@@ -97,7 +95,7 @@ export class Pacing {
 
   /** See `SessionClaims.pace`. */
   async pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void> {
-    const { carrier, upgraded, reachability, loop } = this.#dependencies;
+    const { carrier, reachability, loop } = this.#dependencies;
     const { payload: bytes, qos } = publication;
     const size = bytes.length;
     const isLarge = size > inlineBytesMax;
@@ -106,25 +104,23 @@ export class Pacing {
       (link) =>
         (isLarge ? this.#isMoving(link, size) : this.#lacksRoom(link, size)) && this.#carries(link, publication, topic),
     );
-    const staging = isLarge ? links.filter(({ shard }) => upgraded.has(shard)) : [];
-    const staged: StagedPayload = { id: ++this.#lastId, bytes, links: staging, releaseAt: Infinity };
-    const enqueue = (receivers: readonly Link[], payload: StagedPayload | null): Promise<void>[] =>
-      Array.from(
-        Map.groupBy(receivers, ({ shard }) => carrier.nodeOf(shard)),
-        ([node, ofNode]) => {
-          const { promise, resolve } = Promise.withResolvers<void>();
-          const queue = this.#queues.get(node) ?? [];
-          queue.push({ links: ofNode, size, staged: payload, sentBytes: 0, mayWait, resolve });
-          this.#queues.set(node, queue);
-          return promise;
-        },
-      );
-    const inline = links.filter((link) => !staging.includes(link));
+    const staged = isLarge && links.length > 0 ? { id: ++this.#lastId, bytes, links, releaseAt: Infinity } : null;
+    const waits = Array.from(
+      Map.groupBy(links, ({ shard }) => carrier.nodeOf(shard)),
+      ([node, ofNode]) => {
+        const { promise, resolve } = Promise.withResolvers<void>();
+        const queue = this.#queues.get(node) ?? [];
+        queue.push({ links: ofNode, size, staged, sentBytes: 0, mayWait, resolve });
+        this.#queues.set(node, queue);
+        return promise;
+      },
+    );
     this.#serveLater(0);
-    await Promise.all([...enqueue(staging, staged), ...enqueue(inline, null)]);
+    await Promise.all(waits);
     if (qos > 0 && mayWait === undefined) await reachability.reachable(topic);
+    if (staged === null) return;
     staged.releaseAt = loop.now() + unusedMilliseconds;
-    if (staging.length > 0) this.#staged.add(staged);
+    this.#staged.add(staged);
   }
 
   /** Returns the message's payload if the link's shard already has it. The result is valid in this turn. */

@@ -84,7 +84,7 @@ export class Receipts {
     if (!hasEntries && !hasLeft) return null;
     const asked = [...links.values()].filter((link) => hasLeft || this.unconfirmed(link, clientId) > 0);
     const receipts = this.#collect(asked, clientId);
-    // The commit orders the inboxes that no receipt covers: in this slot, on crashed shards and on older nodes.
+    // The commit orders the inboxes that no receipt covers: in this slot and on crashed shards.
     const mustCommit = hasEntries && journal.pending > journal.committed && journal.admit("replace") === "admitted";
     return mustCommit ? journal.attempted().then(() => receipts) : receipts;
   }

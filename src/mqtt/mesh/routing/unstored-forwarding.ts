@@ -10,8 +10,6 @@ import { Record } from "../link/record.ts";
 
 interface UnstoredForwardingDependencies {
   readonly links: ReadonlyMap<number, Link>;
-  /** The shards that have sent {@link Record.backlogSupport}. Nodes of 0.3.0 cannot track a message. */
-  readonly upgraded: ReadonlySet<number>;
   readonly dispatcher: Dispatcher;
   readonly router: Router;
   readonly loop: Loop;
@@ -72,19 +70,13 @@ export class UnstoredForwarding implements UnstoredPeers {
     this.#probes.set(name, probe);
     for (const shard of shards) {
       // A tenant's prefix can make a name too long for the record.
-      const writer = size > 0xffff ? undefined : this.linkTo(shard)?.begin(Record.probe);
+      const writer = size > 0xffff ? undefined : this.#dependencies.links.get(shard)?.begin(Record.probe);
       if (writer === undefined) probe.tracker.settle("failed");
       writer?.number(this.request(shard, probe.tracker, "probe"));
       writer?.text(name);
     }
     probe.tracker.settle("confirmed");
     return probe;
-  }
-
-  /** Returns undefined if the shard cannot take probes and unstored messages. */
-  linkTo(shard: number): Link | undefined {
-    const { links, upgraded } = this.#dependencies;
-    return upgraded.has(shard) ? links.get(shard) : undefined;
   }
 
   /** Returns the tracker of a message that is being published without the store; null for any other message. */

@@ -16,7 +16,7 @@ export interface BacklogStatus {
 
 /** Carries the records of the exchange. */
 export interface BacklogPeers {
-  /** The shards that take part. Nodes of a release without backlogs do not. */
+  /** The shards that take part. */
   readonly shards: ReadonlySet<number>;
   report(shard: number, group: GroupName, status: BacklogStatus): void;
   /** Asks for up to `count` messages. The next status ends the request. */
@@ -28,9 +28,6 @@ const silenceMilliseconds = 2000;
 
 /** The smallest request. A member with a small Receive Maximum would otherwise wait for a commit per message. */
 const requestedMin = 32;
-
-/** Messages per tick for a shard that cannot request them. */
-const pushedPerTick = 512;
 
 /** Both sides of the exchange on one shard. */
 export class BacklogExchange {
@@ -63,10 +60,8 @@ export class BacklogExchange {
     excluded: readonly number[],
   ): void {
     this.#moved.set(shard, (this.#moved.get(shard) ?? 0) + 1);
-    const kind = this.#peers.shards.has(shard) ? "moved" : "online";
-    // In round 1, an older node accepts the message unless the queues of its members are full.
     this.shards.handOn(publication, shard, group, {
-      kind,
+      kind: "moved",
       position,
       tried: [...excluded],
       rounds: 1,
@@ -88,13 +83,6 @@ export class BacklogExchange {
     }
     for (const shard of this.#moved.keys()) requests.delete(shard);
     this.#moved.clear();
-  }
-
-  /** Requests messages on behalf of older nodes, whose members queue the messages themselves. */
-  requestForOlderNodes({ crossShard, requests }: GroupBacklog): void {
-    for (const { shard, online } of crossShard?.places ?? []) {
-      if (online > 0 && !this.#peers.shards.has(shard)) requests.set(shard, pushedPerTick);
-    }
   }
 
   /** Handles another shard's status. */

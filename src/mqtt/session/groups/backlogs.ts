@@ -203,7 +203,6 @@ export class Backlogs {
     for (const backlog of this.#active) {
       const { crossShard } = backlog;
       if (crossShard !== null) this.exchange?.expire(crossShard);
-      this.exchange?.requestForOlderNodes(backlog);
       this.#drain(backlog);
       backlog.removeEmpty();
       if (this.#due.delete(backlog)) this.#wake(backlog);

@@ -54,7 +54,7 @@ const orderKey = `${Prefix.rebalance}order`;
 /** Interval between two polls for a new order. Also the most time that a delayed step makes up for. */
 const idleMilliseconds = 1000;
 
-/** How long the nodes wait for all reports. A node of an earlier release never reports. */
+/** How long the nodes wait for all reports. */
 const reportMilliseconds = 30_000;
 
 /** How long a node waits for more clients after the last client was disconnected. */

@@ -1,7 +1,7 @@
 // The encodings of every supported version. Nodes work with the newest form of frames and records, and an encoding
 // translates between that form and the bytes of one version. See docs/internals/protocol-versions.md.
 import { wireFormat } from "../../../foundation/base/mod.ts";
-import { withInboxBodies, withoutWillConditions, withRecordsAsSubscriptions } from "../../../storage/store/mod.ts";
+import { withInboxBodies } from "../../../storage/store/mod.ts";
 import { type NodeRecord, readRecord, recordVersion, writeRecord } from "../log/record-bytes.ts";
 import type { Frame } from "../peer/frame.ts";
 import type { PerProtocol, SupportedVersions, VersionRange } from "./version-negotiation.ts";
@@ -34,21 +34,6 @@ const newestFrames: FrameEncoding = {
   read: (_, body) => body,
 };
 
-/**
- * Log version 1 has subscription events in place of the events of state records. Shards accept both forms. Its wills
- * are unconditional, because older replicas would not reject them.
- */
-const firstRecords: RecordEncoding = {
-  write(record) {
-    const segments = record.segments.map((each) => ({
-      ...each,
-      events: withRecordsAsSubscriptions(withoutWillConditions(each.events)),
-    }));
-    return writeRecord({ ...record, segments }).fill(1, 0, 1);
-  },
-  read: readRecord,
-};
-
 /** Log version 2 does not repeat the body of a message that comes from an inbox. */
 const secondRecords: RecordEncoding = {
   write(record) {
@@ -58,13 +43,10 @@ const secondRecords: RecordEncoding = {
   read: readRecord,
 };
 
-/** The encodings of this release. A release that adds a version keeps the previous version. */
+/** The encodings of this release. They include the newest versions of the previous release. */
 export const encodings: Encodings = {
   wire: new Map([[wireFormat, newestFrames]]),
-  log: new Map([
-    [1, firstRecords],
-    [recordVersion, secondRecords],
-  ]),
+  log: new Map([[recordVersion, secondRecords]]),
 };
 
 /** The versions that a set of encodings supports. */
@@ -111,6 +93,8 @@ export class Protocol {
 
   /** @throws RangeError if the record has an unsupported version or is truncated */
   readRecord(bytes: Buffer): NodeRecord {
+    // Version 1 is no longer written, but its records stay in the log. They have a subset of today's events.
+    if (bytes[0] === 1) return readRecord(bytes);
     const encoding = this.#encodings.log.get(bytes[0] ?? 0);
     if (encoding !== undefined) return encoding.read(bytes);
     throw new RangeError(`log record has version ${bytes[0]}, which this node does not support`);

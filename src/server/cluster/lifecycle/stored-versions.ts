@@ -4,7 +4,7 @@ import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { allWith, encoded, type EtcdTransaction, Prefix, putOf, versionsKey } from "../etcd/etcd-keys.ts";
 import type { ClusterState } from "../node/membership.ts";
 import { type NodeInfo, supportedIn } from "../node/node-info.ts";
-import { namesOf } from "../node/node-list.ts";
+import { nameAt, namesOf } from "../node/node-list.ts";
 import { admit, type Admission, type ClusterVersions, raise } from "./version-negotiation.ts";
 
 /** The node that negotiates. */
@@ -15,14 +15,21 @@ export interface Negotiator {
   readonly logger: Logger;
 }
 
-/** The log version of releases that did not negotiate. */
-const firstLogVersion = 1;
+/** The previous release. Its versions equal those of 0.3.0, which lacks some mesh records, so only its name tells. */
+const oldestPeer = "0.4.0";
 
 /** Checks whether a node may join, without writing to etcd. */
 export function admissionIn(state: ClusterState, { name, about }: Pick<Negotiator, "name" | "about">): Admission {
+  const outdated = [...state.nodes]
+    .filter(([, { version }]) => version.localeCompare(oldestPeer, "en", { numeric: true }) < 0)
+    .map(([node, { version }]) => `${nameAt(state.list, node)} (Akasa ${version})`);
+  if (outdated.length > 0) {
+    const cause = `Akasa ${about.version} cannot run beside ${outdated.join(", ")}`;
+    return { ok: false, error: `${cause}; stop all nodes to upgrade, or upgrade them one release at a time` };
+  }
   const supported = supportedIn(about);
-  const initial = { wire: supported.wire.min, log: state.end > 0 ? firstLogVersion : supported.log.min, members: {} };
-  return admit(state.versions ?? initial, { name, supported, isAlone: state.nodes.size === 0 });
+  const initial = { wire: supported.wire.min, log: supported.log.min, members: {} };
+  return admit(state.versions ?? initial, { name, supported, running: Array.from(state.nodes.values(), supportedIn) });
 }
 
 /**

@@ -23,19 +23,28 @@ test("a removed member does not prevent a raise", () => {
 });
 
 test("a node outside the range is refused with the cause and the remedy", () => {
-  assert.deepEqual(admit({ wire: 6, log: 1, members: {} }, { name: "a", supported: older, isAlone: false }), {
+  assert.deepEqual(admit({ wire: 6, log: 1, members: {} }, { name: "a", supported: older, running: [newer] }), {
     ok: false,
     error: "the cluster uses wire version 6, but this node supports 5; upgrade this node",
   });
-  const early = admit({ wire: 4, log: 1, members: {} }, { name: "a", supported: newer, isAlone: false });
+  const early = admit({ wire: 4, log: 1, members: {} }, { name: "a", supported: newer, running: [newer] });
   assert.match(early.ok ? "" : early.error, /supports 5 to 6; first upgrade all nodes .* wire versions 4 and 5/);
 });
 
-test("after a full stop, the wire version may change, but the log version may not", () => {
-  const candidate = { name: "a", supported: older, isAlone: true };
+test("after a full stop, the wire version may change, but the log version may not decrease", () => {
+  const candidate = { name: "a", supported: older, running: [] };
   assert.deepEqual(admit({ wire: 6, log: 1, members: {} }, candidate), {
     ok: true,
     versions: { wire: 5, log: 1, members: { a: older } },
   });
   assert.equal(admit({ wire: 6, log: 2, members: {} }, candidate).ok, false);
+});
+
+test("a node raises a log version that it no longer writes, unless a running node cannot follow", () => {
+  const supported = { wire: older.wire, log: { min: 2, max: 2 } };
+  const cluster = { wire: 5, log: 1, members: { b: older } };
+  const raised = { ok: true, versions: { wire: 5, log: 2, members: { a: supported, b: older } } };
+  assert.deepEqual(admit(cluster, { name: "a", supported, running: [] }), raised);
+  assert.deepEqual(admit(cluster, { name: "a", supported, running: [newer] }), raised);
+  assert.equal(admit(cluster, { name: "a", supported, running: [newer, older] }).ok, false);
 });

@@ -25,8 +25,8 @@ export interface ClusterVersions extends PerProtocol<number> {
 export interface Candidate {
   readonly name: string;
   readonly supported: SupportedVersions;
-  /** True if no node is running. */
-  readonly isAlone: boolean;
+  /** What the running nodes support. */
+  readonly running: readonly SupportedVersions[];
 }
 
 /** The cluster's versions with the candidate's entry, or why the candidate cannot join. */
@@ -41,11 +41,14 @@ export function describeRange({ min, max }: VersionRange): string {
 
 /**
  * Admits a node that supports the cluster's versions. Frames are not stored, so a node that finds no running node may
- * change the wire version. The log version can only be raised, by {@link raise}.
+ * change the wire version. A node raises a log version that it no longer writes, if the running nodes can follow.
  */
-export function admit(cluster: ClusterVersions, { name, supported, isAlone }: Candidate): Admission {
+export function admit(cluster: ClusterVersions, { name, supported, running }: Candidate): Admission {
+  const isAlone = running.length === 0;
   const wire = isAlone ? Math.min(Math.max(cluster.wire, supported.wire.min), supported.wire.max) : cluster.wire;
-  const versions = { wire, log: cluster.log, members: { ...cluster.members, [name]: supported } };
+  const canRaise = running.every((other) => other.log.max >= supported.log.min);
+  const log = canRaise ? Math.max(cluster.log, supported.log.min) : cluster.log;
+  const versions = { wire, log, members: { ...cluster.members, [name]: supported } };
   for (const protocol of ["log", "wire"] as const) {
     const [used, range] = [versions[protocol], supported[protocol]];
     if (used >= range.min && used <= range.max) continue;

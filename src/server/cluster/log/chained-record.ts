@@ -4,9 +4,6 @@
 /** The first byte of a chained record. The revision of the previous write (6) and the record follow. */
 export const chainedKind = 3;
 
-/** The first log version with chained records. */
-export const chainedLogVersion = 2;
-
 /** Offset of the record in the value. */
 export const chainedHeadBytes = 7;
 

@@ -3,8 +3,7 @@ import { callMilliseconds, compactedCode, type EtcdClient, EtcdError, type Strea
 import { encoded, type EtcdRange, listKey, Prefix, prefixEnd, valueOf } from "../etcd/etcd-keys.ts";
 import type { NodeList } from "../node/node-list.ts";
 import { LeaderWatch } from "../etcd/leader-watch.ts";
-import type { Protocol } from "../lifecycle/protocol.ts";
-import { chained, chainedHeadBytes, chainedKind, chainedLogVersion } from "./chained-record.ts";
+import { chained, chainedHeadBytes, chainedKind } from "./chained-record.ts";
 import { fenceKind } from "./fence.ts";
 import { LogGaps } from "./log-gaps.ts";
 import {
@@ -30,8 +29,6 @@ export interface NodeLogOptions {
   /** This node's index in the node list. */
   readonly node: number;
   readonly clock: Clock;
-  /** Default: values are written as in the oldest log version. */
-  readonly protocol?: Pick<Protocol, "versions">;
 }
 
 /** A record that a quorum has committed. */
@@ -64,7 +61,7 @@ export interface LogFollower {
 const Kind = {
   /** A fence; see fence.ts. */
   mark: fenceKind,
-  /** A complete record. */
+  /** A complete record of log version 1. */
   whole: 1,
   /** A record stored in parts: number of parts (2), then the first bytes of the record. */
   parts: 2,
@@ -423,10 +420,7 @@ export class NodeLog {
    * Returns the value to store for a record. A large record is first written in parts, and the value refers to them.
    */
   async #stored(record: Buffer, onFailed: (reason: string) => void): Promise<Buffer> {
-    if (record.length <= wholeBytesMax) {
-      const chains = (this.#options.protocol?.versions.log ?? 0) >= chainedLogVersion;
-      return chains ? chained(record, this.#last) : Buffer.concat([Buffer.of(Kind.whole), record]);
-    }
+    if (record.length <= wholeBytesMax) return chained(record, this.#last);
     const count = Math.ceil(record.length / partBytes);
     // Without the guard, a delayed request or a fenced incarnation could overwrite the parts of a later record.
     const guard = { key: this.#key, revision: this.#last };

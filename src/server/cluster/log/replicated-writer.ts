@@ -266,7 +266,6 @@ export class ReplicatedWriter implements SharedWriter {
   }
 
   async readStreams(request: StreamRequest): Promise<StreamResponse> {
-    if (request.kind === "supports") return this.#own.protocol.versions.log >= request.logVersion;
     // While the disk is failing, this node's own commits complete without being applied.
     if (request.consistency === "all" || (request.consistency === "own" && this.storeFails)) await this.current();
     return this.#options.replica.readStreams(request);

@@ -13,7 +13,7 @@ import { NodeLog } from "../log/node-log.ts";
 import { type NodeTls, type Peer, Relay } from "../peer/relay.ts";
 import { addressOf } from "./cluster-connection.ts";
 import { type NodeData, statelessData, storageData, type StorageData } from "./node-data.ts";
-import { fullDisk, type Joining, incompatibleIn, waitUntilJoinable, diskBackoff, clockSkew } from "./unready-reason.ts";
+import { fullDisk, type Joining, waitUntilJoinable, diskBackoff, clockSkew } from "./unready-reason.ts";
 import type { ReplicaHealth } from "./replica-health.ts";
 import { retryUntilAvailable, unlessStopped } from "./retry.ts";
 
@@ -174,7 +174,7 @@ export class Incarnation {
       waitingBytesMax: config.max_shard_waiting_bytes,
       onRefused: (peer) => void evict(membership, peer).then(given.onEvicted),
     });
-    const log = new NodeLog({ client, node: index, clock, protocol });
+    const log = new NodeLog({ client, node: index, clock });
     const retention = retentionOf(options, { membership, relay, log });
     let data: NodeData | null = null;
     let own: Incarnation | null = null;
@@ -184,8 +184,8 @@ export class Incarnation {
         const before = await read();
         if (!isListed(before, options)) throw new NodeRemovedError(`${name} was removed from the cluster`);
         const admission = admissionIn(before, options);
-        const reason = admission.ok ? incompatibleIn(before, options) : admission.error;
-        if (reason !== null || options.servesOnly) return reason;
+        if (!admission.ok) return admission.error;
+        if (options.servesOnly) return null;
         return (await fullDisk(config.data_dir, before, index)) ?? diskBackoff(options, before);
       });
       const { log: logId } = await read();

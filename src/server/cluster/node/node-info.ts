@@ -41,11 +41,6 @@ export function supportedIn({ format, newestFormat = format, logVersions }: Node
   return { wire: { min: format, max: newestFormat }, log: logVersions ?? { min: 1, max: 1 } };
 }
 
-/** True if two nodes have a wire version in common. */
-export function areCompatible(one: NodeInfo, other: NodeInfo): boolean {
-  return one.format <= (other.newestFormat ?? other.format) && other.format <= (one.newestFormat ?? one.format);
-}
-
 function ownNetwork(): string {
   try {
     return readlinkSync("/proc/self/ns/net");

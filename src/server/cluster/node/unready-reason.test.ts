@@ -3,9 +3,10 @@ import { test } from "node:test";
 import { ManualClock, systemClock } from "../../../foundation/base/mod.ts";
 import { SkipTest } from "../../../../test/kit/skip-test.ts";
 import { SmallDisk } from "../../../../test/kit/small-disk.ts";
+import { admissionIn } from "../lifecycle/stored-versions.ts";
 import { localNodeInfo } from "./node-info.ts";
 import type { ClusterState, NodeEntry } from "./membership.ts";
-import { fullDisk, incompatibleIn, diskBackoff, clockSkew } from "./unready-reason.ts";
+import { fullDisk, diskBackoff, clockSkew } from "./unready-reason.ts";
 
 const about = localNodeInfo(systemClock);
 
@@ -27,18 +28,21 @@ function clusterWith(other: Partial<NodeEntry>): ClusterState {
   };
 }
 
-test("a node waits for others that it does not understand, and names them with their versions", () => {
-  const own = { index: 1, about };
-  assert.equal(incompatibleIn(clusterWith({ version: "9.8.7" }), own), null);
-  const reason = incompatibleIn(clusterWith({ version: "9.8.7", format: 99, newestFormat: 99 }), own);
-  assert.match(reason ?? "", /mqtt-1 \(Akasa 9\.8\.7, wire format 99\)/);
+test("a node waits for running nodes that are older than the previous release, and names them", () => {
+  for (const version of ["0.1.0", "0.2.0", "0.3.0", "0.3.12"]) {
+    const cause = `Akasa ${about.version} cannot run beside mqtt-1 (Akasa ${version})`;
+    assert.deepEqual(admissionIn(clusterWith({ version }), { name: "mqtt-2", about }), {
+      ok: false,
+      error: `${cause}; stop all nodes to upgrade, or upgrade them one release at a time`,
+    });
+  }
 });
 
-test("nodes of two versions run together as long as neither needs what the other one does not know", () => {
-  const own = { index: 1, about };
-  assert.equal(incompatibleIn(clusterWith({ newestFormat: about.format + 1 }), own), null);
-  const older = clusterWith({ format: 1, newestFormat: about.format - 1 });
-  assert.match(incompatibleIn(older, own) ?? "", /is incompatible with mqtt-1 .*wire format 1 to \d+\)/);
+test("a node joins nodes of the previous release, and of later releases with a version in common", () => {
+  for (const version of ["0.4.0", "0.4.1", "0.10.0", "9.8.7"]) {
+    const state = clusterWith({ version, newestFormat: about.format + 1 });
+    assert.equal(admissionIn(state, { name: "mqtt-2", about }).ok, true, version);
+  }
 });
 
 test("a node with the wrong clock reports the offset, and the clock it was compared with", () => {

@@ -1,11 +1,10 @@
-// Conditions that prevent a node from joining: an incompatible version, a full or failing disk, and clock skew.
+// Conditions that prevent a node from joining: a full or failing disk, and clock skew.
 import { pause } from "../../../foundation/base/mod.ts";
 import { freeBytes } from "../../../storage/store/mod.ts";
 import { skewMillisecondsMax, isClockOutlier } from "./clock-skew.ts";
 import { type ClusterState, replicasIn } from "./membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { describeRange } from "../lifecycle/version-negotiation.ts";
-import { type NodeInfo, areCompatible, supportedIn } from "./node-info.ts";
+import type { NodeInfo } from "./node-info.ts";
 import { noteRefusal } from "./refusal.ts";
 import type { Waiting } from "./retry.ts";
 
@@ -56,20 +55,6 @@ export async function reportRefusal(
   await noteRefusal(client, { name, host: about.host, reason, time: clock.wallTime() }).catch(() => {
     // The reason is also in the local log.
   });
-}
-
-/** Returns a reason if any running node has an incompatible format, or null. */
-export function incompatibleIn(
-  { nodes, list }: ClusterState,
-  { index, about }: Pick<Joining, "index" | "about">,
-): string | null {
-  const incompatible = [...nodes].filter(([node, other]) => node !== index && !areCompatible(about, other));
-  if (incompatible.length === 0) return null;
-  const buildOf = (info: NodeInfo): string =>
-    `(Akasa ${info.version}, wire format ${describeRange(supportedIn(info).wire)})`;
-  const names = incompatible.map(([node, other]) => `${list[node]?.name} ${buildOf(other)}`).join(", ");
-  const own = `this node ${buildOf(about)}`;
-  return `${own} is incompatible with ${names}; waiting until the incompatible nodes have stopped`;
 }
 
 /** True if another healthy storage node is running, which can hold this node's sessions. */

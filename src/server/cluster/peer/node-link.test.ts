@@ -36,7 +36,7 @@ function sendingLink() {
       run(second);
     }
   };
-  return { link, socket, report, everySecond };
+  return { link, report, everySecond };
 }
 
 test("a link is slow while bytes arrive, and reconnects when only the acknowledgements continue", () => {
@@ -51,12 +51,6 @@ test("a link to a congested peer that has received everything stays connected", 
   const { link, report, everySecond } = sendingLink();
   everySecond(60, () => report(1, 105));
   assert.deepEqual([link.isConnected, link.silence], [true, 0]);
-});
-
-test("a link to an earlier release, which reports no progress, stays connected while the peer sends data", () => {
-  const { link, socket, everySecond } = sendingLink();
-  everySecond(60, () => link.takeBytes(socket, 20));
-  assert.equal(link.isConnected, true);
 });
 
 test("a heartbeat at the end of a large frame does not make a slow link look fast", () => {

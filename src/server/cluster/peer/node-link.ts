@@ -62,7 +62,7 @@ const numberBytes = 6;
 /** The byte count in an acknowledgement wraps around at this value. */
 const byteCountMax = 2 ** (8 * numberBytes);
 
-/** The offsets of the fields in a {@link Frame.taken}. Earlier releases send only the first two fields. */
+/** The offsets of the fields in a {@link Frame.taken}. */
 const Ack = { acked: 0, wallTime: 6, received: 12, bytes: 18, end: 24 } as const;
 
 /**
@@ -90,7 +90,7 @@ export class NodeLink {
   readonly #options: NodeLinkOptions;
   readonly #protocol: Protocol;
   #data: LinkConnection | null = null;
-  /** Null during its handshake, and with a peer of an earlier release. */
+  /** Null during its handshake. */
   #control: LinkConnection | null = null;
   /** Unacknowledged frames. The last one has the number {@link sent}. */
   readonly #unacked: Sent[] = [];
@@ -102,8 +102,8 @@ export class NodeLink {
   #idleChecks = 0;
   /** Bytes that have arrived on all data connections. */
   #receivedBytes = 0;
-  /** The same count at the peer; null if the peer has not reported it. */
-  #deliveredBytes: number | null = null;
+  /** The same count at the peer, as last reported. */
+  #deliveredBytes = 0;
   #acked = 0;
   #ackTimer: Timer | null = null;
   #repeatTimer: Timer | null = null;
@@ -207,8 +207,6 @@ export class NodeLink {
     this.heardAt = this.#options.clock.now();
     this.receivedAt = this.heardAt;
     this.#receivedBytes = (this.#receivedBytes + count) % byteCountMax;
-    // An earlier release reports no parts of frames, so its own traffic is the only sign of a working connection.
-    if (this.#deliveredBytes === null) this.#progressed();
     if (this.#ackTimer === null) this.#repeatAck();
   }
 
@@ -250,13 +248,12 @@ export class NodeLink {
     this.offset.note(ack.readUIntBE(Ack.wallTime, numberBytes));
     const acked = ack.readUIntBE(Ack.acked, numberBytes);
     this.#release(acked);
-    if (ack.length < Ack.end) return this.#progressed();
     const received = ack.readUIntBE(Ack.received, numberBytes);
     const bytes = ack.readUIntBE(Ack.bytes, numberBytes);
-    const hasMoved = bytes !== (this.#deliveredBytes ?? 0);
-    if (hasMoved) this.#deliveredBytes = bytes;
+    const hasMoved = bytes !== this.#deliveredBytes;
+    this.#deliveredBytes = bytes;
     // A congested peer that has received everything withholds its acknowledgement, but the link works.
-    if (hasMoved || received === this.sent || this.#deliveredBytes === null) this.#progressed();
+    if (hasMoved || received === this.sent) this.#progressed();
     if (hasMoved && acked === received) this.#options.onProgress?.();
   }
 

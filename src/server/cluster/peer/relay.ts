@@ -76,7 +76,7 @@ interface Greeting extends Partial<FlushedRequest> {
   readonly time: number;
   /** True if the connection requests a snapshot of the receiver's database. */
   readonly copies?: boolean;
-  /** True if the sender accepts a control connection. An earlier release would take it for a data connection. */
+  /** The sender accepts a control connection. Absent before Akasa 0.4.0. */
   readonly hasControl?: boolean;
   /** True if this is the link's control connection. */
   readonly isControl?: boolean;
@@ -443,8 +443,8 @@ export class Relay implements FrameCounts {
     if (!isCaller) return void socket.on(tls === null ? "connect" : "secureConnect", () => socket.destroy());
     readLink(socket, (text) => {
       const greeting = readGreeting(text);
-      if (greeting === null || !this.#isAuthentic(connected, greeting)) return null;
-      if (greeting.hasControl === true) this.#dialControl(connected, socket);
+      if (greeting === null || !this.#accepts(connected, greeting)) return null;
+      this.#dialControl(connected, socket);
       return this.#attach(socket, connected, greeting);
     });
     link.detach();
@@ -462,7 +462,7 @@ export class Relay implements FrameCounts {
     socket.setTimeout(handshakeMilliseconds, () => socket.destroy());
     readLink(socket, (text) => {
       const greeting = readGreeting(text);
-      if (greeting === null || !this.#isAuthentic(connected, greeting)) return null;
+      if (greeting === null || !this.#accepts(connected, greeting)) return null;
       return this.#attach(socket, connected, greeting);
     });
     this.#greet(socket, connected, { isControl: true });
@@ -504,7 +504,7 @@ export class Relay implements FrameCounts {
       }
       const connected = greeting === null ? undefined : this.#links.get(greeting.from);
       // Incarnation IDs authenticate peers, so never reveal them to a caller that does not know them already.
-      if (greeting === null || connected === undefined || !this.#isAuthentic(connected, greeting)) return null;
+      if (greeting === null || connected === undefined || !this.#accepts(connected, greeting)) return null;
       if (greeting.copies === true) {
         this.#sendCopy(socket, connected);
         return "other";
@@ -531,9 +531,14 @@ export class Relay implements FrameCounts {
     return connected.link;
   }
 
-  /** True if the handshake names both the peer's registered incarnation and this incarnation. */
-  #isAuthentic({ peer }: PeerState, { run, to }: Greeting): boolean {
-    return run === peer.run && to === this.#options.run;
+  /**
+   * True if the handshake names both the peer's registered incarnation and this incarnation. Rejects an outdated node
+   * that has registered after this node: it does not check the releases of its peers, and would misread their batches.
+   */
+  #accepts({ peer }: PeerState, { run, to, hasControl }: Greeting): boolean {
+    if (run !== peer.run || to !== this.#options.run) return false;
+    if (hasControl !== true) this.#warn(peer.host, new Error("the peer's release of Akasa is too old; upgrade it"));
+    return hasControl === true;
   }
 
   #take(connected: PeerState, kind: Frame, body: Buffer<ArrayBuffer>): void {

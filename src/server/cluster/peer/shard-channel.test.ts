@@ -19,7 +19,7 @@ async function freedAroundAck(writes: "complete" | "pending") {
   sendToPeer({ link, shards }, 0, { node: 1, shard: 1, bytes });
   await nextTurn();
   const before = bytes.buffer.detached;
-  link.take(socket, Frame.taken, Buffer.alloc(12).fill(1, 5, 6));
+  link.take(socket, Frame.taken, Buffer.alloc(24).fill(1, 5, 6));
   link.close();
   end.port.close();
   return [before, bytes.buffer.detached];

@@ -55,8 +55,11 @@ class Rig {
     this.store.take({ kind: "answer", visit, message, heads: [[0, { run: "one", sent: [] }]] });
   }
 
+  /** Writes a `void` event with this many bytes after its type and length. */
   async write(bytes: number): Promise<void> {
-    this.port.onMessage({ kind: "write", events: new Uint8Array(bytes) });
+    const events = Buffer.alloc(5 + bytes);
+    events.writeUInt32BE(bytes, 1);
+    this.port.onMessage({ kind: "write", events });
     await turn();
   }
 

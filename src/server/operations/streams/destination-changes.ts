@@ -13,7 +13,7 @@ import {
 } from "../../../foundation/config/mod.ts";
 import { tenantOf } from "../../../foundation/protocol/mod.ts";
 import type { DestinationDefinition } from "../../../storage/store/mod.ts";
-import { gatedKeysOf, type KnownDestination, type Streams } from "../../../mqtt/streams/mod.ts";
+import type { KnownDestination, Streams } from "../../../mqtt/streams/mod.ts";
 import { checkedTenant } from "../tenants.ts";
 import { type DestinationLookup, type Found, invalid, OperationFailure } from "./destination-lookup.ts";
 import { purgeStream } from "./purge-stream.ts";
@@ -81,9 +81,7 @@ export class DestinationChanges {
     check({ name: args.name, settings: { ...args.limits, filter: "#" } }, streamKeys);
     const found = await this.#lookup.find("stream", args);
     const limits = streamDefinition({ name: args.name }, { ...args.limits, filter: "#" });
-    const excess = await this.#lookup.read(found, found.streams.access.read({ kind: "excess", id: found.id, limits }));
-    if (excess !== undefined) return excess;
-    throw new OperationFailure("unavailable", "the storage node has not been upgraded yet");
+    return this.#lookup.read(found, found.streams.access.read({ kind: "excess", id: found.id, limits }));
   }
 
   /** Deletes all streams and queues of a tenant, including those that are configured. Returns their number. */
@@ -147,7 +145,6 @@ export class DestinationChanges {
     if (before === null && streams.destinations.all.size >= destinationsMax) {
       throw new OperationFailure("limit", `a broker can have at most ${destinationsMax} streams and queues`);
     }
-    for (const key of gatedKeysOf(definition)) await lookup.requireUpgrade(streams, key);
     const condition = checkQuota(streams, definition, args.settings);
     // Lower limits are the way to free space in a store that is full.
     const command = { kind: "define", definition, ...condition, now: streams.access.now() } as const;

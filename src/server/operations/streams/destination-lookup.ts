@@ -143,12 +143,6 @@ export class DestinationLookup {
     throw new OperationFailure("unavailable", `${noResponse}; the change may still take effect later`);
   }
 
-  /** Rejects while a node of the cluster may still run Akasa 0.2.0. */
-  async requireUpgrade({ access }: Streams, feature: string): Promise<void> {
-    if ((await this.within(access.read({ kind: "supports", logVersion: 2 }))) === true) return;
-    throw new OperationFailure("unavailable", `${feature} needs all nodes to be upgraded; nothing was changed`);
-  }
-
   /** Waits for the store. */
   async within<Value>(work: Promise<Value>, milliseconds: number = timeoutMilliseconds): Promise<Value> {
     const { promise: timeout, reject } = Promise.withResolvers<never>();

@@ -155,7 +155,6 @@ export class DestinationMessages {
     const found = await lookup.find("queue", args);
     const { streams, id } = found;
     const { access } = streams;
-    await lookup.requireUpgrade(streams, "purging");
     const { from: start, end } = readCursor(found, args.after) ?? { from: 0, end: found.known.status.next };
     const skipTo = (offset: number): number =>
       wanted === null ? offset : (wanted.find((each) => each >= offset) ?? end);

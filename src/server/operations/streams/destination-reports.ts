@@ -195,7 +195,7 @@ export class DestinationReports {
     if (selected.length === 0) return { usages, incomplete: false };
     const ids = selected.map(({ destination }) => destination.id);
     const { parts, incomplete } = await this.#lookup.call("destinationUsage", ids);
-    for (const { id, consumers, positionMin, skipped, isFull, narrowedGaps = 0 } of parts.flat()) {
+    for (const { id, consumers, positionMin, skipped, isFull, narrowedGaps } of parts.flat()) {
       const sum = usages.get(id) ?? unused;
       usages.set(id, {
         consumers: sum.consumers + consumers,
@@ -315,7 +315,7 @@ function streamReport(
 function queueReport({ destination, status: { next, queue } }: KnownDestination, usage: Usage): WorkQueueReport[] {
   const { definition } = destination;
   if (definition.kind !== "queue" || queue === null) return [];
-  const { inflight, deadLetters, acknowledged, redelivered, expired, failing = 0 } = queue;
+  const { inflight, deadLetters, acknowledged, redelivered, expired, failing } = queue;
   const report: WorkQueueReport = {
     ...identityOf(destination),
     settings: {

@@ -1,7 +1,7 @@
 import { localName, tenantField } from "../../../foundation/protocol/mod.ts";
 import type { FailingMessage, QueuePage } from "../../../storage/store/mod.ts";
 import type { FailureList, FailureReport, RetriedFailures } from "../failures.ts";
-import { checkedLimit, type DestinationLookup, type Found, invalid, OperationFailure } from "./destination-lookup.ts";
+import { checkedLimit, type DestinationLookup, type Found, invalid } from "./destination-lookup.ts";
 import { checkedOffsets, type DestinationMessages } from "./destination-messages.ts";
 import { findGroup } from "./group-operations.ts";
 import type { FailuresArgs, ListFailuresArgs, RetryFailuresArgs, SkipFailuresArgs } from "./stream-reports.ts";
@@ -96,10 +96,8 @@ export class FailedMessages {
     return { streams: found.streams, known: group, id: group.destination.id };
   }
 
-  async #failing(found: Found, from: number, limit: number): Promise<QueuePage<FailingMessage>> {
+  #failing(found: Found, from: number, limit: number): Promise<QueuePage<FailingMessage>> {
     const request = { kind: "failing", id: found.id, from, limit, consistency: "own" } as const;
-    const page = await this.#lookup.read(found, found.streams.access.read(request));
-    if (page !== undefined) return page;
-    throw new OperationFailure("unavailable", "this request needs all nodes to be upgraded; nothing was changed");
+    return this.#lookup.read(found, found.streams.access.read(request));
   }
 }

@@ -12,7 +12,6 @@ export async function purgeStream(lookup: DestinationLookup, args: PurgeStreamAr
   const filter = checkedFilter(args, args.filter);
   const found = await lookup.find("stream", args);
   const { streams, id } = found;
-  await lookup.requireUpgrade(streams, "purging");
   const { first, next, erased = 0 } = await lookup.read(found, streams.access.read({ kind: "extent", id }));
   const purged =
     filter === null ? { messages: next - first - erased } : await count(lookup, found, filter, { first, next });

@@ -186,8 +186,7 @@ export interface DestinationUsage {
   readonly consumers: number;
   /** Infinity without readers. */
   readonly positionMin: number;
-  /** Absent on a node of Akasa 0.2.0. */
-  readonly narrowedGaps?: number;
+  readonly narrowedGaps: number;
   /** True if a queue had no room for a message, and has not shrunk since. */
   readonly isFull: boolean;
   readonly skipped: number;

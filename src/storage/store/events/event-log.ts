@@ -11,9 +11,7 @@ import {
   delayedMessageAt,
   eventHead,
   EventType,
-  markHeaderBytes,
   noShardIndex,
-  oldKeepsAllKind,
   QueuedBit,
   queuedLayout,
   forwardedLayout,
@@ -54,20 +52,6 @@ export interface Presence {
   readonly shardIndex: number | null;
   /** The result of `encodeLastConnection`; absent or empty if unknown. */
   readonly lastConnection?: string;
-}
-
-/** A session handoff between two shards, identified by their indexes. */
-export interface SessionMove {
-  readonly old: number;
-  readonly new: number;
-  /** In the new shard's own marker, the sequence after which that shard records messages. 0 in other markers. */
-  readonly arrivesBehind: number;
-  /** Part of the marker's key, which is unique per sender and handoff. Default: this shard's index. */
-  readonly from?: number;
-  /** An additional slot that receives the marker, after everything forwarded to it earlier. Default: none. */
-  readonly heardAt?: number;
-  /** See `SessionMark`. Default: false. */
-  readonly oldKeepsAll?: boolean;
 }
 
 /** A message or control record forwarded to other shards. */
@@ -451,28 +435,6 @@ export class EventLog {
     bytes[next] = what;
     next = bytes.writeUInt16BE(header.length, next + 1);
     if (header.length > 0) header.copy(bytes, next);
-  }
-
-  /**
-   * Records a handoff marker as storage formats 1 and 2 did: after it, this shard sends the session's messages to the
-   * session's new shard. Only tests of these formats call this method.
-   * @param timestamp the time of the claim
-   */
-  mark(session: number, timestamp: number, move: SessionMove): void {
-    const at = this.#buffer.used;
-    const { bytes } = this.#begin(EventType.mark, 64);
-    bytes.writeUInt16BE(move.from ?? this.shardIndex ?? 0, at + forwardedLayout.from);
-    bytes[at + forwardedLayout.receivers] = move.heardAt === undefined ? 2 : 3;
-    let next = at + forwardedLayout.shardIndexes;
-    if (move.heardAt !== undefined) next = bytes.writeUInt16BE(move.heardAt, next);
-    next = bytes.writeUInt16BE(move.old, next);
-    next = bytes.writeUInt16BE(move.new, next);
-    bytes[next] = move.oldKeepsAll === true ? oldKeepsAllKind : 0;
-    next = bytes.writeUInt16BE(markHeaderBytes, next + 1);
-    next = this.#buffer.number(session, next);
-    next = bytes.writeDoubleBE(timestamp, next);
-    this.#buffer.end(this.#buffer.number(move.arrivesBehind, next));
-    this.#wait();
   }
 
   /** Deletes the markers of a completed handoff, identified by its timestamp. */

@@ -2,7 +2,7 @@
 // session, so it is replicated, exported, handed off and deleted together with that session.
 //
 // Formats 1 to 3 and log version 1 have no such events. They hold a record as a subscription whose filter encodes it.
-import { eventHead, EventType, numberBytes } from "./event-type.ts";
+import { eventHead, numberBytes } from "./event-type.ts";
 
 /** The kinds of records. An event has the index. */
 export const recordKinds = ["flow", "bridge"] as const;
@@ -21,7 +21,7 @@ export const recordBytesMax = 49_137;
 export const localSubscriptionOptions = 0x29;
 
 /** Offset of the kind in a `recorded` or `unrecorded` event. The value follows. */
-export const recordKindAt: number = eventHead + numberBytes;
+const recordKindAt = eventHead + numberBytes;
 
 const prefixOf = (kind: StateRecord["kind"]): string => `$SYS/${kind}-record/`;
 
@@ -46,23 +46,4 @@ export function recordOfFilter(filter: string): StateRecord | null {
 export function readStateRecord(bytes: Buffer, at: number, end: number): StateRecord {
   const kind = recordKinds[bytes[at + recordKindAt] as number] ?? "flow";
   return { kind, value: bytes.toString("utf8", at + recordKindAt + 1, end) };
-}
-
-/** Returns events in which subscription events replace the events of records. The result may be the argument. */
-export function withRecordsAsSubscriptions(events: Buffer): Buffer {
-  const parts: Buffer[] = [];
-  let copied = 0;
-  for (let at = 0, end = 0; at + eventHead <= events.length; at = end) {
-    end = at + eventHead + events.readUInt32BE(at + 1);
-    const isAdded = events[at] === EventType.recorded;
-    if (!isAdded && events[at] !== EventType.unrecorded) continue;
-    const options = Buffer.from(isAdded ? [localSubscriptionOptions, 0, 0, 0, 0] : []);
-    const filter = Buffer.from(filterOfRecord(readStateRecord(events, at, end)));
-    const event = Buffer.concat([events.subarray(at, at + recordKindAt), options, filter]);
-    event[0] = isAdded ? EventType.subscribed : EventType.unsubscribed;
-    event.writeUInt32BE(event.length - eventHead, 1);
-    parts.push(events.subarray(copied, at), event);
-    copied = end;
-  }
-  return copied === 0 ? events : Buffer.concat([...parts, events.subarray(copied)]);
 }

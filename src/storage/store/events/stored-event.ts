@@ -329,18 +329,3 @@ export function readWillCondition(bytes: Buffer, at: number): WillCondition | nu
     topic: bytes.toString("utf8", topicStart, eventEnd(bytes, at, bytes.length)),
   };
 }
-
-/** Returns the events without their will conditions. The result may be the argument. */
-export function withoutWillConditions(events: Buffer): Buffer {
-  const parts: Buffer[] = [];
-  let copied = 0;
-  for (let at = 0, end = 0; at + eventHead <= events.length; at = end) {
-    end = at + eventHead + events.readUInt32BE(at + 1);
-    if (!hasWillCondition(events, at)) continue;
-    const event = Buffer.from(events.subarray(at, at + eventHead + 8));
-    event.writeUInt32BE(8, 1);
-    parts.push(events.subarray(copied, at), event);
-    copied = end;
-  }
-  return copied === 0 ? events : Buffer.concat([...parts, events.subarray(copied)]);
-}

@@ -62,7 +62,7 @@ export type ToStore =
   | { readonly kind: "confirm"; readonly last: number }
   | { readonly kind: "queue"; readonly id: number; readonly request: QueueRequest }
   | { readonly kind: "streams"; readonly id: number; readonly request: StreamRequest }
-  /** Requests a range of unused body numbers. Older nodes do not respond. */
+  /** Requests a range of unused body numbers. */
   | { readonly kind: "freeBodies"; readonly id: number }
   /** Requests the messages forwarded to the shard. */
   | { readonly kind: "forwardedMessages"; readonly after: number }
@@ -83,14 +83,13 @@ export type FromStore =
     }
   /** Precedes the first part: the milliseconds by which store time is ahead of the wall clock, and its gaps. */
   | { readonly kind: "time"; readonly ahead: number; readonly gaps?: readonly TimeGap[] }
-  /** Precedes the first response about streams or queues that needs this history. Older nodes never send it. */
+  /** Precedes the first response about streams or queues that needs this history. */
   | { readonly kind: "clockSteps"; readonly steps: ClockSteps }
   | {
       readonly kind: "restored";
       readonly lastSession: number;
       readonly lastBody: number;
-      /** Absent in the messages of older nodes. */
-      readonly freeBodies?: NumberRange;
+      readonly freeBodies: NumberRange;
       readonly lastForwarded: number;
       /** A shard's number modulo this value is its index. */
       readonly shardCount: number;

@@ -114,10 +114,8 @@ export interface SlotWorkers {
 /** The committed state of a queue. */
 export interface QueueStatus extends Readonly<QueueCounters> {
   readonly inflight: number;
-  /** Messages that have failed and are being retried. Absent on a node of an earlier release. */
-  readonly failing?: number;
-  /** No lower offset waits for a redelivery. Only shards of Akasa 0.2.0 read this bound. */
-  readonly lowestReturned: number;
+  /** Messages that have failed and are being retried. */
+  readonly failing: number;
 }
 
 /** A message that may have become available. Its topic is null if it is unknown. */

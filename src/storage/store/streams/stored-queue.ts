@@ -526,14 +526,7 @@ export class StoredWorkQueue {
     const { counters } = this;
     const inflight = this.#claimed.size;
     assert(inflight <= this.#deliveries.size, "each claimed message has a delivery");
-    const lowestReturned = this.#deliveries.size > inflight ? 0 : counters.next;
-    return {
-      ...counters,
-      appendedBy: { ...counters.appendedBy },
-      inflight,
-      failing: this.#failing.size,
-      lowestReturned,
-    };
+    return { ...counters, appendedBy: { ...counters.appendedBy }, inflight, failing: this.#failing.size };
   }
 
   #key(space: KeySpace, offset: number): Buffer {

@@ -44,7 +44,7 @@ export interface StreamExtent {
   readonly newest: number | null;
   /** Corrupt blocks that this node has found since it started. */
   readonly damagedBlocks: number;
-  /** Offsets from `first` on whose messages are erased. A node of Akasa 0.2.0 lacks this and the next fields. */
+  /** Offsets from `first` on whose messages are erased. Absent, like the next fields, before any erasure. */
   readonly erased?: number;
   /** The total of purged messages. */
   readonly purged?: number;
@@ -96,7 +96,7 @@ interface QueueRange {
   readonly limit: number;
 }
 
-/** Narrows a read to the messages that do not wait for their key. A node of Akasa 0.2.0 ignores it. */
+/** Narrows a read to the messages that do not wait for their key. */
 interface WorkerSearch {
   readonly filter: TopicFilter | null;
   /** Reads only these ascending offsets, or only the messages that a lapsed claim has held back. */
@@ -123,13 +123,10 @@ interface Reads {
     { readonly id: number; readonly position: StreamPosition; readonly filter: TopicFilter | null },
     { readonly offset: number; readonly next: number } | null,
   ];
-  /**
-   * Returns the ascending offsets from `from` to before `to` that have the last message of a topic before `before`.
-   * A node of Akasa 0.2.0 responds with undefined.
-   */
+  /** Returns the ascending offsets from `from` to before `to` with the last message of a topic before `before`. */
   lastPerTopic: [
     { readonly id: number; readonly from: number; readonly before: number; readonly filter: TopicFilter | null },
-    { readonly offsets: Float64Array; readonly to: number } | null | undefined,
+    { readonly offsets: Float64Array; readonly to: number } | null,
   ];
   /** Returns a consumer group's oldest unacknowledged offset, its lag, and what retention has deleted unread. */
   groupProgress: [
@@ -137,13 +134,13 @@ interface Reads {
     { readonly offset: number; readonly lag: number; readonly skipped: number } | null,
   ];
   extent: [{ readonly id: number }, StreamExtent | null];
-  /** Returns how much of a stream is beyond some limits. A node of Akasa 0.2.0 responds with undefined. */
+  /** Returns how much of a stream is beyond some limits. */
   excess: [
     { readonly id: number; readonly limits: StreamLimits },
-    { readonly messages: number; readonly bytes: number } | null | undefined,
+    { readonly messages: number; readonly bytes: number } | null,
   ];
-  /** Returns true if all replicas apply the events of a log version. A node of Akasa 0.2.0 responds with undefined. */
-  supports: [{ readonly logVersion: number }, boolean | undefined];
+  /** Only nodes of Akasa 0.4.0 ask whether the cluster uses log version 2, which is always the case. */
+  supports: [{ readonly logVersion: number }, true];
   cursorsOfSession: [{ readonly session: number }, readonly StreamCursor[]];
   /** Returns the cursors that are furthest behind, and the number of all cursors. */
   cursorsOfStream: [
@@ -160,8 +157,7 @@ interface Reads {
     { readonly id: number; readonly slot: number; readonly claim: number; readonly offsets: readonly number[] },
     readonly (readonly [offset: number, attempt: number, isBlocked: boolean])[] | null,
   ];
-  /** A node of an earlier release responds with undefined. */
-  failing: [QueueRange, QueuePage<FailingMessage> | null | undefined];
+  failing: [QueueRange, QueuePage<FailingMessage> | null];
   deadLetters: [QueueRange, QueuePage<QueueDeadLetter> | null];
 }
 

@@ -24,6 +24,7 @@ import { sequenceGap, type StoredQueue } from "../stored-message.ts";
 import { BatchTarget } from "./batch-target.ts";
 import { noEntries, scan } from "./restore.ts";
 import { StoreWriter } from "./store-writer.ts";
+import { recordMarker } from "../../../../test/fixtures/store/handoff-marker.ts";
 
 // Without a thread, the files do not change during a synchronous copy, so a copy is what a kill leaves behind.
 mock.method(CheckpointHost.prototype, "startThread", () => Promise.resolve());
@@ -54,7 +55,7 @@ class History implements AsyncDisposable {
     const padding = new EntryList().put(Buffer.of(KeySpace.record + 1), Buffer.alloc(totalsBytesMin));
     await history.engine.write(padding, "later");
     for (let session = 1; session <= sessions; session++) log.session(session, `client-${session}`, 100);
-    log.mark(sessionInHandoff, 1, { old: 0, new: 1, arrivesBehind: 0 });
+    recordMarker(log, sessionInHandoff, 1, { old: 0, new: 1, arrivesBehind: 0 });
     for (let message = 0; message < 3000; message++) history.publish(Buffer.from(`message ${message}.`));
     await history.commit();
     await history.checkpoint();
