@@ -29,7 +29,7 @@ export { aliasOf, variableOf } from "./expressions/selected-names.ts";
 export { setMembers } from "./expressions/set-members.ts";
 export { type TimeOptions, TimeReader } from "./expressions/time-reader.ts";
 export { ExactTime, parseTime } from "./expressions/time-value.ts";
-export { ShadowComparison, type ShadowStats, shownCharacters } from "./shadow-comparison.ts";
+export { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "./shadow-comparison.ts";
 export type { GuestMessage, GuestResult } from "./wasm/guest-message.ts";
 export { GuestTrap } from "./wasm/guest.ts";
 export { LiveGuest, type LiveGuestOptions } from "./wasm/live-guest.ts";

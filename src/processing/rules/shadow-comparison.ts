@@ -6,7 +6,7 @@ export type { ShadowStats };
 const differencesMax = 20;
 
 /** Maximum characters of a payload in a recorded difference. */
-export const shownCharacters = 1000;
+const shownCharacters = 1000;
 
 /** Collects the statistics of a shadow module's comparison with the active module. */
 export class ShadowComparison {
@@ -43,6 +43,31 @@ export class ShadowComparison {
     const microseconds = this.#timed === 0 ? null : (this.#milliseconds * 1000) / this.#timed;
     return { ...this.#counts, microseconds, differences: [...this.#differences] };
   }
+}
+
+/** Decodes as much of a payload as a difference shows, and a little more, so that the truncation is marked. */
+export function shownPayload({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString("utf8", 0, shownCharacters + 1);
+}
+
+/** A module's resulting message, or only the parts that the module has changed. */
+interface ShownResult {
+  readonly topic?: string | undefined;
+  readonly payload?: Uint8Array | undefined;
+  readonly qos?: number | undefined;
+  readonly retain?: boolean | undefined;
+  readonly properties?: object | undefined;
+}
+
+/** Describes a result in one line, for users who may read payloads. */
+export function resultLine({ topic, payload, qos = 0, retain, properties }: ShownResult): string {
+  const parts = [
+    topic,
+    payload && shownPayload(payload),
+    `(QoS ${qos}${retain === true ? ", retained" : ""})`,
+    properties && JSON.stringify(properties),
+  ];
+  return parts.filter((part) => part !== undefined).join(" ");
 }
 
 function truncated(text: string): string {

@@ -16,7 +16,7 @@ import {
 } from "../../../network/ca/mod.ts";
 import { deviceCaFolderOf, deviceListsIn, mutualTlsKeysOf } from "../../../foundation/config/mod.ts";
 import { serialOfLine } from "../../../network/listener/mod.ts";
-import { asOwnerOf } from "../as-owner.ts";
+import { asOwnerOf } from "../data-owner.ts";
 import { changeCredentials } from "../change-credentials.ts";
 import { digitsInUse, numberedNames } from "../numbered-names.ts";
 import { safeText, tableLines } from "../safe-text.ts";

@@ -13,7 +13,7 @@ import {
   type ServerRenewal,
 } from "../../../network/ca/mod.ts";
 import { deviceCaFolderOf } from "../../../foundation/config/mod.ts";
-import { asOwnerOf } from "../as-owner.ts";
+import { asOwnerOf } from "../data-owner.ts";
 import { tableLines } from "../safe-text.ts";
 import { type CaOptions, dataDirectoryOf } from "./ca-options.ts";
 

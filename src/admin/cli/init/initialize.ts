@@ -22,7 +22,7 @@ import {
   withPathsRelativeTo,
 } from "../../../foundation/config/mod.ts";
 import { listAccounts } from "../../http/mod.ts";
-import { asOwnerOf } from "../as-owner.ts";
+import { asOwnerOf } from "../data-owner.ts";
 import { asConfigError } from "../config-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { orNoFolder } from "../or-no-folder.ts";

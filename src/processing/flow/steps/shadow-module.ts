@@ -1,5 +1,5 @@
 import { type Clock, errorDetail, type Timer } from "../../../foundation/base/mod.ts";
-import { ShadowComparison, type ShadowStats, shownCharacters } from "../../rules/mod.ts";
+import { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "../../rules/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import { addResults, partOf, problemsOf, type ModuleOutput } from "./module-results.ts";
 import { type StepModule, TimeSlice } from "./step-module.ts";
@@ -236,7 +236,7 @@ function shownOf({ publication: { topic, payload } }: StepMessage): {
   readonly topic: string;
   readonly payload: string;
 } {
-  return { topic: localName(topic.name), payload: payload.toString("utf8", 0, shownCharacters + 1) };
+  return { topic: localName(topic.name), payload: shownPayload(payload) };
 }
 
 /** One line per message. */
@@ -246,9 +246,9 @@ function textOf(messages: readonly StepMessage[], problem: string | undefined): 
   return messages.slice(0, 10).map(lineOf).join("\n");
 }
 
-function lineOf(message: StepMessage): string {
-  const { topic, payload } = shownOf(message);
-  const { qos, retain } = message.publication;
-  const properties = JSON.stringify(propertiesOf(message.publication));
-  return `${topic} ${payload} (QoS ${qos}${retain ? ", retained" : ""})${properties === "{}" ? "" : ` ${properties}`}`;
+function lineOf({ publication }: StepMessage): string {
+  const { topic, payload, qos, retain } = publication;
+  const all = propertiesOf(publication);
+  const properties = JSON.stringify(all) === "{}" ? undefined : all;
+  return resultLine({ topic: localName(topic.name), payload, qos, retain, properties });
 }

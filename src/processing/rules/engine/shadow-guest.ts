@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { assert, errorSummary } from "../../../foundation/base/mod.ts";
-import { ShadowComparison, type ShadowStats, shownCharacters } from "../shadow-comparison.ts";
+import { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "../shadow-comparison.ts";
 import type { HookBroker, Message, RuleCounts } from "../../../mqtt/hooks/mod.ts";
 import type { GuestGate } from "./guest-gate.ts";
 import type { GuestVerdict } from "./guest-verdict.ts";
@@ -86,8 +86,7 @@ export class ShadowGuest {
     { broker, rule }: Dependencies,
   ): void {
     const { topic, payload } = message;
-    const text = payload.toString("utf8", 0, shownCharacters + 1);
-    this.#comparison.keep({ topic, payload: text, live: fullTextOf(live), shadow: fullTextOf(other) });
+    this.#comparison.keep({ topic, payload: shownPayload(payload), live: fullTextOf(live), shadow: fullTextOf(other) });
     const fields = {
       rule,
       topic,
@@ -128,12 +127,5 @@ function fullTextOf(verdict: GuestVerdict | Error): string {
   if (verdict === null || verdict === "dropped" || verdict instanceof Error || "refusedWith" in verdict) {
     return textOf(verdict);
   }
-  const { topic, payload, qos, retain, properties } = verdict;
-  const parts = [
-    ...(topic === undefined ? [] : [topic]),
-    ...(payload === undefined ? [] : [Buffer.from(bytesOf(payload)).toString("utf8", 0, shownCharacters + 1)]),
-    `(QoS ${qos ?? 0}${retain === true ? ", retained" : ""})`,
-    ...(properties === undefined ? [] : [JSON.stringify(properties)]),
-  ];
-  return parts.join(" ");
+  return resultLine({ ...verdict, payload: verdict.payload === undefined ? undefined : bytesOf(verdict.payload) });
 }

@@ -9,11 +9,11 @@ import type { AuthenticationRequest, Authenticator, Refused, Verdict } from "../
 import type { Principal } from "../authorizer.ts";
 import { BoundedWork, type WorkLimits } from "../bounded-work.ts";
 import { Credential, type Recheck, rechecks, revoked } from "../credential.ts";
+import { type Expiring, ExpiringCache } from "../external/expiring-cache.ts";
 import { fetchText, serverOf } from "../fetch-text.ts";
 import { nobody } from "../authentication-result.ts";
 import { Outage } from "../outage.ts";
 import { readAnswer } from "./answer.ts";
-import { type CacheLimits, VerdictCache } from "./verdict-cache.ts";
 
 /** The action if the HTTP authenticator returns no valid response. */
 export type OnFailure =
@@ -31,7 +31,8 @@ export interface CallOutOptions {
   readonly recheckUrl?: string | null;
   readonly timeoutMilliseconds: number;
   readonly onFailure: OnFailure;
-  readonly cache: CacheLimits;
+  /** Time to live and size of the cache of verdicts. */
+  readonly cache: { readonly seconds: number; readonly entriesMax: number };
   /** The field of a response that has the client's tenant. Default: responses set no tenant. */
   readonly tenantField?: string | null;
 }
@@ -79,7 +80,7 @@ export class CallOutAuthenticator implements Authenticator {
   readonly #options: CallOutOptions;
   readonly #services: CallOutDependencies;
   readonly #work: BoundedWork;
-  readonly #cache: VerdictCache;
+  readonly #cache: ExpiringCache<Expiring & { readonly verdict: Verdict }>;
   readonly #credential = new Credential(this, null);
   /** The URLs that are failing. */
   readonly #outages = new Map<string, Outage>();
@@ -90,15 +91,17 @@ export class CallOutAuthenticator implements Authenticator {
     this.#options = options;
     this.#services = services;
     this.#work = new BoundedWork(services.limits, services.counters);
-    this.#cache = new VerdictCache(options.cache, services.clock);
+    this.#cache = new ExpiringCache(options.cache.seconds === 0 ? 0 : options.cache.entriesMax, services.clock);
   }
 
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict> {
     if (this.#closed) return closed;
     const body = bodyOf(request);
+    // The server may base its decision on any field, so the key covers the whole request.
     const key = this.#cache.keyOf(body);
-    const cached = this.#cache.get(key);
-    if (cached !== null) {
+    const cached = this.#cache.get(key)?.verdict;
+    const hasExpired = cached?.kind === "accepted" && (cached.expiresAt ?? Infinity) <= this.#services.clock.wallTime();
+    if (cached !== undefined && !hasExpired) {
       this.#services.counters.callOutCached++;
       return cached;
     }
@@ -147,7 +150,7 @@ export class CallOutAuthenticator implements Authenticator {
     const answer = await this.#ask(this.#options.url, body, userName, this.#options.tenantField ?? null);
     if (answer === null) return this.#closed ? closed : onFailure[this.#options.onFailure];
     const verdict = answer.kind === "accepted" ? { ...answer, credential: this.#credential } : answer;
-    this.#cache.set(key, verdict);
+    this.#cache.set(key, { verdict, end: this.#services.clock.now() + this.#options.cache.seconds * 1000 });
     return verdict;
   }
 

@@ -1,7 +1,6 @@
 // The `go_auth_http` authenticator, which speaks the protocol of the HTTP backend of mosquitto-go-auth.
 
 import { isUtf8 } from "node:buffer";
-import { createHmac, randomBytes } from "node:crypto";
 import type { Agent } from "node:http";
 
 import { Semaphore } from "../../../foundation/base/mod.ts";
@@ -53,8 +52,6 @@ export class GoAuthHttpAuthenticator implements Authenticator {
   readonly #agents: Readonly<Record<string, Agent>>;
   readonly #requests: Semaphore;
   readonly #failures: LookupFailures;
-  /** Cache keys are keyed digests, so that no password stays in memory. */
-  readonly #key: Buffer = randomBytes(32);
   readonly #answers: ExpiringCache<RightsAnswer>;
   #closed = false;
 
@@ -185,7 +182,7 @@ export class GoAuthHttpAuthenticator implements Authenticator {
   }
 
   #keyOf(question: Question): string {
-    return createHmac("sha256", this.#key).update(JSON.stringify(question)).digest("base64");
+    return this.#answers.keyOf(JSON.stringify(question));
   }
 
   /** Resolves to null if there is no valid response. */

@@ -1,3 +1,5 @@
+import { createHmac, randomBytes } from "node:crypto";
+
 import type { Clock } from "../../../foundation/base/mod.ts";
 
 /** A value that is valid until `end`, in clock milliseconds. */
@@ -9,11 +11,17 @@ export interface Expiring {
 export class ExpiringCache<Value extends Expiring> {
   readonly #entriesMax: number;
   readonly #clock: Clock;
+  readonly #secret: Buffer = randomBytes(32);
   readonly #entries = new Map<string, Value>();
 
   constructor(entriesMax: number, clock: Clock) {
     this.#entriesMax = entriesMax;
     this.#clock = clock;
+  }
+
+  /** Returns the key for a request. It is a digest with a secret of this cache, so no password stays in memory. */
+  keyOf(request: string): string {
+    return createHmac("sha256", this.#secret).update(request).digest("base64");
   }
 
   get(key: string): Value | null {
