@@ -62,7 +62,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "src/processing/flow/sinks/{mqtt-driver,servers}.test.ts",
     "src/integrations/{influxdb/influxdb,kafka/kafka}.test.ts",
     "src/integrations/sql/{database-access,databases,failing-rows}.test.ts",
-    "src/admin/cli/mosquitto/dynamic-security.test.ts",
+    "src/admin/migrate/mosquitto/dynamic-security.test.ts",
     "src/server/cluster/etcd/etcd-process.test.ts",
     "src/server/cluster/node/unready-reason.test.ts",
     "src/storage/store/engine/checkpoint-deferral.test.ts",

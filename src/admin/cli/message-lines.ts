@@ -1,4 +1,4 @@
-import { ExactNumber, parseJson, AkasaError } from "../../foundation/base/mod.ts";
+import { AkasaError, isObject, parseJson } from "../../foundation/base/mod.ts";
 import type { TrialMessage } from "../../mqtt/hooks/mod.ts";
 import { isTopicName, noProperties, type Properties } from "../../foundation/protocol/mod.ts";
 import { readWholeText } from "./read-text-file.ts";
@@ -81,11 +81,6 @@ function propertiesOf(given: unknown): Properties | null {
 
 function isStringPair(pair: unknown): pair is [string, string] {
   return Array.isArray(pair) && pair.length === 2 && pair.every((text) => typeof text === "string");
-}
-
-/** True for a JSON object, not for a list or null. */
-export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof ExactNumber);
 }
 
 function textOf(payload: unknown): string {

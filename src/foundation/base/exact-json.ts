@@ -92,3 +92,8 @@ export function stringifyJson(value: unknown): string {
     );
   }
 }
+
+/** True for a JSON object, not for a list or null. */
+export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof ExactNumber);
+}

@@ -8,10 +8,9 @@ export { type Decoded, Decoder } from "./decoders/decoder.ts";
 export { type Format, formatsOf, protoFilesOf } from "./decoders/formats.ts";
 export type { SparkplugProblem } from "./decoders/sparkplug-problems.ts";
 export { rebirthPayload } from "./decoders/sparkplug-schema.ts";
+export { typeNameOf } from "./decoders/sparkplug-values.ts";
 export { birthTopicOf, certificatesPrefix, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
 export { bytesPerValue, isTooManyValues, TooManyValues, ValueLimit } from "./decoders/value-limit.ts";
-export { translateEmqxSql, type TranslatedRule } from "./expressions/emqx-sql.ts";
-export { TranslationError } from "./expressions/emqx-values.ts";
 export { type Expression, Expressions, type ExpressionsOptions } from "./expressions/expressions.ts";
 export {
   MessageNames,

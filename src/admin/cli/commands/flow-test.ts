@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 
+import { isObject } from "../../../foundation/base/mod.ts";
 import type { FlowTrialResult } from "../../../processing/flow/mod.ts";
-import { isObject, type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
+import { type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
 import { printTrial, type TriedMessage } from "../output/print-trial.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 

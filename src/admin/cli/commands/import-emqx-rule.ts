@@ -26,7 +26,8 @@ export function addImportEmqxRule(program: Command): void {
 
 async function flowOf(file: string): Promise<string> {
   // Loaded on demand, because no other command needs the SQL translator.
-  const { translateEmqxSql, TranslationError } = await import("../../../processing/rules/mod.ts");
+  const { loadEmqxTranslator, TranslationError } = await import("../../migrate/mod.ts");
+  const translateEmqxSql = await loadEmqxTranslator();
   try {
     const { filters, steps, notes } = translateEmqxSql(readWholeText(file).replace(/;\s*$/u, ""));
     // The destination is a placeholder for the user to replace.

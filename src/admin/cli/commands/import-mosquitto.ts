@@ -1,5 +1,5 @@
-// `akasa import-mosquitto`: writes the converted configuration and imports the data. See ../mosquitto/ for the
-// conversion.
+// `akasa import-mosquitto`: writes the converted configuration and imports the data. The converter is in the layer
+// `migrate`.
 
 import { accessSync, constants, existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
@@ -8,16 +8,21 @@ import { dirname, join, relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { stringify } from "yaml";
 
-import { type ImportedCounts, importMosquitto } from "../../../storage/archive/mod.ts";
+import type { ImportedCounts } from "../../../storage/archive/mod.ts";
 import { loadConfig } from "../../../foundation/config/mod.ts";
 import { loadPskFileCheck } from "../../../network/listener/mod.ts";
+import {
+  configText,
+  type Conversion,
+  convertConf,
+  importMosquitto,
+  readConf,
+  reportLines,
+  runningMosquitto,
+  startProblems,
+} from "../../migrate/mod.ts";
 import { giveToOwnerOf } from "../data-owner.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Conversion } from "../mosquitto/conversion.ts";
-import { convertConf } from "../mosquitto/convert-conf.ts";
-import { readConf } from "../mosquitto/read-conf.ts";
-import { configText, reportLines } from "../mosquitto/report.ts";
-import { runningMosquitto } from "../mosquitto/running-mosquitto.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -93,8 +98,6 @@ async function runImport(file: string, options: ImportOptions): Promise<void> {
   }
   if (conversion.flows.size > 0) messages.push(`${flowsDir}: bridges written as flows`);
   process.stdout.write(`${[...messages, ...reportLines(conversion)].join("\n")}\n`);
-  // Loaded on demand, so that `akasa --help` does not load the broker.
-  const { startProblems } = await import("../mosquitto/start-problems.ts");
   // Reports values that mosquitto accepts and Akasa does not now, instead of at the first start.
   const problems = conversion.hasListener ? await startProblems(loadConfig({ file: output, env: {} }).config) : [];
   const isIncomplete = !conversion.hasListener || (conversion.disabled.length > 0 && !allowUntranslated);

@@ -3,12 +3,12 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Command } from "commander";
 
-import { parseJson, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, isObject, parseJson } from "../../../foundation/base/mod.ts";
 import { type HookReference, RuleTrial, type Trial } from "../../../processing/builtins/mod.ts";
 import { allHooksOf } from "../../../foundation/config/mod.ts";
 import type { TrialMessage } from "../../../mqtt/hooks/mod.ts";
 import { loadConfigFile } from "../load-config-file.ts";
-import { isObject, type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
+import { type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
 import { printTrial, type TriedMessage } from "../output/print-trial.ts";
 
 const more = `

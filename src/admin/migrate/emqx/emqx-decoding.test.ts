@@ -7,8 +7,8 @@ import { deflateSync, gzipSync } from "node:zlib";
 import { temporaryFolder } from "../../../../test/kit/mod.ts";
 import { sparkplugPayload } from "../../../../test/kit/sparkplug.ts";
 import { filterCovers, type TopicFilter, type TopicName } from "../../../foundation/protocol/mod.ts";
-import { translateEmqxSql } from "../../rules/mod.ts";
-import { FlowTrial } from "./flow-trial.ts";
+import { translateEmqxSql } from "./emqx-sql.ts";
+import { FlowTrial } from "../../../processing/flow/mod.ts";
 
 const folder = temporaryFolder("emqx-decoding");
 const file = join(folder, "flow.yaml");

@@ -5,12 +5,12 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 
 import { AkasaError, silentLogger, systemReason } from "../../../foundation/base/mod.ts";
-import { problemsInFiles } from "../../../server/broker/mod.ts";
 import { boundAddresses, clientListeners, type Config, parseListenerAddress } from "../../../foundation/config/mod.ts";
-import { ipOf } from "../../../network/transport/mod.ts";
 
 /** Checks the files and the addresses, but not the ports, because mosquitto may still be using them. */
 export async function startProblems(config: Config): Promise<string[]> {
+  // Loaded on demand, so that `akasa --help` does not load the broker.
+  const { problemsInFiles } = await import("../../../server/broker/mod.ts");
   // A bridge that cannot connect does not keep the broker from starting.
   const problems = (await problemsInFiles({ ...config, flows_dir: null }, silentLogger)).map(({ message }) => message);
   for (const { name, settings } of clientListeners(config.listeners)) {
@@ -33,6 +33,7 @@ async function addressProblem(addr: string, interfaceName: string | null): Promi
     throw error;
   }
   if (interfaceName !== null || address.host === "::" || address.host === "0.0.0.0") return null;
+  const { ipOf } = await import("../../../network/transport/mod.ts");
   const host = await ipOf(address.host);
   if (host === null) return `${address.host} is neither a known host nor a network interface`;
   const server = createServer();

@@ -1,6 +1,6 @@
 // EMQX's functions for binary data. Most become `decode()` in an expression. Protobuf and Sparkplug B need a `decode`
 // step, which replaces the payload.
-import { typeNameOf } from "../decoders/sparkplug-values.ts";
+import { typeNameOf } from "../../../processing/rules/mod.ts";
 import {
   allOf,
   computed,

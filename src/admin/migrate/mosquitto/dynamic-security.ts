@@ -4,7 +4,7 @@
  * is impossible, it reports a restriction.
  */
 import { isTopicFilter } from "../../../foundation/protocol/mod.ts";
-import { safeText } from "../safe-text.ts";
+import { safeText } from "../../../foundation/base/mod.ts";
 import { literalFilter, titled, userConditions, word } from "./access-rules.ts";
 import { type Acl, type DynamicSecurityFile, parseDynamicSecurity, type Role } from "./dynamic-security-file.ts";
 

@@ -1,7 +1,6 @@
 import { readFile } from "node:fs/promises";
-import { systemClock, systemReason, AkasaError } from "../../foundation/base/mod.ts";
-import type { ArchiveLine } from "./archive-line.ts";
-import { type ImportedCounts, importLines } from "./import-lines.ts";
+import { systemClock, systemReason, AkasaError } from "../../../foundation/base/mod.ts";
+import { type ArchiveLine, type ImportedCounts, importLines } from "../../../storage/archive/mod.ts";
 import { readMosquittoDatabase } from "./mosquitto-database.ts";
 import { type MosquittoImportOptions, mosquittoLines } from "./mosquitto-lines.ts";
 

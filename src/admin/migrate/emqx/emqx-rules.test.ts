@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { temporaryFolder } from "../../../../test/kit/mod.ts";
-import { translateEmqxSql } from "../../rules/mod.ts";
-import { FlowTrial, type FlowTrialMessage } from "./flow-trial.ts";
+import { translateEmqxSql } from "./emqx-sql.ts";
+import { FlowTrial, type FlowTrialMessage } from "../../../processing/flow/mod.ts";
 
 const file = join(temporaryFolder("emqx-rules"), "flow.yaml");
 

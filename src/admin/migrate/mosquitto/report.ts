@@ -1,7 +1,7 @@
 /** Formats the result of a conversion for the terminal and for the new configuration file. */
 import { stringify } from "yaml";
 
-import { safeText } from "../safe-text.ts";
+import { safeText } from "../../../foundation/base/mod.ts";
 import type { Conversion, Keys } from "./conversion.ts";
 import type { Finding } from "./findings.ts";
 

@@ -1,6 +1,5 @@
 /** Reads the JSON file of mosquitto's dynamic security plugin the way the plugin does. */
-import { AkasaError } from "../../../foundation/base/mod.ts";
-import { isObject } from "../message-lines.ts";
+import { AkasaError, isObject } from "../../../foundation/base/mod.ts";
 
 /** A rule of a role. */
 export interface Acl {

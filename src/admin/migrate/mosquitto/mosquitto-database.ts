@@ -1,4 +1,4 @@
-import { AkasaError } from "../../foundation/base/mod.ts";
+import { AkasaError } from "../../../foundation/base/mod.ts";
 
 /**
  * Mosquitto's database file (`mosquitto.db`), versions 1.6 to 2.1: a header, then chunks with a type and a length.

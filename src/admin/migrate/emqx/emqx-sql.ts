@@ -27,7 +27,7 @@ import {
   usable,
   type Value,
 } from "./emqx-values.ts";
-import { Expressions } from "./expressions.ts";
+import { Expressions } from "../../../processing/rules/mod.ts";
 
 /** An EMQX rule, translated to a flow. */
 export interface TranslatedRule {

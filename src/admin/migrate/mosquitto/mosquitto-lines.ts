@@ -1,8 +1,7 @@
-import { decodeForwardedProperties } from "../../foundation/codec/mod.ts";
-import type { Qos } from "../../foundation/protocol/mod.ts";
-import { encodeAuthor } from "../store/mod.ts";
-import { type ArchiveLine, archiveVersion, type QueueEntryLine, type SessionLine } from "./archive-line.ts";
-import { type MessageLine, propertiesToLine } from "./message-line.ts";
+import { decodeForwardedProperties } from "../../../foundation/codec/mod.ts";
+import type { Qos } from "../../../foundation/protocol/mod.ts";
+import { encodeAuthor } from "../../../storage/store/mod.ts";
+import { type ArchiveLine, archiveVersion, type MessageLine, propertiesToLine, type QueueEntryLine, type SessionLine } from "../../../storage/archive/mod.ts";
 import type { MosquittoClient, MosquittoDatabase, MosquittoMessage, MosquittoQueued } from "./mosquitto-database.ts";
 
 /** The relevant Mosquitto message states. */
