@@ -18,7 +18,7 @@ jobs:
       image: node:20-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci --no-audit --no-fund
       - run: npm run fuzz -- --seconds 600

@@ -17,7 +17,7 @@ jobs:
       image: node:20-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
         with:
           cache: "false"
@@ -29,7 +29,7 @@ jobs:
       - run: npm run release -- --output release/own npm etcd deb binary home-assistant image
       - run: npm run release -- --output release/arm64 --arch arm64 etcd deb binary home-assistant
       - run: mkdir release/image && mv release/own/*-image-*.tar release/image
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: release
@@ -47,12 +47,12 @@ jobs:
       # Podman's storage cannot be on the container's own overlay file system.
       options: --privileged --init --volume /var/lib/containers
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           # The upgrade tests build earlier releases.
           fetch-depth: 0
       - uses: ./.github/actions/prepare
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
           path: release
@@ -72,7 +72,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - run: |

@@ -13,16 +13,16 @@ runs:
         git config --system --add safe.directory "$GITHUB_WORKSPACE/.git"
       shell: bash
     # Builds etcd.
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v6
       with:
         go-version: "1.26"
         cache: false
     # Installs Helm and the other programs for the tests that Debian lacks.
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     - if: inputs.cache == 'true'
-      uses: actions/cache@v4
+      uses: actions/cache@v5
       with:
         path: ~/.cache/akasa-etcd
         key: etcd-${{ runner.arch }}-${{ hashFiles('scripts/release/etcd-programs.ts') }}

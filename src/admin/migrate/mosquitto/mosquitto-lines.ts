@@ -1,7 +1,14 @@
 import { decodeForwardedProperties } from "../../../foundation/codec/mod.ts";
 import type { Qos } from "../../../foundation/protocol/mod.ts";
 import { encodeAuthor } from "../../../storage/store/mod.ts";
-import { type ArchiveLine, archiveVersion, type MessageLine, propertiesToLine, type QueueEntryLine, type SessionLine } from "../../../storage/archive/mod.ts";
+import {
+  type ArchiveLine,
+  archiveVersion,
+  type MessageLine,
+  propertiesToLine,
+  type QueueEntryLine,
+  type SessionLine,
+} from "../../../storage/archive/mod.ts";
 import type { MosquittoClient, MosquittoDatabase, MosquittoMessage, MosquittoQueued } from "./mosquitto-database.ts";
 
 /** The relevant Mosquitto message states. */
