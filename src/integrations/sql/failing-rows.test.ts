@@ -68,8 +68,8 @@ it("a statement timeout of MariaDB holds back only the topic of the slow row", {
   if (server === null) return;
   await server.query("CREATE TABLE plant.readings (id BIGINT PRIMARY KEY, value INT)");
   await server.query(`CREATE TRIGGER plant.slow BEFORE INSERT ON plant.readings FOR EACH ROW
-    SET @found = IF(NEW.value = 2, BENCHMARK(10000000000, MD5(NEW.value)), 0)`);
-  await server.query("SET GLOBAL max_statement_time = 0.3");
+    SET @found = IF(NEW.value = 2, SLEEP(60), 0)`);
+  await server.query("SET GLOBAL max_statement_time = 1");
   const connection = { port: server.port, database: "plant", user: "akasa", password: "it's secret" };
   const settings = completeSettings("mysql", { connection, target });
   let failures = 0;
