@@ -7,6 +7,10 @@ const handshakeTimeouts = Object.fromEntries(
   ]),
 );
 
+const httpHandshakeTimeout = {
+  "config.listeners.http.handshake_timeout_seconds: lost default 10": "a longer timeout lets a burst of callers finish",
+};
+
 const webSocketPaths = Object.fromEntries(
   ["ws", "ws[]", "wss", "wss[]"].map((listener) => [
     `config.listeners.${listener}.path: lost default "/mqtt"`,
@@ -22,6 +26,7 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
   "354b24a": {
     ...handshakeTimeouts,
     ...webSocketPaths,
+    ...httpHandshakeTimeout,
     'config.authenticators[].password_file.format: lost default "akasa"': "d8ace9a0 detects the format",
     'config.acl.format: lost default "akasa"': "d8ace9a0 detects the format",
     "config.max_inflight_server: lost default 1024": "d8ace9a0 raised it",
@@ -38,6 +43,7 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     ...receiveMaximum,
     ...handshakeTimeouts,
     ...webSocketPaths,
+    ...httpHandshakeTimeout,
     'command akasa api-key --role: lost default "viewer"': "create applies the same default itself",
     "route POST /api/v1/messages body: now requires topic": "the single-message form is now documented",
     "route GET /api/v1/events 200: now requires handling type object": "the unchanged events now have a schema",
@@ -46,6 +52,7 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     ...receiveMaximum,
     ...handshakeTimeouts,
     ...webSocketPaths,
+    ...httpHandshakeTimeout,
     ...Object.fromEntries(
       ["tenant", "url", "key", "cafile", "json"].map((flag) => [
         `command akasa tenants --${flag}: removed`,
@@ -57,8 +64,10 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     ...receiveMaximum,
     ...handshakeTimeouts,
     ...webSocketPaths,
+    ...httpHandshakeTimeout,
   },
   cb751d19: {
     ...webSocketPaths,
+    ...httpHandshakeTimeout,
   },
 };

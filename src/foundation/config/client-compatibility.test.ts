@@ -32,3 +32,9 @@ test("TLS listeners wait as long for a slow device's handshake as mosquitto does
   const patient = { handshake_timeout_seconds: 90 };
   assert.partialDeepStrictEqual(listeners, { mqtts: patient, wss: patient });
 });
+
+test("the HTTPS listener waits as long for the handshakes of a burst as other TLS listeners", () => {
+  const http = '{ addr: "127.0.0.1:0", tls: { cert_file: a, key_file: b } }';
+  const text = `listeners: { mqtt: { addr: "127.0.0.1:0" }, http: ${http} }`;
+  assert.equal(loadConfig({ text, env: {} }).config.listeners.http?.handshake_timeout_seconds, 90);
+});

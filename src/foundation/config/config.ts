@@ -78,7 +78,9 @@ export type WebSocketListenerConfig = PlainListenerConfig & Values<typeof webSoc
 /** `wss` */
 export type TlsWebSocketListenerConfig = TlsListenerConfig & Values<typeof webSocketKeys>;
 /** The HTTP listener. */
-export type HttpListenerConfig = Values<typeof socketAddressKeys & typeof listenerKeys & typeof httpKeys> & {
+export type HttpListenerConfig = Values<
+  typeof socketAddressKeys & Omit<typeof listenerKeys, keyof typeof httpKeys> & typeof httpKeys
+> & {
   readonly tls: CertificateConfig | null;
 };
 

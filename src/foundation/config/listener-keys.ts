@@ -349,6 +349,15 @@ export const webSocketKeys = {
 
 /** Additional keys of `http`. */
 export const httpKeys = {
+  // In a burst, each TLS handshake takes as long as all of them together.
+  handshake_timeout_seconds: {
+    type: "integer",
+    minimum: 1,
+    maximum: 3600,
+    default: 90,
+    unit: "seconds",
+    description: "Timeout for the steps before HTTP: PROXY header and TLS handshake.",
+  },
   prometheus: { type: "boolean", default: true, description: "Serve metrics at /metrics, in addition to /health." },
   metrics_require_key: {
     type: "boolean",
