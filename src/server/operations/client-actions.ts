@@ -31,10 +31,14 @@ export function disconnect(shard: OperationShard, args: DisconnectArgs): Promise
 }
 
 /** Subscribes a client as if it had sent SUBSCRIBE. Returns null if it is not connected to this shard. */
-export function subscribe(shard: OperationShard, args: SubscribeArgs): Promise<ReasonCode | null> {
+export async function subscribe(shard: OperationShard, args: SubscribeArgs): Promise<ReasonCode | null> {
   const entry = subscribeEntry(args.filter, args.options);
   const clientId = sessionKeyOf(args);
-  return shard.act(null, () => subscribeClient(shard.context, clientId, entry));
+  const { claims, sessions } = shard.context.dependencies;
+  const code = await shard.act(null, () => subscribeClient(shard.context, clientId, entry));
+  // As after a SUBACK, every message that any shard acknowledges from now on must reach a persistent session.
+  if ((code === 1 || code === 2) && sessions.get(clientId)?.persistent === true) await claims?.confirmed();
+  return code;
 }
 
 /** Removes a client's subscription. Returns null if the client is not connected to this shard. */

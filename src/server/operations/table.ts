@@ -478,7 +478,8 @@ const operations: Operations = {
   reportTakeovers,
   client: onClientsShard(findClient),
   disconnectClient: onClientsShard(disconnect),
-  subscribeClient: onClientsShard(subscribe),
+  // The result may have to wait until an unreachable node is evicted.
+  subscribeClient: { ...onClientsShard(subscribe), answerMilliseconds: 30_000 },
   unsubscribeClient: onClientsShard(unsubscribe),
   unsubscribeOffline: onClientsShard(unsubscribeOffline),
   mayPublish: onClientsShard(isPublishAllowed),

@@ -247,6 +247,18 @@ for (const filter of ["c", "$share/g/c"]) {
   });
 }
 
+test("subscribeClient waits for a persistent session until an evicted node's confirmation has expired", async () => {
+  await using site = await slowLink();
+  await site.cluster.persistent(1, "device");
+  endRemote(site, "evicted");
+  const codes: unknown[] = [];
+  void site.cluster.actions[1]?.subscribeClient("device", "c", { qos: 1 }).then((code) => codes.push(code));
+  await site.elapse(10, 95);
+  assert.deepEqual(codes, []);
+  await site.elapse(2, 100);
+  assert.deepEqual(codes, [1]);
+});
+
 test("a persistent SUBACK does not wait for a shard that has reported its end", async () => {
   await using site = await slowLink();
   const device = await site.cluster.persistent(1, "device");
