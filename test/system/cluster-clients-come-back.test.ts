@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 import { DefaultClients } from "./default-clients.ts";
+import { EdgeBridge } from "./edge-bridge.ts";
 import { scenario } from "./scenario.ts";
 
 scenario(
@@ -12,20 +13,23 @@ scenario(
     await (await cluster.client(0)).client.endAsync();
     await using probe = await cluster.client(0, { clean: true, properties: { sessionExpiryInterval: 0 } });
     await using clients = new DefaultClients(node);
-    await clients.expectWorking();
+    await using bridge = await EdgeBridge.start(node);
+    await Promise.all([clients.expectWorking(), bridge.expectWorking()]);
     // A paused member commits nothing, like a member without a majority.
     await cluster.etcd.pause();
     try {
       // These messages wait for their commit, and the later ones are refused.
       clients.publish(5);
+      bridge.publish(5);
       await eventually(() => assert.rejects(probe.client.publishAsync("nobody", "", { qos: 1 }), { code: 0x83 }));
       clients.publish(25);
+      bridge.publish(25);
       clients.cutReaders();
       await node.process.line(/(?=.*client refused).*the session cannot be stored now/);
     } finally {
       cluster.etcd.signal("SIGCONT");
     }
-    await clients.expectWorking();
+    await Promise.all([clients.expectWorking(), bridge.expectWorking()]);
   },
   { within: 200_000 },
 );
