@@ -5,6 +5,7 @@ import { freePort, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { eventually } from "./cluster-processes.ts";
 import { DefaultClients } from "./default-clients.ts";
+import { EdgeBridge } from "./edge-bridge.ts";
 import { passwordFile } from "./password-file.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -12,13 +13,13 @@ import { scenario } from "./scenario.ts";
 /** More messages than the window of mosquitto_pub. */
 const burst = 30;
 
-/** Resolves when the broker has closed the connections of the three 3.1.1 publishers. */
+/** Resolves when the broker has closed the connections of the three 3.1.1 publishers, the bridge and its publisher. */
 function closesPublishers(running: RunningBroker): Promise<void> {
   return eventually(async () => {
     const closed = (await running.logged()).filter(
       ({ fields }) => fields["reason"] === "the message cannot be stored now",
     );
-    assert.ok(new Set(closed.map(({ fields }) => fields["clientId"])).size >= 3);
+    assert.ok(new Set(closed.map(({ fields }) => fields["clientId"])).size >= 5);
   });
 }
 
@@ -33,13 +34,16 @@ scenario(
     await offline.subscribe("t/#", { qos: 1 });
     await offline.disconnect();
     await using clients = new DefaultClients(first);
-    await clients.expectWorking();
+    await using bridge = await EdgeBridge.start(first);
+    await Promise.all([clients.expectWorking(), bridge.expectWorking()]);
 
     clients.publish(burst);
+    bridge.publish(burst);
     await first.broker.stop();
     clients.publish(burst);
+    bridge.publish(burst);
     await using second = await startRunningBroker(settings);
-    await clients.expectWorking();
+    await Promise.all([clients.expectWorking(), bridge.expectWorking()]);
 
     const filler = await RawClient.connected(second, 5);
     const retain = async (index: number, bytes: number): Promise<number> =>
@@ -47,10 +51,13 @@ scenario(
     let count = 0;
     while ((await retain(count, 100_000)) !== 0x97) count++;
     clients.publish(burst);
+    bridge.publish(burst);
+    const subscribed = clients.subscribeReaders("late");
     await closesPublishers(second);
     for (let index = 0; index < count; index++) await retain(index, 0);
     await eventually(async () => assert.equal((await second.broker.stats()).gauges.storeRefuses, false));
-    await clients.expectWorking();
+    await Promise.all([clients.expectWorking(), bridge.expectWorking()]);
+    assert.deepEqual(await subscribed, [null, null]);
   },
   { within: 200_000 },
 );

@@ -80,6 +80,13 @@ export class DefaultClients implements AsyncDisposable {
     return results.every(({ status }) => status === "fulfilled");
   }
 
+  /** Adds a subscription to each persistent MQTT.js subscriber. Resolves with their errors. */
+  subscribeReaders(filter: string): Promise<(Error | null)[]> {
+    return Promise.all(
+      this.#readers.map((reader) => new Promise<Error | null>((done) => reader.subscribe(filter, { qos: 1 }, done))),
+    );
+  }
+
   /** Cuts the connections of the persistent MQTT.js subscribers, as a network failure would. */
   cutReaders(): void {
     for (const { stream } of this.#readers) stream.destroy();

@@ -211,6 +211,7 @@ export const protocolKeys = {
       "What happens to a CONNECT in a temporary condition, such as a lost quorum, a full store, an authenticator that",
       "is down or a limit: close (it waits up to 3 seconds, and the connection is then closed, so that the client",
       "reconnects) or reason_code (an immediate CONNACK with the reason, after which many clients give up).",
+      "A SUBSCRIBE that cannot be stored now waits with close, and is refused with reason_code.",
     ],
   },
 } as const;

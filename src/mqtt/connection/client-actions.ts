@@ -57,7 +57,7 @@ export function subscribeClient(
   const code = subscribe(connection, connection.session, { ...entry, filter }, 0);
   connection.consumers?.start();
   if (connection.pendingRetained !== null) connection.pump();
-  return code;
+  return code === "unstored" ? context.dependencies.journal.refusal : code;
 }
 
 /** Unsubscribes on behalf of a client. Returns null if the client is not connected. */

@@ -8,6 +8,7 @@ import type {
   DelayedMessages,
   Dispatcher,
   Session,
+  ClientWriter,
   SessionClaims,
   SessionRegistry,
   Statistics,
@@ -23,6 +24,8 @@ import { WillChecks } from "./will-checks.ts";
 import { EndedConnections } from "./connection-record.ts";
 import { RefusedClients } from "./refused-clients.ts";
 import { Takeovers } from "./takeovers.ts";
+import type { Arrival } from "./temporary-refusals.ts";
+import type { WaitingSubscribes } from "./waiting-subscribes.ts";
 import { closeOnError } from "./close.ts";
 import { HookBudget } from "./hook-budget.ts";
 import type { ListenerContext } from "./listener-context.ts";
@@ -129,6 +132,10 @@ export class ConnectionContext {
   renewal: "none" | "running" | "again" = "none";
   /** The number of CONNECTs that wait for a temporary condition to end. */
   waitingConnects = 0;
+  /** The connections whose CONNECT has had to wait. */
+  readonly arrivals: WeakMap<ClientWriter, Arrival> = new WeakMap();
+  /** The connections with a SUBSCRIBE that waits for the store. */
+  readonly waitingSubscribes: WeakMap<Connection, WaitingSubscribes> = new WeakMap();
   /** Connections with acknowledgements that wait for a commit. */
   readonly waitingForCommit: Set<Connection> = new Set();
   /** Connections that are not read because the store is behind. */

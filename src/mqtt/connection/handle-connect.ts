@@ -45,7 +45,7 @@ import { permissionsOf, withPeer } from "./principal.ts";
 import { awaitLogin, awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 import { checkTenantLock } from "./locked-tenants.ts";
-import { withRetries } from "./temporary-refusals.ts";
+import { isOvertaken, withRetries } from "./temporary-refusals.ts";
 import { checkTenantWill } from "./tenant-quotas.ts";
 
 /** The result of a session claim. */
@@ -166,6 +166,7 @@ function* admit(
   const claimStart = connection.context.turn.now;
   const { isOnOtherShard, claimedAt } =
     claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
+  if (isOvertaken(connection, keyed.clientId)) refuseSuperseded();
   if (onlyDeletes) checkStore(connection, keyed);
   // The tenant may have been suspended during the claim.
   checkTenantLock(connection);
@@ -263,16 +264,14 @@ function* claimSession(
     cleanStart,
     isPersistent: expirySeconds > 0,
     isAssigned: packet.clientId === "",
+    arrivedAt: connection.context.arrivals.get(connection)?.timestamps.shift(),
   };
   const [outcome, claimedAt = 0] = yield* awaitResult<[ClaimOutcome, number | undefined]>((resume) =>
     claims.claim(client, (result, timestamp) => resume([result, timestamp])),
   );
   if (outcome === ClaimOutcome.foreign) refuseForeignSession();
-  // A superseded claim has not learned whose session it is.
-  if (outcome === ClaimOutcome.superseded && checksSessionUser) {
-    const reason = "a newer connection uses the same client identifier";
-    throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "superseded");
-  }
+  // A superseded claim has not learned whose session it is. The will of a CONNECT that has waited is out of date.
+  if (outcome === ClaimOutcome.superseded && (checksSessionUser || client.arrivedAt !== undefined)) refuseSuperseded();
   if (outcome === ClaimOutcome.unavailable) {
     throw new ConnectRefused(ReasonCode.serverUnavailable, "the session is temporarily unavailable");
   }
@@ -281,6 +280,11 @@ function* claimSession(
   // shard will claim it, so it must not be ended.
   const { sessions } = connection.context.dependencies;
   return { isOnOtherShard: outcome === ClaimOutcome.superseded && sessions.get(clientId) === null, claimedAt };
+}
+
+function refuseSuperseded(): never {
+  const reason = "a newer connection uses the same client identifier";
+  throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "superseded");
 }
 
 /** Opens the session, accepts the client and calls the hooks. */

@@ -18,9 +18,10 @@ import { limitsOf } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import { nothingDecided, subscribeThroughHooks, notifySubscribed } from "./hooked-subscribe.ts";
 import { sendPacket } from "./send-packet.ts";
-import { awaitResult, handleInSteps, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
+import { awaitResult, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
 import { reasonOf, subscribe } from "./subscribe.ts";
 import { reportDenied } from "./report-denial.ts";
+import { handleInOrder, retryWhenAdmitted } from "./waiting-subscribes.ts";
 
 /** Filters processed before yielding to other clients. */
 export const filtersPerStep = 512;
@@ -41,7 +42,7 @@ export function handleSubscribe(
   const steps = isLate
     ? subscribeLater(connection, session, Buffer.from(bytes.subarray(start, end)))
     : subscribeToAll(connection, session, decodeSubscribe(bytes, start, end, connection.version));
-  handleInSteps(connection, steps);
+  handleInOrder(connection, steps, end - start);
 }
 
 function* subscribeLater(connection: Connection, session: Session, body: Buffer): PacketSteps {
@@ -58,7 +59,7 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
           ...received,
           entries: received.entries.map((entry) => ({ ...entry, filter: namespace.mount(entry.filter) })),
         };
-  const { hooks, claims } = connection.context.dependencies;
+  const { hooks, claims, journal } = connection.context.dependencies;
   const hasHooks = hooks.beforeSubscribe !== null || hooks.authorizeSubscribe !== null;
   const { packet, decided } = hasHooks
     ? yield* subscribeThroughHooks(connection, session, sent)
@@ -88,7 +89,11 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
       ({ code } = consumer);
       reason ??= consumer.reason;
     } else if (decision.allowed) {
-      code = subscribe(connection, session, entry, identifier, consumer ?? null);
+      const result = subscribe(connection, session, entry, identifier, consumer ?? null);
+      if (result === "unstored" && !connection.context.settings.reportsTemporaryRefusals) {
+        return retryWhenAdmitted(connection, subscribeToAll(connection, session, received));
+      }
+      code = result === "unstored" ? journal.refusal : result;
       if (isFailure(code)) reason ??= reasonOf(code);
       else if (consumer?.next !== undefined) userProperties.push(["akasa-next-offset", String(consumer.next)]);
     } else {

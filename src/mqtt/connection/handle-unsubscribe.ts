@@ -17,7 +17,8 @@ import { immediateBytesMax, filtersPerStep } from "./handle-subscribe.ts";
 import { nothingDecided, notifyUnsubscribed, unsubscribeThroughHooks } from "./hooked-subscribe.ts";
 import { cancelPendingRetained } from "./pending-retained.ts";
 import { sendPacket } from "./send-packet.ts";
-import { handleInSteps, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
+import { yieldToOthers, type PacketSteps } from "./packet-steps.ts";
+import { handleInOrder } from "./waiting-subscribes.ts";
 
 /** Handles UNSUBSCRIBE (MQTT 5.0 section 3.10). Messages in flight are still delivered [MQTT-3.10.4-3]. */
 export function handleUnsubscribe(
@@ -31,7 +32,7 @@ export function handleUnsubscribe(
     end - start > immediateBytesMax
       ? unsubscribeLater(connection, session, Buffer.from(bytes.subarray(start, end)))
       : unsubscribeFromAll(connection, session, decodeUnsubscribe(bytes, start, end, connection.version));
-  handleInSteps(connection, steps);
+  handleInOrder(connection, steps, end - start);
 }
 
 function* unsubscribeLater(connection: Connection, session: Session, body: Buffer): PacketSteps {

@@ -51,7 +51,7 @@ export function reasonOf(code: ReasonCode): string {
 }
 
 /**
- * Applies one SUBSCRIBE entry and returns its reason code.
+ * Applies one SUBSCRIBE entry and returns its reason code, or `unstored` if the store does not admit it now.
  * @param start present if the filter addresses a stream and its position has been resolved
  */
 export function subscribe(
@@ -60,7 +60,7 @@ export function subscribe(
   entry: SubscribeEntry,
   identifier: number,
   start: PreparedStart | null = null,
-): ReasonCode {
+): ReasonCode | "unstored" {
   const { limits } = connection;
   const { dependencies, streams } = connection.context;
   const local = parseFilter(entry.filter);
@@ -93,7 +93,7 @@ export function subscribe(
     dependencies.journal.admit("add") !== "admitted" &&
     !hasSubscription(session, wanted)
   ) {
-    return dependencies.journal.refusal;
+    return "unstored";
   }
   const isNew = session.subscriptions.get(target) === null;
   const reached = isNew ? limitFor(connection, session, target.filter) : null;

@@ -6,6 +6,7 @@ import { type Hooks, refuse } from "../hooks/mod.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
+import { MemoryCluster } from "../../../test/fixtures/shard/memory-cluster.ts";
 import { waitingConnectsMax } from "./temporary-refusals.ts";
 
 type Change = Parameters<MemoryClient["connect"]>[1];
@@ -83,6 +84,42 @@ describe("a CONNECT in a temporary condition", () => {
     await passSeconds(broker, 3);
     assert.deepEqual([second.words(), second.closed, reasons], [["connack"], false, ["the service is down"]]);
   });
+
+  for (const [shards, other] of [
+    [1, 0],
+    [2, 0],
+    [2, 1],
+  ] as const) {
+    for (const [kind, session] of Object.entries({ clean: {}, persistent })) {
+      /** The first connection stays open, like one whose peer has vanished. */
+      const race = async (order: "waiting first" | "waiting last"): Promise<unknown[]> => {
+        let isDown = false;
+        const hooks: Hooks = { beforeConnect: () => (isDown ? Promise.reject(new Error("down")) : undefined) };
+        await using cluster = new MemoryCluster({ shards, seed: 5, hooks });
+        const clients = [];
+        for (const waits of order === "waiting first" ? [true, false] : [false, true]) {
+          isDown = waits;
+          const client = cluster.stream(waits ? 0 : other);
+          client.connect("c", session);
+          await cluster.settled();
+          await cluster.advance(0.3);
+          clients.push(client);
+        }
+        isDown = false;
+        for (let second = 0; second < 3; second++) await cluster.advance(1);
+        return clients.map(({ closed }) => closed);
+      };
+      const where = `${kind}, shard ${other + 1} of ${shards}`;
+
+      it(`does not take over a newer connection (${where})`, async () => {
+        assert.deepEqual(await race("waiting first"), [true, false]);
+      });
+
+      it(`takes over an older connection (${where})`, async () => {
+        assert.deepEqual(await race("waiting last"), [true, false]);
+      });
+    }
+  }
 
   it("is closed immediately while too many others wait", async () => {
     const { broker } = outage();

@@ -12,9 +12,26 @@ const pauseMilliseconds = 1000;
 
 /** No retry is scheduled later than this after CONNECT. Some clients wait only four seconds for CONNACK. */
 const retryMillisecondsMax = 2500;
+const attemptsMax = 1 + Math.ceil(retryMillisecondsMax / pauseMilliseconds);
 
 /** Maximum number of waiting CONNECTs per shard. Further connections are closed at once. */
 export const waitingConnectsMax = 1000;
+
+/** When a waiting CONNECT arrived. Its peer may be gone without a close, and connect again during the wait. */
+export interface Arrival {
+  /** Milliseconds since 1970. */
+  readonly at: number;
+  /** A claim timestamp of that time for each attempt, so that other shards see a newer connection as newer. */
+  readonly timestamps: (number | undefined)[];
+}
+
+/** Returns true if a CONNECT has waited, and a later CONNECT on this shard has got the session. */
+export function isOvertaken(connection: Connection, clientId: string): boolean {
+  const { arrivals, dependencies } = connection.context;
+  const own = arrivals.get(connection);
+  const holder = dependencies.sessions.get(clientId)?.writer ?? null;
+  return own !== undefined && holder !== null && (arrivals.get(holder)?.at ?? holder.connectedAt ?? 0) > own.at;
+}
 
 /** Runs a part of a CONNECT, and repeats it for a short time while it throws a temporary refusal. */
 export function* withRetries<Result>(
@@ -40,10 +57,15 @@ export function* withRetries<Result>(
 
 function pauseConnect(connection: Connection, refusal: ConnectRefused): Promise<void> {
   const { context } = connection;
+  const { claims, loop } = context.dependencies;
+  if (!context.arrivals.has(connection)) {
+    const timestamps = Array.from({ length: attemptsMax }, () => claims?.timestamp());
+    context.arrivals.set(connection, { at: Math.floor(loop.wallTime()), timestamps });
+  }
   context.waitingConnects++;
   return new Promise((resolve) => {
-    context.dependencies.loop.after(pauseMilliseconds, () => {
-      context.dependencies.loop.wake();
+    loop.after(pauseMilliseconds, () => {
+      loop.wake();
       context.waitingConnects--;
       // The reason is also logged for a client that has given up.
       if (connection.isOver) reportRefused(connection, refusal.reasonCode, refusal.message);

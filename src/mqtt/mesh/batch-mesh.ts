@@ -289,6 +289,8 @@ export class BatchMesh implements Mesh {
     return this.#announcements.confirmed();
   }
 
+  readonly timestamp: SessionClaims["timestamp"] = () => this.#claimClock.tick();
+
   readonly reachable: SessionClaims["reachable"] = (topic) => this.#reachability.reachable(topic);
 
   readonly mustPace: SessionClaims["mustPace"] = (message, size, topic) => this.#pacing.mustPace(message, size, topic);

@@ -13,6 +13,8 @@ export interface ClaimingClient {
   readonly isPersistent: boolean;
   /** True if the broker has just generated the client identifier, so that no other shard can know it. */
   readonly isAssigned: boolean;
+  /** An unused result of {@link SessionClaims.timestamp}, if the client connected earlier than now. */
+  readonly arrivedAt?: number | undefined;
   /** Present if the client may not have the session of another user. Null for an anonymous client. */
   readonly userName?: string | null | undefined;
 }
@@ -39,6 +41,8 @@ export interface SessionClaims {
    * @param done called once; must open the session before it returns, with `claimedAt` if the claim is granted
    */
   claim(client: ClaimingClient, done: (outcome: ClaimOutcome, claimedAt?: number) => void): void;
+  /** Returns a timestamp of the present for one later claim. */
+  timestamp(): number;
   /**
    * Resolves when all other shards have confirmed this shard's subscriptions, or after a timeout of one second. Returns
    * null if they already have. SUBACK waits for this, so that later messages from any shard reach the subscriber.

@@ -50,6 +50,8 @@ export interface ClientWriter {
   sendPubrel(packetId: number): void;
   /** True if the client has closed the connection, which then no longer counts towards its tenant's quota. */
   readonly isUncounted?: boolean;
+  /** When the client was accepted, in milliseconds since 1970. */
+  readonly connectedAt?: number;
   /**
    * Call directly before a takeover, so that the messages that the client has already sent are still published.
    * `isLate`: the new connection may have published by now, so these messages are counted as dropped instead.

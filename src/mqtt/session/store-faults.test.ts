@@ -8,6 +8,8 @@ import { LocalJournal } from "../../storage/store/mod.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 
+type Settings = ConstructorParameters<typeof MemoryBroker>[0];
+
 const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
 
 /** A broker whose disk can be broken, and what it has logged. */
@@ -19,7 +21,7 @@ class FaultyBroker implements AsyncDisposable {
   readonly #pace: ManualClock;
   readonly #folder: Disposable;
 
-  private constructor(folder: Disposable, store: BreakableStore) {
+  private constructor(folder: Disposable, store: BreakableStore, settings: Settings) {
     this.#folder = folder;
     this.store = store;
     // Otherwise the size limit could be the cause of a refusal before the disk is.
@@ -31,12 +33,12 @@ class FaultyBroker implements AsyncDisposable {
     this.lines = lines;
     const services = { clock: new ManualClock(), pace: this.#pace, logger };
     this.journal = new LocalJournal(store, { storeBytesMax: 1_000_000 }, services);
-    this.broker = new MemoryBroker({}, { journal: this.journal });
+    this.broker = new MemoryBroker(settings, { journal: this.journal });
   }
 
-  static async start(): Promise<FaultyBroker> {
+  static async start(settings: Settings = {}): Promise<FaultyBroker> {
     const folder = testFolder();
-    const faulty = new FaultyBroker(folder, await BreakableStore.open(folder.path));
+    const faulty = new FaultyBroker(folder, await BreakableStore.open(folder.path), settings);
     await faulty.journal.restore(noVisitor);
     return faulty;
   }
@@ -65,6 +67,13 @@ class FaultyBroker implements AsyncDisposable {
     client.disconnect();
     await this.broker.settled();
     await this.journal.settled();
+  }
+
+  /** The disk works again, and waiting requests have noticed. */
+  async repairDisk(): Promise<void> {
+    this.store.broken = null;
+    await this.until(() => this.journal.admit("add") === "admitted");
+    await this.broker.advance(1);
   }
 
   /** The disk fails, and the broker has noticed. */
@@ -170,7 +179,7 @@ describe("while the store cannot be written", () => {
     assert.ok(faulty.journal.log.bytes < 17_000_000);
   });
 
-  it("new persistent sessions, their subscriptions and retained messages are refused", async () => {
+  it("new persistent sessions and retained messages are refused, and subscriptions wait", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const [publisher, persistentClient] = [await faulty.client("p"), await faulty.client("l", persistent)];
@@ -187,8 +196,53 @@ describe("while the store cannot be written", () => {
       faulty.store.broken = null;
       return faulty.journal.admit("add") === "admitted";
     });
+    assert.deepEqual(persistentClient.words(), []);
+    await faulty.broker.advance(1);
     await faulty.until(() => persistentClient.inbox.length > 0);
-    assert.deepEqual(persistentClient.words(), ["suback 151"]);
+    assert.deepEqual(persistentClient.words(), ["suback 2"]);
+  });
+
+  it("a subscription is refused with temporary_refusals: reason_code", async () => {
+    await using faulty = await FaultyBroker.start({ temporary_refusals: "reason_code" });
+    await faulty.away();
+    const [publisher, client] = [await faulty.client("p"), await faulty.client("c", persistent)];
+    await faulty.breakDisk(publisher);
+    client.subscribe("x");
+    await faulty.broker.settled();
+    await faulty.repairDisk();
+    await faulty.until(() => client.inbox.length > 0);
+    assert.deepEqual(client.words(), ["suback 151"]);
+  });
+
+  it("only subscription changes wait behind a subscription, and keep their order", async () => {
+    await using faulty = await FaultyBroker.start();
+    await faulty.away();
+    const [publisher, client] = [await faulty.client("p"), await faulty.client("c", persistent)];
+    const watcher = await faulty.client("watcher");
+    await faulty.breakDisk(publisher);
+    watcher.subscribe("live", { qos: 0 });
+    await faulty.broker.settled();
+    client.subscribe("removed");
+    client.unsubscribe("removed");
+    client.subscribe("kept", { qos: 1 });
+    client.publish("live", "passed");
+    await faulty.broker.advance(5);
+    assert.deepEqual([client.words(), watcher.words()], [[], ["suback 0", "passed qos0"]]);
+    await faulty.repairDisk();
+    await faulty.until(() => client.inbox.length === 3);
+    for (const topic of ["removed", "kept"]) publisher.publish(topic, topic);
+    await faulty.until(() => client.inbox.length > 3);
+    assert.deepEqual(client.words(), ["suback 2", "unsuback 0", "suback 1", "kept qos0"]);
+  });
+
+  it("a client with too many waiting subscriptions is disconnected", async () => {
+    await using faulty = await FaultyBroker.start();
+    await faulty.away();
+    const [publisher, client] = [await faulty.client("p"), await faulty.client("c", persistent)];
+    await faulty.breakDisk(publisher);
+    for (let index = 0; index < 300; index++) client.subscribe(`x/${index}`);
+    await faulty.until(() => client.closed);
+    assert.deepEqual([client.words(), publisher.closed], [["disconnect 0x89"], false]);
   });
 
   it("a client that reconnects with a will is admitted, immediately if the will cannot be stored", async () => {

@@ -56,7 +56,7 @@ export class Claims {
     }
     const { quiet } = clock;
     // A claim is timestamped when the client connects, no matter how long it has to wait.
-    const request: ClaimRequest = { ...client, timestamp: clock.tick(), quiet, claimant, done };
+    const request: ClaimRequest = { ...client, timestamp: client.arrivedAt ?? clock.tick(), quiet, claimant, done };
     // A client could publish messages that this shard would not route to all subscribers yet.
     const pending = this.#dependencies.pendingShards();
     const mustWait = pending !== null || this.#active.has(clientId);
