@@ -58,7 +58,7 @@ export class OverlappingWrites {
       // The rows of later slices are not known yet.
       if (next !== null) return;
       const all = [...rows.keys()];
-      batch.content = { rows: all, keys: new Set(all.map(this.#options.overlap.keyOf)) };
+      batch.content = { rows: all, keys: new Set(all.map((row) => this.#options.overlap.keyOf(row))) };
       this.#startEligible();
     };
     prepared?.then(onPrepared, () => {

@@ -71,7 +71,7 @@ export async function groupReports(
     const progress = await access.read({ kind: "groupProgress", id });
     const stream = destinations.all.get(identity.stream)?.destination.definition.name;
     if (progress === null || queue === null || stream === undefined) return [];
-    const { inflight, acknowledged, redelivered, failing = 0, workersBy } = queue;
+    const { inflight, acknowledged, redelivered, failing, workersBy } = queue;
     const others = Object.entries(workersBy).filter(([slot]) => Number(slot) !== access.slot);
     const members = others.reduce((sum, [, { count }]) => sum + count, pumps.get(id)?.workers.size ?? 0);
     const names = { stream: localName(stream), ...tenantField(stream), name: identity.name };
