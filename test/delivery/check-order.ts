@@ -1,5 +1,6 @@
 // The order of one publisher's messages, and the turns of newest-value topics.
 import { mayReplay } from "./drop-ledger.ts";
+import { legacyClient } from "./history.ts";
 import type { ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
 import { type Delivery, type Message, nameOf, type Violation } from "./trace.ts";
@@ -83,6 +84,8 @@ function mayHaveWaited(broker: ReferenceBroker, session: Session, early: Identif
     ({ qos, at, acknowledgedAt }) => qos > 0 && at <= late.at && acknowledgedAt > since,
   );
   if (open.filter((each) => each !== late).length >= (options.receiveMaximum ?? 128)) return true;
+  // A 3.1.1 client has a smaller window for QoS 2.
+  if (options.client === legacyClient && open.filter(({ qos }) => qos === 2).length >= 20) return true;
   if (!trace.setup.durable || session.connections.every((each) => each.options.expirySeconds === 0)) return false;
   // QoS 0 waits for the commit of a QoS 2 delivery, unless the queue continues on disk.
   const maySpill = trace.setup.settings.max_in_mem_pending_messages !== undefined;

@@ -15,7 +15,10 @@ export function* checkRetained(broker: ReferenceBroker): Generator<Violation> {
       yield { rule: "retained-stale", detail: `${client} got ${message === null ? topic : nameOf(message)}` };
     }
     for (const { filter, possible, certain, noLocal } of direct) {
-      const [from, to] = [possible.from, trace.settledAfter(possible.from)];
+      const { from } = possible;
+      // A SUBSCRIBE waits while the store does not admit it, and its retained messages follow the SUBACK.
+      const mayWait = trace.had(storeFaults, from, trace.settledAfter(from));
+      const to = trace.settledAfter(mayWait ? certain.from : from);
       if (certain.to < to || noLocal === true || !connections.some((each) => isResponsive(each, from, to))) continue;
       for (const topic of topics) {
         if (!matches(filter, topic) || valuesOf(broker, topic, from, to).has(null)) continue;

@@ -92,7 +92,9 @@ export class ReferenceBroker {
     const delay = Math.min(options.will?.delaySeconds ?? 0, options.expirySeconds) * 1000;
     const [next] = laterConnections(trace, connection);
     const to = delay === 0 ? noticedAt : trace.settledAfter(noticedAt + delay + timerSlackMilliseconds);
-    const from = Math.min(leftAt + Math.max(0, delay - timerSlackMilliseconds), next?.openedAt ?? Infinity);
+    // If the broker closes the connection, the will can reach a subscriber before the client notices the close.
+    const closedAt = end === "closed by broker" ? leftAt - 1 : leftAt;
+    const from = Math.min(closedAt + Math.max(0, delay - timerSlackMilliseconds), next?.openedAt ?? Infinity);
     // After a crash, the will of a session that is not stored waits for the client's return.
     if (trace.had(stops, leftAt, to)) return { from: leftAt, to: Infinity, accepted: "maybe" };
     if (connection.acceptedAt === Infinity) return { from, to, accepted: "maybe" };

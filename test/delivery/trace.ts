@@ -151,7 +151,9 @@ export class Trace {
         message.qos > 0 &&
         message.sentAt < time &&
         message.acknowledgedAt > leftAt &&
-        refusals.some((drop) => (drop.message ?? message) === message && drop.at > message.sentAt),
+        (refusals.some((drop) => (drop.message ?? message) === message && drop.at > message.sentAt) ||
+          // The store can refuse the packet identifier before the message is routed, which is no drop.
+          (message.qos === 2 && connection.options.expirySeconds > 0 && this.had(storeFaults, message.sentAt, leftAt))),
     );
   }
 
