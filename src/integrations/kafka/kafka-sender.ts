@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import type * as KafkaLibrary from "@platformatic/kafka";
-import { backoffMilliseconds, SeededRandom, withSummary } from "../../sink.ts";
+import { backoffMilliseconds, problemOf, SeededRandom, withSummary } from "../../sink.ts";
 import { type KafkaRecord, RecordBatchWriter, type RecordsCodec } from "./kafka-records.ts";
 import { KafkaTopics } from "./kafka-topics.ts";
 
@@ -284,7 +284,7 @@ function split({ batches }: Partition, error: unknown, refused: Map<TopicRecord,
   const [first] = batch;
   const half = batch.length >> 1;
   if (half > 0) batches.unshift(batch.slice(0, half), batch.slice(half));
-  else if (first !== undefined) refused.set(first, error instanceof Error ? error.message : String(error));
+  else if (first !== undefined) refused.set(first, problemOf(error).text);
   return true;
 }
 
