@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { hookPointNames } from "../src/mqtt/hooks/mod.ts";
 import { embeddingDocs } from "./generate-embedding-docs.ts";
 import { hooksDocs } from "./generate-hooks-docs.ts";
-import { interfacesOf } from "./read-declarations.ts";
+import { exportsOf, interfacesOf } from "./read-declarations.ts";
 
 const source = `
 /** Not exported. */
@@ -48,6 +48,20 @@ describe("the reader of declarations", () => {
       ],
     );
     assert.equal(shown?.members[2]?.doc.tags.get("failure"), "Nothing.");
+  });
+
+  it("finds the constructor of a class, unless it is private", () => {
+    const { declarations } = exportsOf(`
+      export class Late extends Error {
+        constructor(message: string, milliseconds = 0) { super(message); }
+        method(): void {}
+      }
+      export class Closed { private constructor() {} }
+    `);
+    assert.deepEqual(
+      declarations.map(({ members }) => members.map(({ text }) => text)),
+      [["constructor(message: string, milliseconds = 0)"], []],
+    );
   });
 
   it("finds the members of generic, empty and one-line interfaces", () => {

@@ -1,6 +1,6 @@
 import { type ESTree, parseSync } from "vite";
 
-/** A member of an interface, as its source declares it. */
+/** A member of an interface, or the constructor of a class, as its source declares it. */
 export interface Member {
   readonly name: string;
   /** The declaration on one line, without its semicolon. */
@@ -22,7 +22,7 @@ export interface Declaration {
   readonly signature: string;
   readonly extends: string;
   readonly doc: Doc;
-  /** Only an interface has members. */
+  /** The members of an interface, or the public constructor of a class. */
   readonly members: readonly Member[];
 }
 
@@ -87,7 +87,7 @@ function declarationsIn(node: ESTree.Declaration, doc: Doc, source: Source): Dec
     case "TSDeclareFunction":
       return [declared("function", node.id, node.body?.start ?? node.end)];
     case "ClassDeclaration":
-      return [declared("class", node.id, node.body.start)];
+      return [{ ...declared("class", node.id, node.body.start), members: constructorsIn(node.body, source) }];
     case "VariableDeclaration":
       return node.declarations.map(({ id }) => declared("const", id, id.end));
     case "TSTypeAliasDeclaration":
@@ -111,6 +111,14 @@ function memberOf(node: ESTree.TSSignature, source: Source): Member {
   const text = codeAt(node, source).replace(/[;,]$/, "");
   const key = "key" in node ? codeAt(node.key, source) : text;
   return { name: "computed" in node && node.computed ? `[${key}]` : key, text, doc: docBefore(node.start, source) };
+}
+
+function constructorsIn({ body }: ESTree.ClassBody, source: Source): Member[] {
+  return body.flatMap((node) => {
+    if (node.type !== "MethodDefinition" || node.kind !== "constructor" || node.accessibility === "private") return [];
+    const text = codeAt({ start: node.start, end: node.value.body?.start ?? node.end }, source).trimEnd();
+    return [{ name: "constructor", text, doc: docBefore(node.start, source) }];
+  });
 }
 
 /** The code of a node on one line, without comments. */
