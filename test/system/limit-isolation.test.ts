@@ -232,6 +232,19 @@ async function receivesOrCounts(site: Site, subscriber: RawClient, reason: strin
   });
 }
 
+/** A 3.1.1 subscriber leaves its QoS 2 exchanges unfinished. */
+const hangsAtQos2: Offence = async (site) => {
+  const subscriber = await RawClient.connected(site, 4, loginOf("acme"));
+  await subscriber.subscribe("flood", { qos: 2 });
+  subscriber.pauseReading();
+  const publisher = await site.connect();
+  for (let index = 0; index < 30; index++) await publisher.publishAcked("flood", "x", { qos: 2 });
+  return async () => {
+    subscriber.resumeReading();
+    await receivesOrCounts(site, subscriber, "queue_full", 30);
+  };
+};
+
 const hangsInGroup: Offence = async (site) => {
   const window: ConnectOptions = { properties: [[prop.receiveMaximum, 2]] };
   const [hung, worker] = [await site.connect(window), await site.connect(window)];
@@ -482,6 +495,7 @@ const limits: readonly (readonly [ConfigOverrides, string | null, Offence, ...st
   [{ max_queued_bytes: 500_000 }, "all_queues_full", withholdsAcknowledgements("all_queues_full")],
   [ofTenant({ max_queued_bytes: 500_000 }), "queue_bytes_full", withholdsAcknowledgements("queue_bytes_full")],
   [{ max_inflight_client: 1 }, null, overflows("queue_full", "hung")],
+  [{ max_inflight_client_qos2: 1 }, null, hangsAtQos2],
   [{ ...stored, max_read_ahead_bytes: 65_536 }, null, overflows("queue_full", "offline")],
   [{ max_shard_waiting_bytes: 1_048_576 }, null, overflows("shard_stuck", "reading", { count: 30, bytes: 200_000 })],
   [{ max_output_bytes_per_connection: 131_072, max_output_bytes_hard: 131_072 }, null, ignoresResponses],

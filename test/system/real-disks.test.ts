@@ -1,7 +1,7 @@
 // One table of disk faults, for a real broker on real file systems.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describeLoss, exportLines, repairFolder } from "../../src/storage/archive/mod.ts";
 import { convertToLevelDb } from "../fixtures/store/leveldb-folder.ts";
@@ -192,6 +192,19 @@ function refusesLargeMessage(shards: number): Fault {
   };
 }
 
+/** Returns true if a readable file of the store has these bytes. */
+function isStored(folder: string, marker: Buffer): boolean {
+  return readdirSync(join(folder, "store")).some((name) => {
+    try {
+      return readFileSync(join(folder, "store", name)).includes(marker);
+    } catch (error) {
+      // btrfs refuses to read a block with a wrong checksum.
+      if ((error as NodeJS.ErrnoException).code === "EIO") return false;
+      throw error;
+    }
+  });
+}
+
 /** The topics of each kind of message, by the kind of its lines in an export. */
 const messageKinds: Record<string, (number: number) => string> = {
   queued: () => "away",
@@ -213,7 +226,15 @@ for (const [kind, topicOf] of Object.entries(messageKinds)) {
         for (const packetId of ids) await client.take("puback", { packetId });
       }
     }
-    assert.ok([0, 100, 200].some((at) => disk.zeroBlocksWith(payloadOf(400, 500).subarray(at + 20, at + 36)) > 0));
+    // Compression can hide a marker, which may then be found only in the freed blocks of the log.
+    const markers = [400, 150, 650].flatMap((number) =>
+      [20, 120, 220].map((at) => payloadOf(number, 500).subarray(at, at + 16)),
+    );
+    assert.ok(
+      markers.some(
+        (marker) => isStored(folder, marker) && disk.zeroBlocksWith(marker) > 0 && !isStored(folder, marker),
+      ),
+    );
     const end = await collect(exportLines(folder)).then((lines) => String(lines.at(-1)), String);
     assert.match(end, /"missing"|akasa repair/);
     const losses = (await repairFolder(folder, { force: false })).losses.map(describeLoss);
