@@ -72,6 +72,8 @@ scenario(
         { http: { url: `${server.url}/p4th-secret?key=qu3ry-secret`, bearer_file: bearer } },
         { name: "keys", jwt: { keys_url: `${server.url}/p4th-secret?key=qu3ry-secret` } },
       ],
+      // The failing services would otherwise make each of the logins wait, and end without a CONNACK.
+      temporary_refusals: "reason_code",
       log_level: "debug",
     });
     await exerciseScram(broker);
