@@ -69,7 +69,7 @@ scenario(
       plain.client.subscribeAsync("late", { qos: 1 }),
       shared.client.subscribeAsync("$share/group/late", { qos: 1 }),
     ];
-    // These commits follow those of the subscriptions, whose SUBACKs then wait only for node 2.
+    // These commits follow the subscriptions' commits, so the SUBACKs then wait only for node 2.
     for (const text of ["1", "2"]) await bystander.client.publishAsync("other", text, { qos: 1 });
     for (const proxy of [lateEtcd, toSuccessor]) proxy.stall();
     await askEtcd({ etcd }, "lease/revoke", { ID: lease });

@@ -82,7 +82,7 @@ export interface ConnectionSettings<Connection> {
   readonly signal: AbortSignal;
 }
 
-/** Settings for opening a driver: those of {@link ConnectionSettings}, and the flow. */
+/** Settings for opening a driver: the {@link ConnectionSettings}, and the flow. */
 export interface DriverSettings<Connection, Target> extends ConnectionSettings<Connection> {
   /** The name of the flow. */
   readonly flow: string;

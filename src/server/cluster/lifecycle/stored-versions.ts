@@ -15,7 +15,7 @@ export interface Negotiator {
   readonly logger: Logger;
 }
 
-/** The previous release. Its versions equal those of 0.3.0, which lacks some mesh records, so only its name tells. */
+/** The previous release. 0.3.0 has the same versions but lacks some mesh records, so the name must be checked. */
 const oldestPeer = "0.4.0";
 
 /** Checks whether a node may join, without writing to etcd. */

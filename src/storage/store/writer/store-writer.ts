@@ -293,7 +293,7 @@ export class StoreWriter {
 
   /** Deletes the time record, because it comes from a wrong clock. Call {@link resetTime} before the first write. */
   async discardTime(): Promise<void> {
-    // The record is still that of the previous run.
+    // The record is still from the previous run.
     if (this.time.isUnconfirmed) return;
     this.#timeMark = null;
     await this.#database.write(new EntryList().delete(spaceStart(KeySpace.time)), "now").catch(() => {
