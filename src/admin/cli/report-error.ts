@@ -1,6 +1,6 @@
 import { CommanderError } from "commander";
 
-import { AkasaError, errorDetail, errorStack } from "../../foundation/base/mod.ts";
+import { AkasaError, asErrorOutput, errorDetail, errorStack } from "../../foundation/base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** A command failure with its exit code. */
@@ -29,7 +29,7 @@ export function reportError(error: unknown): ExitCode {
   }
   const message = errorDetail(error);
   if (!(error instanceof SilentError)) {
-    process.stderr.write(`akasa: ${isExpected(error) ? message : internal(error)}\n`);
+    process.stderr.write(asErrorOutput(`akasa: ${isExpected(error) ? message : internal(error)}\n`));
   }
   return exitCodeOf(error);
 }

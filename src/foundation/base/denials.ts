@@ -1,3 +1,5 @@
+import { LogBudget } from "./log-budget.ts";
+import { shortenedFields } from "./log-feed.ts";
 import type { LogFields, Logger } from "./log.ts";
 
 /** A denied connection or request, and the reason. */
@@ -19,9 +21,9 @@ export interface Denial {
   readonly topic?: string;
 }
 
-/** Rate limit for each kind of log entry: burst size and entries per second. At most 40 MB a day. */
-const burstLines = 20;
-const linesPerSecond = 1;
+/** At most 40 MB a day for each kind of denial. */
+const denialRate = { kind: "denial", burstLines: 20, linesPerSecond: 1 };
+const connectionRate = { kind: "connection", burstLines: 200, linesPerSecond: 10 };
 
 /** The names in a CONNECT, which may be invalid or unverified. */
 export interface ClaimedNames {
@@ -33,25 +35,18 @@ export interface ClaimedNames {
 /** Receives every refused connection. `claimed` is null if no CONNECT was read. */
 type RefusalRecorder = (denial: Denial, claimed: ClaimedNames | null) => void;
 
-/** A token bucket of log entries, and the number of suppressed entries. */
-interface Budget {
-  lines: number;
-  omitted: number;
-}
-
 /**
  * Reports denials to the log and to observers. Any unauthenticated client can cause a denial, so logging is
  * rate-limited: excess entries are logged at debug level and counted in a summary entry.
  */
 export class Denials {
   readonly #logger: Logger;
-  readonly #now: () => number;
   readonly #observer: () => ((denial: Denial) => void) | null;
   readonly #onRefused: RefusalRecorder | null;
   /** Separate budgets, so that a flood of denied messages does not hide denied connections. */
-  readonly #connects: Budget = { lines: burstLines, omitted: 0 };
-  readonly #requests: Budget = { lines: burstLines, omitted: 0 };
-  #countedAt: number;
+  readonly #connects: LogBudget;
+  readonly #requests: LogBudget;
+  readonly #accepted: LogBudget;
 
   /**
    * @param now returns monotonic milliseconds
@@ -66,8 +61,9 @@ export class Denials {
     this.#onRefused = onRefused;
     this.#logger = logger;
     this.#observer = observer;
-    this.#now = now;
-    this.#countedAt = now();
+    this.#connects = new LogBudget(logger, now, denialRate);
+    this.#requests = new LogBudget(logger, now, denialRate);
+    this.#accepted = new LogBudget(logger, now, connectionRate);
   }
 
   /**
@@ -86,11 +82,14 @@ export class Denials {
     this.#write(message, denial, this.#connects, null);
   }
 
-  #write(message: string, denial: () => Denial, budget: Budget, observer: ((denial: Denial) => void) | null): void {
-    this.flush();
-    const mayLog = budget.lines >= 1;
-    if (mayLog) budget.lines--;
-    else budget.omitted++;
+  /** Logs that an accepted client has connected or disconnected: at debug level, unless `log_connections` is set. */
+  logConnection(message: string, settings: { readonly logsConnections: boolean }, fields: () => LogFields): void {
+    if (settings.logsConnections && this.#accepted.take()) this.#logger.info(message, shortenedFields(fields()));
+    else if (this.#logger.debugEnabled !== false) this.#logger.debug(message, fields());
+  }
+
+  #write(message: string, denial: () => Denial, budget: LogBudget, observer: ((denial: Denial) => void) | null): void {
+    const mayLog = budget.take();
     if (!mayLog && observer === null && this.#logger.debugEnabled === false) return;
     const details = denial();
     observer?.(details);
@@ -100,15 +99,8 @@ export class Denials {
 
   /** Refills the budgets and logs the number of suppressed entries. Called several times a second. */
   flush(): void {
-    const now = this.#now();
-    const more = ((now - this.#countedAt) / 1000) * linesPerSecond;
-    this.#countedAt = now;
-    for (const budget of [this.#connects, this.#requests]) {
-      budget.lines = Math.min(burstLines, budget.lines + more);
-      if (budget.omitted === 0 || budget.lines < 1) continue;
-      budget.lines--;
-      this.#logger.info("denial log entries suppressed by rate limit", { count: budget.omitted });
-      budget.omitted = 0;
-    }
+    this.#connects.flush();
+    this.#requests.flush();
+    this.#accepted.flush();
   }
 }

@@ -73,7 +73,7 @@ export class LogFeed implements Logger {
     const line = { time: this.#clock.wallTime(), level, message, fields, ...detail };
     for (const listener of this.#listeners) listener(line);
     if (level === "debug") return;
-    this.#latest.push({ ...line, fields: shortened(fields) });
+    this.#latest.push({ ...line, fields: shortenedFields(fields) });
     const infos = this.#latest.filter((each) => each.level === "info");
     const [oldest] = infos.length > latestInfoMax ? infos : this.#latest;
     const isFull = infos.length > latestInfoMax || this.#latest.length > latestMax;
@@ -102,7 +102,8 @@ export function withoutDetails(target: Logger): Logger {
   };
 }
 
-function shortened(fields: LogFields): LogFields {
+/** Truncates long values, which a client may have chosen. */
+export function shortenedFields(fields: LogFields): LogFields {
   const isLong = (value: unknown): value is string => typeof value === "string" && value.length > fieldCharactersMax;
   if (!Object.values(fields).some(isLong)) return fields;
   const pairs = Object.entries(fields).map(([name, value]) => {

@@ -26,6 +26,7 @@ export {
 } from "./error-summary.ts";
 export { type LogFields, type Logger, plainFields, silentLogger } from "./log.ts";
 export type { Loop } from "./loop.ts";
+export { LogBudget } from "./log-budget.ts";
 export { LogFeed, type LogLine, withoutDetails } from "./log-feed.ts";
 export { configuredValuesMax, defaultValuesMax, exceedsValues, mayExceedValues, measureJson } from "./json-size.ts";
 export { memoryAvailable, memoryFraction } from "./memory-available.ts";
@@ -63,6 +64,7 @@ export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.t
 export { syncDirectory, syncDirectorySync } from "./sync-directory.ts";
 export { isSystemEntry, withoutSystemEntries } from "./system-entries.ts";
 export { systemCode, systemReason } from "./system-reason.ts";
+export { asErrorOutput, isJournal, syslogSeverities, withPriority } from "./systemd-journal.ts";
 export {
   decodeText,
   encodingOf,

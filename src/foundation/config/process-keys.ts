@@ -216,6 +216,14 @@ export const processKeys = {
     default: "info",
     description: "Minimum severity of log entries.",
   },
+  log_connections: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Log connects and disconnects at level info instead of debug. Each shard logs bursts of up to 200 entries,",
+      "then 10 per second, and counts the rest.",
+    ],
+  },
   log_format: {
     enum: ["text", "json"],
     default: "text",

@@ -166,13 +166,8 @@ export function closeConnection(
     if (reasonCode !== ReasonCode.serverShuttingDown && typeof cause !== "object")
       logClosedByBroker(connection, reasonCode, reason ?? "no reason given");
   }
-  const session = connection.session;
   const code = received?.reasonCode ?? reasonCode;
   const why = received?.properties.reasonString ?? reason;
-  if (session !== null) {
-    const { clientId } = session;
-    connection.context.debug("client disconnected", () => ({ clientId, reasonCode: code, reason: why }));
-  }
   connection.leaveSession({ reasonCode: code, reason: why ?? "", byClient: received !== undefined });
   connection.beginClosing();
 }

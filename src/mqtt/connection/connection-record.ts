@@ -1,5 +1,5 @@
 // Describes connections for the client list, and remembers the connections that left no session behind.
-import { ReasonCode, tenantOf } from "../../foundation/protocol/mod.ts";
+import { clientFields, ReasonCode, tenantOf } from "../../foundation/protocol/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { type DisconnectCause, encodeLastConnection, type LastConnection } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
@@ -53,7 +53,7 @@ const noGroups: readonly string[] = [];
 
 /** Records the end of a connection in its session, or in {@link EndedConnections} if the session ends with it. */
 export function recordEnd(connection: Connection, session: Session, end: ConnectionEnd): void {
-  const { dependencies, endedConnections } = connection.context;
+  const { dependencies, endedConnections, denials, settings } = connection.context;
   // The operating system no longer has the address of a connection that was reset.
   const address = connection.channel.remoteAddress;
   const last: LastConnection = {
@@ -64,6 +64,10 @@ export function recordEnd(connection: Connection, session: Session, end: Connect
     reasonCode: end.reasonCode,
     reason: shortened(end.reason ?? ""),
   };
+  denials.logConnection("client disconnected", settings, () => {
+    const { userName, listener, cause, reasonCode, reason } = last;
+    return { ...clientFields(session.clientId), userName, listener, address, cause, reasonCode, reason };
+  });
   if (session.outlivesConnection) session.lastConnection = encodeLastConnection(last);
   else endedConnections.add(session.clientId, last);
 }

@@ -5,7 +5,13 @@ import {
   type Permissions,
 } from "../../security/authentication/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../../foundation/codec/mod.ts";
-import { type ConnackPacket, type ConnectPacket, isAnnouncement, ReasonCode } from "../../foundation/protocol/mod.ts";
+import {
+  clientFields,
+  type ConnackPacket,
+  type ConnectPacket,
+  isAnnouncement,
+  ReasonCode,
+} from "../../foundation/protocol/mod.ts";
 import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
 import { encodeLastConnection, isDeleteOnly } from "../../storage/store/mod.ts";
 import { withCredential } from "./stored-credential.ts";
@@ -339,8 +345,8 @@ function openSession(
 }
 
 function logConnected(connection: Connection, sessionPresent: boolean): void {
-  connection.context.debug("client connected", () => ({
-    clientId: connection.clientId,
+  connection.context.denials.logConnection("client connected", connection.context.settings, () => ({
+    ...clientFields(connection.clientId),
     userName: connection.identity.userName,
     listener: connection.listener.name,
     address: connection.channel.remoteAddress,

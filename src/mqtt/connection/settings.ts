@@ -28,6 +28,7 @@ export interface ConnectionSettings {
   readonly dropsDeniedWills: boolean;
   /** True if a client is refused when its session belongs to another user. */
   readonly checksSessionUser: boolean;
+  readonly logsConnections: boolean;
   readonly willPayloadBytesMax: number;
   /** Replay a retained message only while its publisher may publish to its topic. */
   readonly checksRetainedSource: boolean;

@@ -14,6 +14,7 @@ const connectionKeys = {
   strict_inflight_server: "strictInflight",
   strict_dollar_topics: "strictDollarTopics",
   session_ownership: "checksSessionUser",
+  log_connections: "logsConnections",
   drop_denied_wills: "dropsDeniedWills",
   max_will_payload_bytes: "willPayloadBytesMax",
   max_session_expiry_interval: "sessionExpirySecondsMax",

@@ -66,6 +66,7 @@ export function settingsOf(
       sendsTopicAliases: config.send_topic_aliases,
       strictInflight: config.strict_inflight_server,
       strictDollarTopics: config.strict_dollar_topics,
+      logsConnections: config.log_connections,
       checksSessionUser: config.session_ownership,
       dropsDeniedWills: config.drop_denied_wills,
       willPayloadBytesMax: config.max_will_payload_bytes,

@@ -1,4 +1,11 @@
-import { type LogFields, type Logger, plainFields, systemClock } from "../../../foundation/base/mod.ts";
+import {
+  isJournal,
+  type LogFields,
+  type Logger,
+  plainFields,
+  systemClock,
+  withPriority,
+} from "../../../foundation/base/mod.ts";
 
 /** How and what to log. */
 export interface LineLoggerOptions {
@@ -19,14 +26,16 @@ const levels = ["debug", "info", "warn", "error"] as const;
 /** Creates a logger that writes one JSON or text line per entry. It uses no library, to keep startup fast. */
 export function createLineLogger(options: LineLoggerOptions): LevelledLogger {
   const { nodeId: node, write = (line: string) => void process.stdout.write(line) } = options;
-  const lineOf = options.format === "json" ? jsonLine : textLine;
+  const toJournal = options.write === undefined && isJournal(1);
+  const lineOf = { json: jsonLine, text: toJournal ? journalLine : textLine }[options.format];
   let lowest = levels.indexOf(options.level);
   const log = (level: LineLoggerOptions["level"]) => {
     const rank = levels.indexOf(level);
     return (msg: string, fields?: LogFields): void => {
       if (rank < lowest) return;
       const time = new Date(systemClock.wallTime()).toISOString();
-      write(lineOf({ level, time, node, ...renamed(plainFields(fields)), msg }));
+      const line = lineOf({ level, time, node, ...renamed(plainFields(fields)), msg });
+      write(toJournal ? withPriority(level, line) : line);
     };
   };
   return {
@@ -56,6 +65,10 @@ function jsonLine(entry: Readonly<Record<string, unknown>>): string {
 
 function textLine(entry: Readonly<Record<string, unknown>>): string {
   return `${String(entry["time"])} ${String(entry["level"]).toUpperCase().padEnd(5)} ${entryText(entry)}\n`;
+}
+
+function journalLine(entry: Readonly<Record<string, unknown>>): string {
+  return `${entryText(entry)}\n`;
 }
 
 /** Formats the message and fields, for a destination that adds time and level itself. */

@@ -1,4 +1,4 @@
-import { systemClock } from "../../../foundation/base/mod.ts";
+import { asErrorOutput, systemClock } from "../../../foundation/base/mod.ts";
 import type { Config } from "../../../foundation/config/mod.ts";
 import type { LogDestination, LogTrouble } from "./log-destination.ts";
 import { createLineLogger, type LevelledLogger } from "./line-logger.ts";
@@ -16,7 +16,7 @@ export async function openLog(config: Config): Promise<OpenLog> {
     return { logger, reopen: () => {}, close: () => Promise.resolve() };
   }
   const callbacks: LogTrouble = {
-    onFailure: (reason) => void process.stderr.write(`akasa: the log cannot be written to ${reason}\n`),
+    onFailure: (reason) => void process.stderr.write(asErrorOutput(`akasa: the log cannot be written to ${reason}\n`)),
     onLeftOut: (lines) => logger.warn("log lines dropped because the log could not be written", { lines }),
   };
   const isSyslog = /^syslog(:|$)/.test(address);

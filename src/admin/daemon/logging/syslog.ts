@@ -4,7 +4,7 @@ import { createSocket, type SocketOptions } from "node:dgram";
 import { lookup } from "node:dns";
 import { isIP, isIPv6 } from "node:net";
 import { hostname as machineName } from "node:os";
-import { systemReason } from "../../../foundation/base/mod.ts";
+import { syslogSeverities, systemReason } from "../../../foundation/base/mod.ts";
 import type { LogDestination, LogTrouble } from "./log-destination.ts";
 import { entryText } from "./line-logger.ts";
 
@@ -25,9 +25,8 @@ export interface SyslogOptions extends LogTrouble {
   readonly format: "text" | "json";
 }
 
-/** Facility "daemon", and severities (RFC 5424, section 6.2.1). */
+/** Facility "daemon" (RFC 5424, section 6.2.1). */
 const facility = 3;
-const severities: Readonly<Record<string, number>> = { debug: 7, info: 6, warn: 4, error: 3 };
 
 /** A message size that most servers accept. RFC 5426 section 3.2 recommends support for at least 2048 bytes. */
 const messageBytesMax = 8192;
@@ -61,7 +60,7 @@ export class Syslog implements LogDestination {
   write(line: string): void {
     const entry = JSON.parse(line) as Readonly<Record<string, unknown>>;
     const text = this.#options.format === "json" ? line.trimEnd() : entryText(entry);
-    const priority = facility * 8 + (severities[String(entry["level"])] ?? 6);
+    const priority = facility * 8 + (syslogSeverities[String(entry["level"])] ?? 6);
     const message = truncated(`<${priority}>${this.#header(String(entry["time"]))}${text}`);
     this.#transport.send(message, (reason) => this.#recordResult(reason));
   }
