@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { type ProblemName, problemNames, problemTable } from "../src/admin/telemetry/mod.ts";
+import { type ProblemName, problemNames, problemTable } from "../src/admin/problems/mod.ts";
 
 /** A Prometheus alerting rule. */
 export interface AlertRule {

@@ -7,7 +7,7 @@ import { ManualClock, silentLogger, systemClock } from "../../foundation/base/mo
 import { BrokerCertificates, type CertificateStats, startBroker } from "../../server/broker/mod.ts";
 import { createConfig } from "../../foundation/config/mod.ts";
 import { startAdmin } from "./admin.ts";
-import { certificateProblems, type CertificateSnapshot } from "../telemetry/mod.ts";
+import { certificateProblems, type CertificateSnapshot } from "../problems/mod.ts";
 
 const dayMilliseconds = 86_400_000;
 

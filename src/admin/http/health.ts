@@ -1,5 +1,5 @@
 import type { Broker } from "../../server/broker/mod.ts";
-import { type Build, type ProblemName, problemTable, type Reading } from "../telemetry/mod.ts";
+import { type Build, type ProblemName, problemTable, type Reading } from "../problems/mod.ts";
 
 /** The JSON response of /health. */
 export interface Health {

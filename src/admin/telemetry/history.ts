@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "../../foundation/base/mod.ts";
 import { type MetricValues, metricValues, sumOf } from "./metric-values.ts";
-import type { Reading } from "./snapshot.ts";
+import type { Reading } from "../problems/mod.ts";
 
 /** The metrics that the history records, named as in /metrics. Metrics are summed over their labels. */
 export const historyNames = [

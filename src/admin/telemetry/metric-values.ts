@@ -3,7 +3,7 @@ import { clusterMetrics } from "./metrics/cluster-metrics.ts";
 import { flowMetrics } from "./metrics/flow-metrics.ts";
 import type { ReadMetric } from "./metrics/metric.ts";
 import { processMetrics } from "./metrics/process-metrics.ts";
-import type { Reading } from "./snapshot.ts";
+import type { Reading } from "../problems/mod.ts";
 import { problemMetrics } from "./metrics/problem-metrics.ts";
 import { shardMetrics } from "./metrics/shard-metrics.ts";
 import { storeMetrics } from "./metrics/store-metrics.ts";

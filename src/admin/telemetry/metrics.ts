@@ -12,7 +12,7 @@ import { readMetrics } from "./metric-values.ts";
 import { collectionDuration, eventLoopDelay, processMetrics } from "./metrics/process-metrics.ts";
 import { problemMetrics } from "./metrics/problem-metrics.ts";
 import { shardMetrics } from "./metrics/shard-metrics.ts";
-import type { Reading } from "./snapshot.ts";
+import type { Reading } from "../problems/mod.ts";
 import { tenantMetrics } from "./metrics/tenant-metrics.ts";
 
 /** All metrics in output order. This table defines both /metrics and docs/reference/metrics.md. */

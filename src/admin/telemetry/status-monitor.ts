@@ -1,8 +1,7 @@
 import type { Clock } from "../../foundation/base/mod.ts";
-import { type CurrentProblem, ProblemTracker } from "./problems/tracker.ts";
+import { type CurrentProblem, ProblemTracker, type Reading } from "../problems/mod.ts";
 import { type MetricValues, metricValues, sumOf } from "./metric-values.ts";
 import { tenantMetricValues } from "./metrics/tenant-metrics.ts";
-import type { Reading } from "./snapshot.ts";
 
 /** The load and the problems of a broker or of one tenant. */
 export interface Status {

@@ -3,8 +3,7 @@ import type { Broker } from "../../server/broker/mod.ts";
 import { Metrics } from "./metrics.ts";
 import { otlpMetrics } from "./otlp.ts";
 import { OtlpSender } from "./otlp-sender.ts";
-import { BrokerReader } from "./broker-reader.ts";
-import type { Build, Reading } from "./snapshot.ts";
+import { BrokerReader, type Build, type Reading } from "../problems/mod.ts";
 
 /** Options of {@link Telemetry}. */
 export interface TelemetryOptions {

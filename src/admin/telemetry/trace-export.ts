@@ -2,7 +2,7 @@ import { type Clock, type Logger, systemClock, type Timer } from "../../foundati
 import type { Broker } from "../../server/broker/mod.ts";
 import { OtlpSender } from "./otlp-sender.ts";
 import { otlpSpans } from "./otlp.ts";
-import type { Build } from "./snapshot.ts";
+import type { Build } from "../problems/mod.ts";
 
 /** Options of {@link TraceExport}. */
 export interface TraceExportOptions {

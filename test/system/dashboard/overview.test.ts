@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { scene } from "../../../demo/mod.ts";
-import { problemNames, problemTable } from "../../../src/admin/telemetry/mod.ts";
+import { problemNames, problemTable } from "../../../src/admin/problems/mod.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { startTestDemo } from "../../kit/demo-under-test.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { connectAsync } from "mqtt";
 import { exportJWK, generateKeyPair } from "jose";
 import type { ClusterStatus, NodeStatus } from "../../../src/server/broker/mod.ts";
-import type { ProblemName } from "../../../src/admin/telemetry/mod.ts";
+import type { ProblemName } from "../../../src/admin/problems/mod.ts";
 import { startHttpServer } from "../../kit/http-server.ts";
 import { type ConfigOverrides, Pebble, RawClient, TestAuthority } from "../../kit/mod.ts";
 import { oneMachine, startEtcd } from "../cluster-processes.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 import type { AlertRule } from "../../../scripts/generate-problem-docs.ts";
 import type { ApiSchemas } from "../../../src/admin/http/mod.ts";
-import { type ProblemName, problemNames, problemTable } from "../../../src/admin/telemetry/mod.ts";
+import { type ProblemName, problemNames, problemTable } from "../../../src/admin/problems/mod.ts";
 import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
 import { parsePrometheus, series } from "../../kit/prometheus-text.ts";
 import { run } from "../../kit/real-clients.ts";

@@ -275,7 +275,8 @@ async function startTelemetry(
 ): Promise<{ stop(): void }> {
   const { otlp_url: url, otlp_traces_url: tracesUrl, otlp_interval_seconds: intervalSeconds, node_id: nodeId } = config;
   if (url === null && tracesUrl === null) return { stop: () => {} };
-  const { BrokerReader, Telemetry, TraceExport } = await import("../../telemetry/mod.ts");
+  const { BrokerReader } = await import("../../problems/mod.ts");
+  const { Telemetry, TraceExport } = await import("../../telemetry/mod.ts");
   const options = { broker, build: { nodeId, version: packageVersion() }, headers: config.otlp_headers ?? {}, logger };
   const read = admin?.read ?? new BrokerReader({ ...options, clock: systemClock, faults: () => reload.faults }).read;
   const metrics = url === null ? null : new Telemetry({ ...options, read, url, intervalSeconds });

@@ -16,7 +16,7 @@ import {
 } from "./emqx-subscriptions.ts";
 import { type ApiMessage, messageOf, publishAll } from "../routes/message-routes.ts";
 import { Problem, type ProblemKind } from "../problem.ts";
-import type { Build, Reading } from "../../telemetry/mod.ts";
+import type { Build, Reading } from "../../problems/mod.ts";
 import { checkFilter, deleteRetained } from "../routes/retained-routes.ts";
 
 /** Dependencies of the EMQX-compatible routes. */

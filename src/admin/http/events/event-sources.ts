@@ -3,7 +3,8 @@ import type { Broker } from "../../../server/broker/mod.ts";
 import type { WatchedEvent, WatchArgs } from "../../../server/operations/mod.ts";
 import { shownPayload } from "../schemas/message-schema.ts";
 import type { EventSource } from "./event-streams.ts";
-import { metricValues, type Reading, tenantMetricValues } from "../../telemetry/mod.ts";
+import type { Reading } from "../../problems/mod.ts";
+import { metricValues, tenantMetricValues } from "../../telemetry/mod.ts";
 
 /** Dependencies of the event sources. */
 export interface EventDependencies {

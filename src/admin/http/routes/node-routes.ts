@@ -4,7 +4,7 @@ import { type Broker } from "../../../server/broker/mod.ts";
 import { formatVersions } from "../format-versions.ts";
 import type { Config } from "../../../foundation/config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
-import type { Build } from "../../telemetry/mod.ts";
+import type { Build } from "../../problems/mod.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 import { passwordFilesOf } from "./user-routes.ts";
 

@@ -1,14 +1,8 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import type { Broker } from "../../../server/broker/mod.ts";
-import {
-  type CurrentProblem,
-  problemMessage,
-  problemNames,
-  problemTable,
-  severities,
-  type StatusMonitor,
-} from "../../telemetry/mod.ts";
+import { type CurrentProblem, problemMessage, problemNames, problemTable, severities } from "../../problems/mod.ts";
+import type { StatusMonitor } from "../../telemetry/mod.ts";
 import { oneOf, tenantField } from "../schemas/schema-types.ts";
 
 const AlertSchema = Type.Object(

@@ -1,6 +1,6 @@
 import { certificateUses } from "../../../server/broker/mod.ts";
 import { handshakeFailures } from "../../../network/listener/mod.ts";
-import { certificateExpiries } from "../certificate-expiry.ts";
+import { certificateExpiries } from "../../problems/mod.ts";
 import type { ReadMetric } from "./metric.ts";
 
 /** Metrics of the handshakes that precede MQTT, and of certificates. */

@@ -1,4 +1,4 @@
-import type { Reading } from "../snapshot.ts";
+import type { Reading } from "../../problems/mod.ts";
 
 /** One value of a metric that has labels. */
 export interface Sample {

@@ -1,5 +1,4 @@
-import { severities } from "../problems/definition.ts";
-import { problemNames, problemTable } from "../problems/table.ts";
+import { severities, problemNames, problemTable } from "../../problems/mod.ts";
 import type { ReadMetric } from "./metric.ts";
 
 /** The table of problems as a metric. It has no label for subjects, which may be names that clients chose. */

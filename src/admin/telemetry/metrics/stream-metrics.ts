@@ -1,5 +1,5 @@
 import type { GroupReport, StreamReport, WorkQueueReport } from "../../../server/operations/mod.ts";
-import type { Reading } from "../snapshot.ts";
+import type { Reading } from "../../problems/mod.ts";
 import type { ReadMetric } from "./metric.ts";
 
 type Numbers<Report> = { [Name in keyof Report]-?: Report[Name] extends number ? Name : never }[keyof Report];

@@ -1,6 +1,6 @@
 import type { TenantReport } from "../../../server/operations/mod.ts";
 import type { ReadMetric, Sample } from "./metric.ts";
-import type { Reading } from "../snapshot.ts";
+import type { Reading } from "../../problems/mod.ts";
 
 type Field = { [Name in keyof TenantReport]: TenantReport[Name] extends number ? Name : never }[keyof TenantReport];
 

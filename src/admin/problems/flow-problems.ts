@@ -1,4 +1,4 @@
-import type { FlowStatus } from "../../../server/broker/mod.ts";
+import type { FlowStatus } from "../../server/broker/mod.ts";
 import type { ProblemDefinition, ProblemRows } from "./definition.ts";
 
 /** /health warns of a retrying flow once its oldest message is older than this. */

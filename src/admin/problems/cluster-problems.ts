@@ -1,5 +1,5 @@
-import type { ClusterStatus, NodeStatus } from "../../../server/broker/mod.ts";
-import type { Snapshot } from "../snapshot.ts";
+import type { ClusterStatus, NodeStatus } from "../../server/broker/mod.ts";
+import type { Snapshot } from "./snapshot.ts";
 import { type Finding, type ProblemRows, when } from "./definition.ts";
 
 /** Tolerated clock offset between nodes. */

@@ -7,7 +7,7 @@ import { clusterProblems } from "./cluster-problems.ts";
 import { type Finding, type ProblemRows, severities } from "./definition.ts";
 import { flowProblems } from "./flow-problems.ts";
 import { storeProblems } from "./store-problems.ts";
-import type { Snapshot } from "../snapshot.ts";
+import type { Snapshot } from "./snapshot.ts";
 
 /** The name of a problem. The names are part of the API. */
 export type ProblemName =

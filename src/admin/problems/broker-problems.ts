@@ -1,5 +1,5 @@
-import { isIntendedDrop } from "../../../foundation/base/mod.ts";
-import { dropReasonNames } from "../../../mqtt/session/mod.ts";
+import { isIntendedDrop } from "../../foundation/base/mod.ts";
+import { dropReasonNames } from "../../mqtt/session/mod.ts";
 import { faultsOf, type ProblemRows, when } from "./definition.ts";
 
 const lateMilliseconds = 100;

@@ -1,8 +1,8 @@
 import { performance } from "node:perf_hooks";
 import type { Clock, Fault } from "../../foundation/base/mod.ts";
 import type { Broker, FlowStatus, ListenerStats } from "../../server/broker/mod.ts";
-import { findProblems } from "./problems/table.ts";
-import { ProblemTracker } from "./problems/tracker.ts";
+import { findProblems } from "./table.ts";
+import { ProblemTracker } from "./tracker.ts";
 import type { Build, Reading, Snapshot } from "./snapshot.ts";
 
 /** Dependencies of a {@link BrokerReader}. */

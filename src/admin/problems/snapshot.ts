@@ -1,5 +1,5 @@
 import type { Broker, BrokerStats, CertificateStats } from "../../server/broker/mod.ts";
-import type { CurrentProblem } from "./problems/tracker.ts";
+import type { CurrentProblem } from "./tracker.ts";
 import type { PluginMetricValue } from "../../server/plugins/mod.ts";
 
 /** All values that one scrape reports. */

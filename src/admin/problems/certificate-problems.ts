@@ -1,5 +1,5 @@
-import type { CertificateStats, CertificateUse, ListenerStats } from "../../../server/broker/mod.ts";
-import { certificateExpiries } from "../certificate-expiry.ts";
+import type { CertificateStats, CertificateUse, ListenerStats } from "../../server/broker/mod.ts";
+import { certificateExpiries } from "./certificate-expiry.ts";
 import { type ProblemRows, when } from "./definition.ts";
 
 /** The part of a snapshot that describes certificates. */

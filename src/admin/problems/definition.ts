@@ -1,5 +1,5 @@
-import type { Fault } from "../../../foundation/base/mod.ts";
-import type { Snapshot } from "../snapshot.ts";
+import type { Fault } from "../../foundation/base/mod.ts";
+import type { Snapshot } from "./snapshot.ts";
 
 /** `critical`: data is lost or clients are not served, now or imminently. `warning`: an operator should look. */
 export const severities = ["critical", "warning"] as const;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ClusterStatus } from "../../../server/broker/mod.ts";
+import type { ClusterStatus } from "../../server/broker/mod.ts";
 import { clusterProblems } from "./cluster-problems.ts";
 
 function clusterWarnings(cluster: ClusterStatus): string[] {
