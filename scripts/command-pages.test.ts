@@ -64,7 +64,7 @@ test("the manual page has a section for each command, and fits a terminal with 8
   const page = manualPage(readHelp());
   assert.match(page, /^\.SH "AKASA BANS ADD"$/m);
   assert.match(page, /^\.SH "AKASA RULES ROLLBACK"$/m);
-  assert.match(page, /^\.SS Users and access$/m);
+  assert.match(page, /^\.SS Send and receive messages$/m);
   if (spawnSync("man", ["--version"]).error !== undefined) {
     context.skip("man is not installed");
     return;

@@ -143,15 +143,24 @@ describe("commands in the documentation", () => {
   let overview = "";
 
   before(async () => {
-    overview = (await runNode([akasaMain, "--help"])).output;
+    overview = (await runNode([akasaMain, "help", "--all"])).output;
     const names = new Set(used.filter(({ options }) => options.length > 0).map(({ path }) => path));
     const helpOf = async (name: string) => (await runNode([akasaMain, ...name.split(" "), "--help"])).output;
-    await Promise.all([...names].map(async (name) => help.set(name, await helpOf(name))));
+    const optionsOf = async (name: string): Promise<string> => {
+      const own = await helpOf(name);
+      // A noun without a verb takes the options of `list`.
+      return /^ {2}list /m.test(own) ? own + (await helpOf(`${name.split(" ")[0]} list`)) : own;
+    };
+    await Promise.all([...names].map(async (name) => help.set(name, await optionsOf(name))));
   });
 
-  it("exist", () => {
+  it("exist", async () => {
     assert.ok(used.length > 20, `only ${used.length} commands were found`);
     const known = new Set([...overview.matchAll(/^ {2}([a-z-]+)(?:\|[a-z-]+)? [[< ]/gm)].map(([, name]) => name));
+    // The changelog and the upgrade notes use earlier names, which the overview hides.
+    for (const { command } of used) {
+      if (!known.has(command) && (await runNode([akasaMain, command, "--help"])).code === 0) known.add(command);
+    }
     assert.deepEqual(
       used.filter(({ command }) => !known.has(command)),
       [],

@@ -89,7 +89,7 @@ export function LogIn() {
         {!hasPassword && (
           <div class="entrance-help">
             <p>
-              {labels.keyHelp} <Code>akasa api-key create NAME --role admin</Code>
+              {labels.keyHelp} <Code>akasa api-keys create NAME --role admin</Code>
             </p>
             <p>
               {labels.linkHelp} <Code>akasa dashboard</Code>

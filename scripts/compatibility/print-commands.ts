@@ -29,6 +29,9 @@ function* surfaceUnder(name: string, command: Command): Generator<[string, Surfa
       if (flag !== undefined) yield [`${name} ${flag}`, { offers, ...choicesOf(option.argChoices) }];
     }
   }
+  // Without a verb, the arguments and flags go to the default command. Commander has no getter for its name.
+  const implied = command.commands.find((one) => one.name() === Reflect.get(command, "_defaultCommandName"));
+  if (implied !== undefined) yield* surfaceUnder(name, implied).drop(1);
   for (const subcommand of command.commands) yield* commandSurface(subcommand, name);
 }
 

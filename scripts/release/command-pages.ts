@@ -45,7 +45,7 @@ function formattedLine(line: string): string {
   if (line === "") return ".PD\n.PP";
   const usage = /^Usage: (.*)/.exec(line)?.[1];
   if (usage !== undefined) return `.B ${escaped(usage)}`;
-  const heading = /^(\w+(?: \w+){0,2}):$/.exec(line)?.[1];
+  const heading = /^(\w+(?: \w+){0,3}):$/.exec(line)?.[1];
   if (heading !== undefined) return `.SS ${heading}`;
   const [, name, meaning] = /^ {2}(\S.*?)(?: {2,}(\S.*))?$/.exec(line) ?? [];
   if (name === undefined) return escaped(line.trim());

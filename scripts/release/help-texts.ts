@@ -22,7 +22,7 @@ function commandsIn(help: string): string[] {
   return Array.from(list.matchAll(/^ {2}([a-z][a-z-]*)/gm), ([, name = ""]) => name);
 }
 
-const general = await helpOf();
+const general = await helpOf("--all");
 const commands: { name: string; text: string }[] = [];
 for (const name of commandsIn(general)) {
   const text = await helpOf(name);

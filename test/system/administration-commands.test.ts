@@ -23,7 +23,7 @@ async function command(api: TestApi, words: string, input = ""): Promise<string>
 }
 
 scenario(
-  "akasa api-key creates, changes, lists and revokes keys through the API",
+  "akasa api-keys creates, changes, lists and revokes keys through the API",
   async () => {
     await using api = await startTestApi();
     const headers = { authorization: `Bearer ${(await command(api, "api-key create ci --tenant acme")).trim()}` };
@@ -36,7 +36,7 @@ scenario(
   options,
 );
 
-scenario("akasa api-key list reads a key file without printing its hashes", async () => {
+scenario("akasa api-keys list reads a key file without printing its hashes", async () => {
   const path = fileWith(`\uFEFF# keys\r\nci:viewer:${"ab".repeat(32)}:acme\r\n`);
   const { output } = await akasa("api-key", "list", "--path", path, "--json").finished;
   assert.equal(output, '{"name":"ci","role":"viewer","tenant":"acme"}\n');

@@ -60,7 +60,7 @@ scenario("a proxy's user sees the dashboard in a frame, without a second login",
 });
 
 scenario(
-  "akasa disconnect reaches a client with a slash in its identifier through a proxy that strips a prefix",
+  "akasa clients disconnect reaches a client with a slash in its identifier through a proxy that strips a prefix",
   async () => {
     await using api = await startTestApi({ listeners: { http: { base_path: "/akasa" } } });
     await using nginx = await startNginx(guideLocation(`${api.admin.url}/`));

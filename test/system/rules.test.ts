@@ -57,7 +57,7 @@ async function newProject(language: string): Promise<{ folder: string; told: str
   return { folder, told, build: withoutNetwork(/cd my-rule && (.*)/.exec(told)?.[1] ?? "") };
 }
 
-describe("akasa rule new", () => {
+describe("akasa rules init", () => {
   for (const { language, tool, has } of languages) {
     const [program, ...words] = tool;
     const { stdout } = spawnSync(program, words, { encoding: "utf8" });

@@ -37,7 +37,7 @@ export function addApiOptions(command: Command): Command {
         `URL of the broker's HTTP listener (default: the saved context, or the local broker)`,
       ).env("AKASA_API_URL"),
     )
-    .addOption(new Option("--key <key>", "API key, created with akasa api-key create").env("AKASA_API_KEY"))
+    .addOption(new Option("--key <key>", "API key, created with akasa api-keys create").env("AKASA_API_KEY"))
     .addOption(
       new Option("--cafile <file>", "PEM file with additional CA certificates for https").env("AKASA_API_CAFILE"),
     )
@@ -87,7 +87,7 @@ export function contextOf({ url: wanted, key: given, cafile }: ApiOptions): Save
     throw new CommandError(
       ExitCode.usage,
       "an API key is required: set AKASA_API_KEY or --key, or save one with akasa context. " +
-        "To get one, run akasa api-key create NAME --role admin on the broker's machine",
+        "To get one, run akasa api-keys create NAME --role admin on the broker's machine",
     );
   }
   const caFile = cafile ?? (saved?.url === url ? saved.cafile : undefined);

@@ -1,9 +1,10 @@
 // Builds the `akasa` command from its lazily loaded subcommands, and runs it.
 
-import { Command } from "commander";
+import { Command, Help, type HelpConfiguration } from "commander";
 
 import { packageVersion } from "../../foundation/base/mod.ts";
 import type { BrokerSignals } from "./broker-signals.ts";
+import { resolveWords } from "./command-words.ts";
 import { type ExitCode, ExitCode as Code } from "./exit-code.ts";
 import { reportError } from "./report-error.ts";
 
@@ -19,6 +20,7 @@ Next steps:
   akasa users add pump-7 --generate            add a device, and print its secret
   akasa status                                 show the clients, rates and problems
   akasa dashboard                              print a login link for the dashboard
+  akasa help --all                             list all commands, such as bans, repair and insert-password
 `;
 
 type Add = (program: Command) => void;
@@ -28,14 +30,16 @@ type Loader = readonly [names: string, load: (signals: BrokerSignals | null) => 
 
 /** The commands under their help headings. Modules are loaded on demand, so `akasa start` loads no other command. */
 const groups: Readonly<Record<string, readonly Loader[]>> = {
-  Server: [
+  "Run a broker": [
     ["start", async (signals) => startWith((await import("./commands/start.ts")).addStart, signals)],
     ["init", async () => (await import("./commands/init.ts")).addInit],
-    ["default-config", async () => (await import("./commands/default-config.ts")).addDefaultConfig],
     ["check-config", async () => (await import("./commands/check-config.ts")).addCheckConfig],
     ["reload", async () => (await import("./commands/reload.ts")).addReload],
+    ["default-config", async () => (await import("./commands/default-config.ts")).addDefaultConfig],
+    ["cluster", async () => (await import("./commands/cluster.ts")).addCluster],
+    ["import-mosquitto", async () => (await import("./commands/import-mosquitto.ts")).addImportMosquitto],
   ],
-  Messages: [
+  "Send and receive messages": [
     ["pub", async () => (await import("./commands/publish.ts")).addPublish],
     ["sub", async () => (await import("./commands/subscribe.ts")).addSubscribe],
     ["publish", async () => (await import("./commands/publish-by-api.ts")).addPublishByApi],
@@ -44,38 +48,36 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["streams", async () => (await import("./commands/streams.ts")).addStreams],
     ["queues", async () => (await import("./commands/queues.ts")).addQueues],
   ],
-  Monitoring: [
-    ["dashboard", async () => (await import("./commands/dashboard.ts")).addDashboard],
+  "Monitor and troubleshoot": [
     ["status", async () => (await import("./commands/status.ts")).addStatus],
-    ["watch", async () => (await import("./commands/watch.ts")).addWatch],
-    ["health", async () => (await import("./commands/health.ts")).addHealth],
-    ["top", async () => (await import("./commands/top.ts")).addTop],
-  ],
-  Administration: [
+    ["dashboard", async () => (await import("./commands/dashboard.ts")).addDashboard],
     ["clients disconnect", async () => (await import("./commands/clients.ts")).addClients],
-    ["tenants", async () => (await import("./commands/tenants.ts")).addTenants],
     ["sessions", async () => (await import("./commands/sessions.ts")).addSessions],
-    ["bans", async () => (await import("./commands/bans.ts")).addBans],
-    ["cluster", async () => (await import("./commands/cluster.ts")).addCluster],
-    ["context", async () => (await import("./commands/context.ts")).addContext],
+    ["explain", async () => (await import("./commands/explain.ts")).addExplain],
+    ["watch", async () => (await import("./commands/watch.ts")).addWatch],
+    ["top", async () => (await import("./commands/top.ts")).addTop],
+    ["health", async () => (await import("./commands/health.ts")).addHealth],
   ],
-  "Users and access": [
+  "Control access": [
     ["users", async () => (await import("./commands/users.ts")).addUsers],
+    ["access", async () => (await import("./commands/access.ts")).addAccess],
+    ["ca", async () => (await import("./commands/ca.ts")).addCa],
+    ["logins", async () => (await import("./commands/logins.ts")).addLogins],
+    ["api-keys api-key", async () => (await import("./commands/api-key.ts")).addApiKey],
+    ["bans", async () => (await import("./commands/bans.ts")).addBans],
+    ["tenants", async () => (await import("./commands/tenants.ts")).addTenants],
     ["insert-password", async () => (await import("./commands/insert-password.ts")).addInsertPassword],
     ["remove-password", async () => (await import("./commands/remove-password.ts")).addRemovePassword],
     ["insert-scram-user", async () => (await import("./commands/insert-scram-user.ts")).addInsertScramUser],
-    ["api-key", async () => (await import("./commands/api-key.ts")).addApiKey],
-    ["ca", async () => (await import("./commands/ca.ts")).addCa],
-    ["logins", async () => (await import("./commands/logins.ts")).addLogins],
-    ["access", async () => (await import("./commands/access.ts")).addAccess],
-    ["explain", async () => (await import("./commands/explain.ts")).addExplain],
   ],
-  "Rules and flows": [
+  "Process and forward messages": [
     ["rules rule", async () => (await import("./commands/rules.ts")).addRules],
     ["flows flow", async () => (await import("./commands/flows.ts")).addFlows],
-    ["connection", async () => (await import("./commands/connection.ts")).addConnection],
+    ["connections connection", async () => (await import("./commands/connection.ts")).addConnection],
+    ["plugins plugin", async () => (await import("./commands/plugins.ts")).addPlugins],
+    ["import-emqx-rule", async () => (await import("./commands/import-emqx-rule.ts")).addImportEmqxRule],
   ],
-  Data: [
+  "Back up and recover": [
     ["backup", async () => (await import("./commands/backup.ts")).addBackup],
     ["restore", async () => (await import("./commands/restore.ts")).addRestore],
     ["inspect", async () => (await import("./commands/inspect.ts")).addInspect],
@@ -83,16 +85,31 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["export", async () => (await import("./commands/export.ts")).addExport],
     ["import", async () => (await import("./commands/import.ts")).addImport],
   ],
-  Migration: [
-    ["import-mosquitto", async () => (await import("./commands/import-mosquitto.ts")).addImportMosquitto],
-    ["import-emqx-rule", async () => (await import("./commands/import-emqx-rule.ts")).addImportEmqxRule],
-  ],
-  Other: [
-    ["plugin", async () => (await import("./commands/plugin.ts")).addPlugin],
-    ["plugins", async () => (await import("./commands/plugins.ts")).addPlugins],
+  "Use the command line": [
+    ["context", async () => (await import("./commands/context.ts")).addContext],
     ["completion", async () => completionOfAll((await import("./commands/completion.ts")).addCompletion)],
   ],
 };
+
+/** The commands that only `akasa help --all` lists. */
+const specialized: ReadonlySet<string> = new Set(
+  `default-config import-mosquitto publish request watch top health bans tenants insert-password remove-password
+  insert-scram-user plugins import-emqx-rule inspect repair export import context completion`.split(/\s+/),
+);
+
+/** The help shows no aliases: they are the names of earlier releases. */
+const helpStyle: HelpConfiguration = {
+  subcommandTerm: (command) => withoutAlias(command, new Help().subcommandTerm(command)).replace(" [options]", ""),
+  commandUsage: (command) => withoutAlias(command, new Help().commandUsage(command)),
+};
+
+function withoutAlias(command: Command, text: string): string {
+  return text.replace(`|${command.alias()}`, "");
+}
+
+function everydayCommands(program: Command): Command[] {
+  return new Help().visibleCommands(program).filter((command) => !specialized.has(command.name()));
+}
 
 function startWith(add: (program: Command, signals: BrokerSignals | null) => void, signals: BrokerSignals | null): Add {
   return (program) => add(program, signals);
@@ -109,7 +126,11 @@ function completionOfAll(add: (program: Command, all: () => Promise<Command>) =>
 export async function run(args: readonly string[], signals: BrokerSignals | null = null): Promise<ExitCode> {
   try {
     const program = await akasaProgram(args[0] ?? "", signals);
-    await program.parseAsync(args, { from: "user" });
+    const words = resolveWords(program, args);
+    const selection = args.includes("--all") ? {} : { visibleCommands: everydayCommands };
+    // The overview has one line for each command.
+    program.configureHelp({ ...helpStyle, ...selection, helpWidth: 120 });
+    await program.parseAsync(words, { from: "user" });
     return Code.success;
   } catch (error) {
     return reportError(error);
@@ -123,6 +144,7 @@ async function akasaProgram(name: string, signals: BrokerSignals | null): Promis
     .version(packageVersion(), "--version", "print the version")
     .helpOption("--help", "show help")
     .addHelpText("after", examples)
+    .configureHelp(helpStyle)
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, "akasa: ")) })
     .showHelpAfterError("(akasa --help, or akasa COMMAND --help, shows the usage)");

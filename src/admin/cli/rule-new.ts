@@ -36,10 +36,11 @@ const ruleLanguages = {
   },
 } as const satisfies Readonly<Record<string, Language>>;
 
-/** `akasa rule new` */
+/** `akasa rules init` */
 export function addRuleNew(rule: Command): void {
   rule
-    .command("new")
+    .command("init")
+    .alias("new")
     .description("Create a WebAssembly rule project from a template.")
     .argument("[folder]", "the folder to create", "rule")
     .addOption(

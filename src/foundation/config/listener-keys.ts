@@ -369,7 +369,7 @@ export const httpKeys = {
     type: ["string", "null"],
     default: null,
     description: [
-      "File with the API keys for /api/v1, managed with `akasa api-key`. null: the HTTP API is disabled, leaving only",
+      "File with the API keys for /api/v1, managed with `akasa api-keys`. null: the HTTP API is disabled, leaving only",
       "/health and /metrics.",
     ],
   },

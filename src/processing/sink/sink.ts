@@ -120,7 +120,7 @@ export interface Sink<
    * @throws SetupError if an operator must fix the cause
    */
   open(settings: DriverSettings<Connection, Target>): Promise<SinkDriver>;
-  /** Connects, authenticates and disconnects, for `akasa connection test`. Rejects as `open` does. */
+  /** Connects, authenticates and disconnects, for `akasa connections test`. Rejects as `open` does. */
   test(settings: ConnectionSettings<Connection>): Promise<void>;
 }
 

@@ -176,7 +176,7 @@ it("check-config names an invalid option with its plugin", async () => {
   await assert.rejects(output(process.execPath, [akasaMain, "check-config", config]), { code: 78, stderr });
 });
 
-it("akasa plugin new creates a plugin whose test passes", async () => {
+it("akasa plugins init creates a plugin whose test passes", async () => {
   await output(process.execPath, [akasaMain, "plugin", "new", "My Meters"]);
   assert.match(await output(process.execPath, ["--test"], join(project, "My Meters")), /pass 1\b/);
 });

@@ -35,8 +35,8 @@ Examples:
   akasa access add allow publish 'meters/%c/#' user=ann   append a rule
   akasa access add deny all 'secret/#' --before 3         insert a rule above the rule in line 3
   akasa access show > new.acl                             download the file, to edit it
-  akasa access try publish --topic a/b --user ann --file new.acl
-  akasa access set new.acl                                validate the file and put it into effect
+  akasa access test publish --topic a/b --user ann --file new.acl
+  akasa access upload new.acl                             validate the file and put it into effect
 
 The commands change acl.file and keep its comments. The first matching rule decides.
 `;
@@ -57,7 +57,8 @@ export function addAccess(program: Command): void {
     .option(...before)
     .option(...comment)
     .action(add);
-  command("change", "Replace a rule.")
+  command("update", "Replace a rule.")
+    .alias("change")
     .argument(...line)
     .argument(...words)
     .option(...comment)
@@ -70,8 +71,12 @@ export function addAccess(program: Command): void {
     .argument(...line)
     .action(remove);
   command("show", "Print the whole file.").action(show);
-  command("set", "Replace the whole file.").argument("<file>", "the new rules; - is standard input").action(set);
-  command("try", "Evaluate a request against the rules, or against rules that are not saved yet.")
+  command("upload", "Replace the whole file.")
+    .alias("set")
+    .argument("<file>", "the new rules; - is standard input")
+    .action(set);
+  command("test", "Evaluate a request against the rules, or against rules that are not saved yet.")
+    .alias("try")
     .addArgument(new Argument("<action>", "the request").choices(["publish", "subscribe", "receive", "connect"]))
     .option("--file <file>", "the rules to try; - is standard input (default: the broker's rules)")
     .option("--topic <topic>", "topic, or topic filter for subscribe")

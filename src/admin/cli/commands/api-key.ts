@@ -29,24 +29,45 @@ broker picks up the change within a second. Without --path, the command calls th
 refuses a name that exists and keeps the last admin. A new key is shown once and is not stored.
 
 Examples:
-  akasa api-key create admin --role admin                    on the broker's machine, this needs no key
-  akasa api-key list
-  akasa api-key change grafana --role operator
-  akasa api-key revoke grafana                               the same as remove
+  akasa api-keys create admin --role admin                    on the broker's machine, this needs no key
+  akasa api-keys list
+  akasa api-keys update grafana --role operator
+  akasa api-keys remove grafana
 `;
 
-const missing = "there is no such key file; create it with: akasa api-key create NAME --path FILE";
+const missing = "there is no such key file; create it with: akasa api-keys create NAME --path FILE";
 
-/** `akasa api-key` */
+/** `akasa api-keys` */
 export function addApiKey(program: Command): void {
-  const command = program
-    .command("api-key")
-    .description("List, create, change or revoke API keys.")
+  const keys = program.command("api-keys").description("Manage the keys of the HTTP API.");
+  keys.addHelpText("after", `${more}\n${clusterHelp}`);
+  const path = [
+    "--path <file>",
+    "the key file, listeners.http.keys_file in the configuration (default: use the HTTP API)",
+  ] as const;
+  addApiOptions(keys.command("list", { isDefault: true }).description("List the keys."))
+    .option(...path)
+    .action((options: KeyOptions) => run("list", undefined, options));
+  const named = (verb: string, description: string): Command =>
+    addApiOptions(keys.command(verb).description(description)).argument(
+      "<name>",
+      "name of the key, as shown in the log",
+    );
+  addRightsOptions(named("create", "Create a key, and print it."))
+    .option(...path)
+    .action((name: string, options: KeyOptions) => run("create", name, options));
+  addRightsOptions(named("update", "Change the role or tenant of a key.")).action(change);
+  named("remove", "Remove all keys of a name.")
+    .option(...path)
+    .action((name: string, options: KeyOptions) => run("remove", name, options));
+  // Not an alias, because the released command takes every option with every action.
+  const released = program
+    .command("api-key", { hidden: true })
+    .description("The earlier form of akasa api-keys.")
     .addArgument(new Argument("<action>", "the action").choices(actions))
-    .argument("[name]", "name of the key, as shown in the log")
-    .option("--path <file>", "the key file, listeners.http.keys_file in the configuration (default: use the HTTP API)")
-    .addHelpText("after", `${more}\n${clusterHelp}`);
-  addApiOptions(addRightsOptions(command)).action(run);
+    .argument("[name]", "name of the key")
+    .option(...path);
+  addApiOptions(addRightsOptions(released)).action(run);
 }
 
 async function run(action: (typeof actions)[number], name: string | undefined, options: KeyOptions): Promise<void> {

@@ -27,6 +27,9 @@ describe("commands that ask a running broker", () => {
     await api.admin.broker.publish({ topic: "t", payload: "x\ny", retain: true });
     assert.equal((await akasa("retained", "#", "--payloads")).output, "t  x\\u000ay\n");
     assert.equal((await akasa("retained", "#", "--delete")).output, "1 retained messages are deleted\n");
+    for (const topic of ["t", "kept"]) await api.admin.broker.publish({ topic, payload: "x", retain: true });
+    await akasa("retained", "delete", "t");
+    assert.equal((await akasa("retained")).output, "kept  1 B\n");
     assert.match(
       (await akasa("status")).output,
       /^nodeId +\S+\nversion +1\.2\.3\nstate +running\nstorageFormat +\d+\nwireFormat +\d+\n/,

@@ -16,22 +16,23 @@ const more = `
 Examples:
   akasa clients --sort queuedMessages --desc   the longest queues first
   akasa clients --slow                         slow consumers
-  akasa clients meter-17                       times, counters and the reason of the last disconnect
+  akasa clients show meter-17                  times, counters and the reason of the last disconnect
   akasa clients --refused                      recently refused clients, with the reason
   akasa clients --conflicts                    identifiers that several devices use
 `;
 
 type ClientItem = ApiSchemas["Client"];
 
-/** `akasa clients`, `akasa disconnect` and `akasa tenants` */
+/** `akasa clients` */
 export function addClients(program: Command): void {
-  const clients = program
-    .command("clients")
-    .description("List the clients of a running broker, or show one client.")
-    .argument("[client]", "client identifier")
-    .addHelpText("after", more);
+  const clients = program.command("clients").description("List, show or disconnect the clients of a running broker.");
+  clients.addHelpText("after", more);
+  const list = clients
+    .command("list", { isDefault: true })
+    .description("List the clients.")
+    .argument("[client]", "show this client instead");
   const listOnly = ["search", "contains", "node", "offlineFor", "state", "slow", "sort", "desc", "csv"];
-  addListOptions(clients)
+  addListOptions(list)
     .option("--csv", "print CSV, for spreadsheets")
     .addOption(new Option("--refused", "list recently refused clients instead").conflicts(listOnly))
     .addOption(
@@ -42,7 +43,7 @@ export function addClients(program: Command): void {
         "user",
       ]),
     );
-  addTenantOptions(clients).action((clientId: string | undefined, options: ClientsOptions) => {
+  addTenantOptions(list).action((clientId: string | undefined, options: ClientsOptions) => {
     if (clientId === undefined) {
       return options.refused ? listRefused(options) : options.conflicts ? listConflicts(options) : listClients(options);
     }
@@ -51,12 +52,15 @@ export function addClients(program: Command): void {
     }
     return showClient(clientId, options);
   });
-  const disconnect = program
-    .command("disconnect")
-    .description("Disconnect a client from a running broker.")
-    .argument("<client>", "client identifier")
-    .option("--reason <text>", "reason string sent to MQTT 5.0 clients");
-  addTenantOptions(disconnect).action(disconnectClient);
+  const show = clients.command("show").description("Show the times, counters and last disconnect of a client.");
+  addTenantOptions(show.argument("<client>", "client identifier")).action(showClient);
+  for (const disconnect of [clients.command("disconnect"), program.command("disconnect", { hidden: true })]) {
+    disconnect
+      .description("Disconnect a client from a running broker.")
+      .argument("<client>", "client identifier")
+      .option("--reason <text>", "reason string sent to MQTT 5.0 clients");
+    addTenantOptions(disconnect).action(disconnectClient);
+  }
 }
 
 async function listClients(options: ClientsOptions): Promise<void> {

@@ -36,9 +36,11 @@ export function addCompletion(program: Command, all: () => Promise<Command>): vo
 /** Lists the completions of a command and all its subcommands. The root command has an empty name. */
 function tableOf(command: Command, name = ""): CommandCompletions[] {
   const help = command.createHelp();
-  const options = help.visibleOptions(command).flatMap(({ long }) => (long === undefined ? [] : [long]));
+  // A noun without a verb lists, and takes the options of `list`.
+  const list = command.commands.find((one) => one.name() === "list");
+  const options = help.visibleOptions(list ?? command).flatMap(({ long }) => (long === undefined ? [] : [long]));
   const inner = help.visibleCommands(command).filter((one) => one.name() !== "help");
-  const own = { name, options, commands: inner.map((one) => one.name()), values: valuesOf(command) };
+  const own = { name, options, commands: inner.map((one) => one.name()), values: valuesOf(list ?? command) };
   // Aliases are not suggested, but their subcommands and options are.
   const descendants = inner.flatMap((one) =>
     [one.name(), ...one.aliases()].flatMap((word) => tableOf(one, `${name} ${word}`.trim())),

@@ -12,18 +12,19 @@ type ConnectionItem = ApiSchemas["Connection"];
 
 const more = `
 Examples:
-  akasa connection list              list the connections that flows can use
-  akasa connection test plant-db     connect and log in as a flow would, and report errors
-  akasa connection test plant-db --file plant-db.yaml
+  akasa connections list             list the connections that flows can use
+  akasa connections test plant-db    connect and log in as a flow would, and report errors
+  akasa connections test plant-db --file plant-db.yaml
                                      test a definition without saving it
-  akasa connection create plant-db plant-db.yaml
+  akasa connections create plant-db plant-db.yaml
                                      add the connection to the running broker
 `;
 
-/** `akasa connection` */
+/** `akasa connections` */
 export function addConnection(program: Command): void {
   const connection = program
-    .command("connection")
+    .command("connections")
+    .alias("connection")
     .description("Manage and test the connections that flows use.")
     .addHelpText("after", more);
   const list = connection.command("list", { isDefault: true }).description("List the connections.");

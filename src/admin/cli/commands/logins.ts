@@ -19,8 +19,8 @@ import { safeText } from "../safe-text.ts";
 const more = `
 Examples:
   akasa logins add ann --role operator      prompt for a password, or read it from standard input
-  akasa logins change ann --role admin
-  akasa logins change ann --password
+  akasa logins update ann --role admin
+  akasa logins update ann --password
   akasa logins remove ann                   remove the login and end its sessions
 
 The broker stores the logins in listeners.http.users_file. To add a login while the broker is stopped, run:
@@ -37,7 +37,8 @@ export function addLogins(program: Command): void {
   const named = (name: string, description: string): Command =>
     logins.command(name).description(description).argument("<name>", "the login name");
   addApiOptions(addRightsOptions(named("add", "Add a login."))).action(add);
-  addApiOptions(addRightsOptions(named("change", "Change the role, tenant or password of a login.")))
+  addApiOptions(addRightsOptions(named("update", "Change the role, tenant or password of a login.")))
+    .alias("change")
     .option("--password", "prompt for a new password")
     .action(change);
   addApiOptions(named("remove", "Remove a login.")).action(remove);

@@ -17,18 +17,39 @@ interface RetainedOptions extends ApiOptions, ConfirmOptions {
 
 type RetainedItem = ApiSchemas["WaitingMessage"];
 
+const more = `
+Examples:
+  akasa retained "site/#" --payloads    list the messages with their payloads
+  akasa retained "site/#" --count
+  akasa retained delete "site/#"
+`;
+
 /** `akasa retained` */
 export function addRetained(program: Command): void {
-  const command = program
-    .command("retained")
-    .description("List, count or delete the retained messages of a running broker.")
-    .argument("<filter>", 'topic filter, such as "site/#"')
+  const group = program.command("retained").description("List, count or delete retained messages.");
+  group.addHelpText("after", more);
+  const list = group
+    .command("list", { isDefault: true })
+    .description("List or count the retained messages of a running broker.")
+    .argument("[filter]", 'topic filter, such as "site/#" (default: "#")')
     .option("--payloads", "show the payloads; only --json and --csv print long or binary payloads in full")
-    .addOption(new Option("--count", "print how many messages --delete would delete").conflicts(["delete", "csv"]))
+    .addOption(new Option("--count", "print only the number of messages").conflicts(["delete", "csv"]))
     .option("--csv", "print CSV, for spreadsheets")
-    .option("--delete", "delete them; current subscribers receive an empty message")
+    // The earlier form of `akasa retained delete`.
+    .addOption(new Option("--delete").hideHelp())
+    .addOption(new Option("--yes").hideHelp());
+  addTenantOptions(list).action((filter: string | undefined, options: RetainedOptions) => {
+    if (filter === undefined && options.delete === true) list.error("error: missing required argument 'filter'");
+    return retained(filter ?? "#", options);
+  });
+  const remove = group
+    .command("delete")
+    .description("Delete retained messages. Current subscribers receive an empty message.")
+    .argument("<filter>", 'topic or topic filter, such as "site/#"')
     .option("--yes", "delete without asking on a terminal");
-  addTenantOptions(command).action(retained);
+  addTenantOptions(remove).action((filter: string, options: RetainedOptions) =>
+    retained(filter, { ...options, delete: true }),
+  );
 }
 
 async function retained(filter: string, options: RetainedOptions): Promise<void> {

@@ -15,7 +15,7 @@ type RuleItem = ApiSchemas["Rule"];
 
 const more = `
 Examples:
-  akasa rules new --language assemblyscript my-rule
+  akasa rules init --language assemblyscript my-rule
                                                 create a module project
   akasa rules test akasa.yaml messages.ndjson   run the configured rules on sample messages
   akasa rules                                   list the rules of a running broker, with counters

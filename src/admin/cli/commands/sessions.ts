@@ -26,9 +26,9 @@ const more = `
 Examples:
   akasa sessions --state offline    list offline sessions with queue size and expiry
   akasa sessions show meter-17      show subscriptions and the next queued messages
-  akasa sessions end meter-17       delete the session and disconnect its client
+  akasa sessions delete meter-17    delete the session and disconnect its client
   akasa sessions prune --offline-for 30d
-                                    count the sessions that have been offline for 30 days; --yes ends them
+                                    count the sessions that have been offline for 30 days; --yes deletes them
 `;
 
 /** `akasa sessions` */
@@ -46,7 +46,8 @@ export function addSessions(program: Command): void {
     .option("--payloads", "include payloads");
   addTenantOptions(show).action(showSession);
   const end = sessions
-    .command("end")
+    .command("delete")
+    .alias("end")
     .description("Delete a session with its subscriptions and queued messages.")
     .argument("<client>", "client identifier")
     .option("--yes", "delete without asking on a terminal");
@@ -67,9 +68,9 @@ export function addSessions(program: Command): void {
   addTenantOptions(release).action(releaseSession);
   const prune = sessions
     .command("prune")
-    .description("Count or end the offline sessions that match all filters. Connected clients are not affected.")
+    .description("Count or delete the offline sessions that match all filters. Connected clients are not affected.")
     .option("--all", "select all offline sessions")
-    .option("--yes", "end the sessions instead of counting them");
+    .option("--yes", "delete the sessions instead of counting them");
   addTenantOptions(addClientFilters(prune)).action(pruneSessions);
 }
 

@@ -46,7 +46,7 @@ export function configText({ bind, ports, tls, mutualTls, dataDirectory }: InitP
       ? ["    # Devices log in with a certificate from akasa ca issue.", ...entries(mutualTlsKeysOf(dataDirectory), 4)]
       : []),
     ...listener("wss", "MQTT over WebSocket and TLS, for browsers."),
-    "  # The dashboard, the HTTP API and /metrics. For a scraper: akasa api-key create prometheus --role viewer",
+    "  # The dashboard, the HTTP API and /metrics. For a scraper: akasa api-keys create prometheus --role viewer",
     "  http:",
     ...entries({ addr: `${bind}:${ports.http}` }, 4),
     "    metrics_require_key: true",

@@ -262,7 +262,7 @@ export class ApiAccess {
     const user = [...keys().values()].find((known) => known.name === name)?.name;
     if (loginMethod === undefined) audit.failure("API key rejected", { user, address, route: routeOf(request) });
     else audit.failure("API login failed", { address, method: loginMethod });
-    return this.#refuseKey(request, "unknown API key; create one with akasa api-key create");
+    return this.#refuseKey(request, "unknown API key; create one with akasa api-keys create");
   }
 
   /** Counts an invalid key. Valid keys from the same address still work, because many users may share an address. */

@@ -68,7 +68,7 @@ export function parseApiKeys(text: string, path: string): ApiKeys {
       rest.length > 0 ||
       (tenant !== undefined && !isTenantName(tenant))
     ) {
-      throw new AkasaError("config_invalid", `${where}: expected NAME:ROLE:HASH, as akasa api-key create writes it`);
+      throw new AkasaError("config_invalid", `${where}: expected NAME:ROLE:HASH, as akasa api-keys create writes it`);
     }
     if (!isRole(role)) throw new AkasaError("config_invalid", `${where}: the role is one of ${roles.join(", ")}`);
     keys.set(hash.toLowerCase(), { name, role, ...(tenant === undefined ? {} : { tenant }) });
@@ -78,7 +78,7 @@ export function parseApiKeys(text: string, path: string): ApiKeys {
 
 /** Read options for the key file. */
 export const keyFileOptions: TextFileOptions = {
-  missing: "create it with akasa api-key create",
+  missing: "create it with akasa api-keys create",
   bytesMax: 1024 * 1024,
 };
 

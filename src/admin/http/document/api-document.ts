@@ -33,7 +33,8 @@ export function apiDocument(version: string): FastifyDynamicSwaggerOptions {
           key: {
             type: "http",
             scheme: "bearer",
-            description: "An API key from `akasa api-key create`. Each operation's `security` names the required role.",
+            description:
+              "An API key from `akasa api-keys create`. Each operation's `security` names the required role.",
           },
         },
       },
