@@ -185,6 +185,16 @@ export function hasSecondPacket({ bytes, length }: PartialFrame): boolean {
   }
 }
 
+/** Passes the buffered packets to `onFrame` without consuming them, until it returns false or one is invalid. */
+export function peekFrames(partial: PartialFrame, packetSizeMax: number, onFrame: FrameTarget["onFrame"]): void {
+  try {
+    frames({ partial, packetSizeMax, spare: null, onFrame }, partial.bytes, 0, partial.length);
+  } catch (error) {
+    // The parser reports the error when it reaches the packet.
+    if (!(error instanceof ProtocolError)) throw error;
+  }
+}
+
 /** Removes the PINGREQs from buffered input, up to a DISCONNECT or an invalid header. Returns their number. */
 export function removePingreqs(partial: PartialFrame): number {
   const { bytes, length: end } = partial;

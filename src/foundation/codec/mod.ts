@@ -17,7 +17,16 @@ export { connectSize, decodeConnect, encodeConnect, sniffVersion } from "./conne
 export { decodeDisconnect, disconnectSize, encodeDisconnect } from "./disconnect.ts";
 export { checkFlags, type Sender } from "./fixed-header.ts";
 export { decodeForwardedProperties, encodeForwardedProperties } from "./forwarded-properties.ts";
-export { parseFrames, type FrameTarget, hasSecondPacket, keep, PartialFrame, removePingreqs, resume } from "./frame.ts";
+export {
+  parseFrames,
+  type FrameTarget,
+  hasSecondPacket,
+  keep,
+  PartialFrame,
+  peekFrames,
+  removePingreqs,
+  resume,
+} from "./frame.ts";
 export { decodePacket, encodePacket, packetSize, writePacket } from "./packet.ts";
 export { decodePing, encodePing, pingSize } from "./ping.ts";
 export { decodePublishPacket, publishBody, type PublishBytes, publishParts } from "./publish-packet.ts";

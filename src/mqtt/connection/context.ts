@@ -27,6 +27,7 @@ import { Takeovers } from "./takeovers.ts";
 import type { Arrival } from "./temporary-refusals.ts";
 import type { WaitingSubscribes } from "./waiting-subscribes.ts";
 import { closeOnError } from "./close.ts";
+import type { RuleLookahead } from "./rule-lookahead.ts";
 import { HookBudget } from "./hook-budget.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { OfflinePendingRetained } from "./pending-retained-offline.ts";
@@ -136,6 +137,8 @@ export class ConnectionContext {
   readonly arrivals: WeakMap<ClientWriter, Arrival> = new WeakMap();
   /** The connections with a SUBSCRIBE that waits for the store. */
   readonly waitingSubscribes: WeakMap<Connection, WaitingSubscribes> = new WeakMap();
+  /** The connections that have published to a rule with a thread. */
+  readonly lookaheads: WeakMap<Connection, RuleLookahead> = new WeakMap();
   /** Connections with acknowledgements that wait for a commit. */
   readonly waitingForCommit: Set<Connection> = new Set();
   /** Connections that are not read because the store is behind. */

@@ -12,6 +12,7 @@ import { publishThroughHooks } from "./hooked-publish.ts";
 import { ReceivedAliases } from "./received-aliases.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
+import type { PublishPreview } from "./rule-lookahead.ts";
 import { Hold } from "./state.ts";
 import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 
@@ -162,18 +163,39 @@ function* publishIfAllowedLater(
   if (rest !== null) yield* rest;
 }
 
-function publish(connection: Connection, session: Session, frame: PublishFrame, topic: Topic): PacketSteps | null {
+const preview: PublishPreview = (connection, first, bytes, start, end) => {
+  const { context, session, permissions } = connection;
+  const frame = context.publishFrame;
+  decodePublish(frame, first, bytes, start, end, connection.version);
+  checkOffered(connection, frame);
+  const setsAlias = frame.topicAlias > 0 && frame.topicEnd > frame.topicStart;
+  if (setsAlias || (frame.qos === 2 && (frame.dup || session?.hasReceived(frame.packetId) !== false))) return "unknown";
+  const topic = topicOf(connection, frame);
+  if (!isHooked(context.dependencies.hooks, topic)) return "unhooked";
+  if (refusalOf(connection, topic) !== null) return "unknown";
+  if (permissions !== null && permissions.mayPublish(topic.name) !== allowed) return "unknown";
+  fillLive(connection, frame, topic);
+  return "hooked";
+};
+
+function fillLive(connection: Connection, frame: PublishFrame, topic: Topic): void {
   const { context } = connection;
   const { live } = context;
   live.fill(frame, topic, connection.clientId, context.turn.now);
+  if (context.dependencies.dispatcher.recordsUserNames) live.userName = connection.identity.userName ?? "";
+  if (frame.retain && context.settings.checksRetainedSource) live.author = context.retainedAuthors.of(connection);
+}
+
+function publish(connection: Connection, session: Session, frame: PublishFrame, topic: Topic): PacketSteps | null {
+  const { context } = connection;
+  const { live } = context;
+  fillLive(connection, frame, topic);
   if (connection.namespace !== null && session.tenant !== null) {
     session.tenant.messagesReceived++;
     session.tenant.payloadBytesReceived += frame.payloadEnd - frame.payloadStart;
   }
-  const { hooks, dispatcher, claims } = context.dependencies;
-  if (dispatcher.recordsUserNames) live.userName = connection.identity.userName ?? "";
-  if (frame.retain && context.settings.checksRetainedSource) live.author = context.retainedAuthors.of(connection);
-  if (hooks.publishes && isHooked(hooks, topic)) return publishThroughHooks(connection, session, frame, topic);
+  const { hooks, claims } = context.dependencies;
+  if (hooks.publishes && isHooked(hooks, topic)) return publishThroughHooks(connection, session, frame, topic, preview);
   const { qos, packetId } = frame;
   if (claims !== null && claims.mustPace(live, frame.payloadEnd - frame.payloadStart, topic)) {
     const kept = live.keep();

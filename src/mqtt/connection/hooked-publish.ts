@@ -26,6 +26,7 @@ import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import { awaitResult, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
+import { type PublishPreview, RuleLookahead } from "./rule-lookahead.ts";
 import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 
 type PublishVerdict = Refused | Dropped | Delayed | null;
@@ -39,12 +40,17 @@ export function publishThroughHooks(
   session: Session,
   frame: PublishFrame,
   topic: Topic,
+  preview: PublishPreview,
 ): PacketSteps | null {
-  const { live, dependencies, turn, hookBudget } = connection.context;
+  const { live, dependencies, turn, hookBudget, lookaheads } = connection.context;
+  const early = lookaheads.get(connection)?.take();
+  if (early !== undefined) return checkAndFinish(connection, session, frame, early.message, topic, early.verdict);
   const { hooks } = dependencies;
   const message = new HookMessage(live, new ConnectedClient(session.clientId, connection));
   const begin = turn.elapsed;
-  const verdict = runHooks(hooks, message);
+  const point = hooks.batchPointFor(message);
+  const verdict =
+    point === null ? runHooks(hooks, message) : RuleLookahead.of(connection, preview).decide(point, message);
   hookBudget.use(turn.elapsed - begin);
   if (!(verdict instanceof Promise)) return checkAndFinish(connection, session, frame, message, topic, verdict);
   message.keep();

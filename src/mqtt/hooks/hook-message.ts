@@ -134,7 +134,11 @@ export class HookMessage implements Message {
    * Sets a borrowed payload, which must stay unchanged until all hooks return. It is copied if a hook is asynchronous.
    */
   lendPayload(memory: Buffer, start: number, end: number): void {
-    if (this.#isKept) return this.takePayload(Buffer.copyBytesFrom(memory, start, end - start));
+    if (this.#isKept) {
+      const copy = Buffer.allocUnsafe(end - start);
+      copyBytes(copy, 0, memory, start, end);
+      return this.takePayload(copy);
+    }
     this.#newPayload = memory;
     this.#newStart = start;
     this.#newEnd = end;

@@ -5,6 +5,7 @@ import {
   errorStack,
   errorSummaryWithStack,
   type Logger,
+  nextTurn,
   withSummary,
 } from "../../foundation/base/mod.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
@@ -17,6 +18,7 @@ import {
   type DecidingPoint,
   type EventOf,
   Generation,
+  type HookCall,
   type HookModule,
   type HookPoint,
   type HookPointName,
@@ -82,6 +84,15 @@ interface InRule<Verdict> {
   readonly rest: Promise<Verdict | Refused | null>;
 }
 
+/** A message, and the verdict of the `beforePublish` hooks on it. */
+export interface MessageDecision {
+  readonly message: HookMessage;
+  verdict: Refused | Dropped | Delayed | null;
+}
+
+/** Other clients are served after the checks of one publisher's messages have taken this long. */
+const sliceMilliseconds = 2;
+
 /** Size of the cache of broker views, one per tenant. */
 const tenantBrokersMax = 10_000;
 
@@ -140,6 +151,8 @@ export class HookRunner {
   #generation = new Generation([]);
   /** The publish hooks, if all of them are rules. Null if there are other hooks, which must see every message. */
   #publishRules: readonly CountingHooks[] | null = null;
+  /** The rules, if only message checks decide on a PUBLISH. Other hooks expect one message of a client at a time. */
+  #batchRules: readonly CountingHooks[] = [];
   #observing = 0;
 
   constructor(services: HookDependencies) {
@@ -223,6 +236,49 @@ export class HookRunner {
     return false;
   }
 
+  /** Returns the point for {@link decideAll} if that saves round trips to the thread of a rule; otherwise null. */
+  batchPointFor(message: HookMessage): HookPoint<"beforePublish"> | null {
+    for (const rule of this.#batchRules)
+      if (rule.hasThread && rule.matchesTopic(message.topic)) return this.messageChecks;
+    return null;
+  }
+
+  /**
+   * Runs the message checks on several kept messages of one publisher, and sets their verdicts. Each check has decided
+   * on all messages before the next check begins, so every check sees them in order.
+   * @param collect returns the messages. It is called once the caller has returned, and has buffered its input.
+   */
+  async decideAll(point: HookPoint<"beforePublish">, collect: () => readonly MessageDecision[]): Promise<void> {
+    const { clock } = this.#services;
+    point.generation.enter();
+    try {
+      const decisions = await Promise.resolve().then(collect);
+      for (const call of point.calls) {
+        const pending: Promise<void>[] = [];
+        let sliceEnd = clock.now() + sliceMilliseconds;
+        for (const decision of decisions) {
+          if (clock.now() >= sliceEnd) {
+            await nextTurn();
+            sliceEnd = clock.now() + sliceMilliseconds;
+          }
+          if (decision.verdict === null) pending.push(this.#check(call, decision));
+        }
+        await Promise.all(pending);
+      }
+    } finally {
+      point.generation.leave();
+    }
+  }
+
+  async #check({ run, module }: HookCall<"beforePublish">, decision: MessageDecision): Promise<void> {
+    try {
+      decision.verdict = (await run(decision.message, this.#brokerFor(decision.message))) ?? null;
+    } catch (error) {
+      this.report("beforePublish", module, error);
+      decision.verdict = failed;
+    }
+  }
+
   #fillPoints(): void {
     const { disabled } = this.#services;
     const generation = this.#generation;
@@ -244,6 +300,9 @@ export class HookRunner {
     const publishing = modules.filter(({ hooks }) => publishPoints.some((name) => hooks[name] !== undefined));
     const rules = publishing.map(({ hooks }) => hooks).filter(isRuleHooks);
     this.#publishRules = rules.length === publishing.length ? rules : null;
+    const hasOnlyChecks =
+      this.authorizePublish === null && beforePublish?.calls.length === this.messageChecks?.calls.length;
+    this.#batchRules = hasOnlyChecks ? rules : [];
     this.filtersVersion++;
     this.beforeSubscribe = point("beforeSubscribe");
     this.afterSubscribe = point("afterSubscribe");

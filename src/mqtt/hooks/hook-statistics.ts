@@ -39,6 +39,8 @@ export interface CountingHooks extends Hooks {
   countIn(counts: RuleCounts): void;
   /** True if the rule's filters match the topic. */
   matchesTopic(topic: string): boolean;
+  /** True if the rule runs in its own thread, where a batch of messages costs little more than one message. */
+  readonly hasThread: boolean;
   /** How the current version of the rule changes topics. */
   readonly topicChanges: TopicChanges;
   /** Called when the results of {@link matchesTopic} may have changed. */

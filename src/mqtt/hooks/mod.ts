@@ -49,7 +49,14 @@ export {
   type ObservingPoint,
   observingPoints,
 } from "./hook-point.ts";
-export { defaultHookLimits, hookFailureOf, type HookLimits, HookRunner, type HookDependencies } from "./hook-runner.ts";
+export {
+  defaultHookLimits,
+  hookFailureOf,
+  type HookLimits,
+  HookRunner,
+  type HookDependencies,
+  type MessageDecision,
+} from "./hook-runner.ts";
 export { clientControlledTopics, predictTopic, type TopicPrediction, type TopicPublisher } from "./topic-changes.ts";
 export type { TrialMessage } from "./trial-message.ts";
 export type { RuleChange, RuleFile, RuleOutput, RuleReport } from "./rule-report.ts";

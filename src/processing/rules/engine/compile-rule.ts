@@ -202,7 +202,6 @@ function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
 
 function shadowOf({ shadow }: RuleOptions, guest: GuestGateOptions | null, from: string): GuestGateOptions | null {
   if (shadow === undefined || guest === null) return null;
-  if (guest.hasThread) throw new OptionError("shadow", "shadow: cannot be combined with thread");
   if (typeof shadow === "string" && shadow !== "") return { ...guest, file: resolve(from, shadow) };
   throw new OptionError("shadow", "shadow: expected the path of a module");
 }

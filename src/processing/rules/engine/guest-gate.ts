@@ -3,9 +3,12 @@ import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
 import type { GuestMessage } from "../wasm/guest-message.ts";
 import { LiveGuest } from "../wasm/live-guest.ts";
 import { ruleFuelDefault, ruleTimeDefault, type TimeLimits } from "../wasm/module-limits.ts";
-import { ThreadGuest } from "../wasm/thread-guest.ts";
+import { readModule } from "../wasm/read-module.ts";
+import { threadGuest } from "../wasm/thread-guest.ts";
+import { bodyBytes, type Outcome, type ThreadMessage } from "../thread/batch.ts";
+import { RuleThread } from "../thread/rule-thread.ts";
 import type { HookBroker, Message } from "../../../mqtt/hooks/mod.ts";
-import { FailureBreaker } from "./failure-breaker.ts";
+import { type BreakerMessage, FailureBreaker } from "./failure-breaker.ts";
 import { type GuestVerdict, inputOf, verdictOf } from "./guest-verdict.ts";
 import { WaitingLine } from "./waiting-line.ts";
 
@@ -43,11 +46,12 @@ const pageFuel = 25_000;
 /** A rule returns at most one message. `bytes` covers its topic, payload and properties. */
 const output = { messages: 1, bytes: 16 * 1024 * 1024, inPlace: true };
 
-/** Each connection has at most one waiting message. This limit also bounds the messages of closed connections. */
+/** Each connection has few waiting messages. This limit also bounds the messages of closed connections. */
 const waitingBytesMax = 256 * 1024 * 1024;
 const bytesPerMessage = 1024;
 
-const uncountedTraps: ReadonlySet<TrapReason> = new Set(["room", "busy"]);
+/** The result for a message that the circuit breaker excludes while the message waits for a thread. */
+export const disabled: GuestTrap = new GuestTrap("disabled", "the rule's module is disabled after repeated failures");
 
 /**
  * Runs a WebAssembly module on one message at a time, with a circuit breaker for repeated failures. After a failure,
@@ -55,7 +59,7 @@ const uncountedTraps: ReadonlySet<TrapReason> = new Set(["room", "busy"]);
  */
 export class GuestGate {
   readonly options: GuestGateOptions;
-  readonly #guest: LiveGuest | ThreadGuest;
+  readonly #guest: LiveGuest | RuleThread;
   #breaker = new FailureBreaker();
   /** The version that the breaker has counted. A new version is used immediately. */
   #breakerDigest = "";
@@ -65,7 +69,7 @@ export class GuestGate {
   readonly #pacedLine = new WaitingLine();
   #waitingBytes = 0;
 
-  private constructor(options: GuestGateOptions, guest: LiveGuest | ThreadGuest) {
+  private constructor(options: GuestGateOptions, guest: LiveGuest | RuleThread) {
     this.options = options;
     this.#guest = guest;
   }
@@ -81,10 +85,8 @@ export class GuestGate {
         startFuel: threadStartFuel + (fuel ?? 0),
         memoryMegabytes,
       };
-      return new GuestGate(
-        options,
-        await ThreadGuest.open({ ...source, limits, output: { ...output, inPlace: false } }),
-      );
+      const inThread = { ...source, limits, output: { ...output, inPlace: false } };
+      return new GuestGate(options, threadGuest(inThread, await readModule(inThread, null)));
     }
     // Weighted instructions cost more at the start too.
     const budget =
@@ -101,6 +103,16 @@ export class GuestGate {
   /** SHA-256 of the active data file; empty if there is none. */
   get dataDigest(): string {
     return this.#guest.dataDigest;
+  }
+
+  /** True if messages go to {@link submit}, and false if they go to {@link run}. */
+  get hasThread(): boolean {
+    return this.#guest instanceof RuleThread;
+  }
+
+  /** The memory that the waiting messages take. */
+  get waitingBytes(): number {
+    return this.#waitingBytes;
   }
 
   get #version(): string {
@@ -127,7 +139,7 @@ export class GuestGate {
   }
 
   /** Returns whose repeated failures have disabled the module for this message, or null if it may run. */
-  disabledFor(message: Message, { clock }: HookBroker): "client" | "size" | null {
+  disabledFor(message: BreakerMessage, { clock }: HookBroker): "client" | "size" | null {
     if (!this.#breaker.mayBeDisabled || this.#version !== this.#breakerDigest) return null;
     return this.#breaker.disabledFor(message, clock.now());
   }
@@ -135,7 +147,7 @@ export class GuestGate {
   /** True if running the module on this message now would block clients. A module in a thread never does. */
   mustWait(message: Message, broker: HookBroker): boolean {
     const guest = this.#guest;
-    if (guest instanceof ThreadGuest) return false;
+    if (guest instanceof RuleThread) return false;
     return !this.#line.isEmpty || guest.nextInstance !== null || this.disabledFor(message, broker) === "size";
   }
 
@@ -148,11 +160,11 @@ export class GuestGate {
     assert(guest instanceof LiveGuest, "a module in a thread has its own queue");
     const whenReady = (): Promise<Result> => this.#line.enter(() => guest.nextInstance, task);
     const isPaced = this.disabledFor(message, broker) === "size";
+    const bytes = this.#admit(inputOf(message, broker));
     try {
-      using _ = this.#countWaiting(inputOf(message, broker));
       return await (isPaced ? this.#pacedLine.enter(() => this.#pause(broker.clock), whenReady) : whenReady());
-    } catch (error) {
-      throw error instanceof GuestTrap ? this.#failure(error, message, broker.clock.now(), broker) : error;
+    } finally {
+      this.#waitingBytes -= bytes;
     }
   }
 
@@ -161,24 +173,25 @@ export class GuestGate {
     return milliseconds > 0 ? pause(clock, milliseconds) : null;
   }
 
-  /** Counts a message as waiting until the result is disposed. @throws GuestTrap if too many bytes are waiting */
-  #countWaiting({ payloadStart, payloadEnd, properties, topic }: GuestMessage): Disposable {
+  /** Counts a message as waiting, and returns its size. @throws GuestTrap if too many bytes are waiting */
+  #admit(input: GuestMessage): number {
     if (this.#waitingBytes > waitingBytesMax) {
-      throw new GuestTrap("busy", "more than 256 MiB of messages are waiting for the module");
+      throw this.#withRemedy(new GuestTrap("busy", "more than 256 MiB of messages are waiting for the module"));
     }
-    const bytes = payloadEnd - payloadStart + properties.length + topic.length + bytesPerMessage;
+    const bytes = bodyBytes(input) + input.topic.length + bytesPerMessage;
     this.#waitingBytes += bytes;
-    return { [Symbol.dispose]: () => void (this.#waitingBytes -= bytes) };
+    return bytes;
   }
 
-  /** Runs the module on a message. Returns a promise if the module has a thread. @throws Error if the module fails */
-  run(message: Message, broker: HookBroker): GuestVerdict | Promise<GuestVerdict> {
+  /** Runs a module without a thread on a message. @throws GuestTrap if the module fails */
+  run(message: Message, broker: HookBroker): GuestVerdict {
     const guest = this.#guest;
-    if (guest instanceof ThreadGuest) return this.#runInThread(guest, message, broker);
+    assert(guest instanceof LiveGuest, "a module in a thread cannot run synchronously");
     const begin = broker.clock.now();
     try {
-      const results = guest.run([inputOf(message, broker)], broker);
-      const verdict = results === null ? null : verdictOf(results[0], message);
+      const input = inputOf(message, broker);
+      const results = guest.run([input], broker);
+      const verdict = results === null ? null : verdictOf(results[0], input);
       if (this.#breaker.mayBeDisabled) this.#breaker.countSuccess(message);
       return verdict;
     } catch (error) {
@@ -187,26 +200,46 @@ export class GuestGate {
     }
   }
 
-  async #runInThread(guest: ThreadGuest, message: Message, broker: HookBroker): Promise<GuestVerdict> {
+  /**
+   * Queues a message for the module's thread. `onResult` is called later and in order, and must not throw.
+   * @throws GuestTrap if too many bytes are waiting
+   */
+  submit(input: ThreadMessage, broker: HookBroker, onResult: (result: GuestVerdict | GuestTrap) => void): void {
+    assert(this.#guest instanceof RuleThread, "the module must have a thread");
+    const bytes = this.#admit(input);
+    this.#guest.run(input, {
+      check: () => (this.disabledFor(senderOf(input), broker) === "client" ? disabled : null),
+      onOutcome: (outcome) => {
+        this.#waitingBytes -= bytes;
+        onResult(this.#resultOf(outcome, input, broker));
+      },
+    });
+  }
+
+  #resultOf(outcome: Outcome, input: ThreadMessage, broker: HookBroker): GuestVerdict | GuestTrap {
+    if (outcome === null || outcome === "dropped") return outcome;
     try {
-      const input = inputOf(message, broker);
-      using _ = this.#countWaiting(input);
-      const results = await guest.run(input);
-      return results === null ? null : verdictOf(results[0], message);
+      if (!(outcome instanceof GuestTrap)) return verdictOf(outcome, input);
+      if (outcome === disabled || outcome.reason === "input") return outcome;
+      throw outcome;
     } catch (error) {
       // The time in the queue is not the cost of this failure.
-      throw this.#failure(error, message, broker.clock.now(), broker);
+      return this.#failure(error, senderOf(input), broker.clock.now(), broker);
     }
   }
 
   /** Counts a failure, and returns its error with the remedy. */
-  #failure(error: unknown, message: Message, begin: number, broker: HookBroker): GuestTrap {
+  #failure(error: unknown, message: BreakerMessage, begin: number, broker: HookBroker): GuestTrap {
     const trap =
       error instanceof GuestTrap
         ? error
         : new GuestTrap("output", errorDetail(error), "the module returned invalid properties");
-    // Oversized messages do not count, nor do messages that the module has not received.
-    if (!uncountedTraps.has(trap.reason)) this.#countFailure(message, begin, broker);
+    // An oversized message is not a fault of the module.
+    if (trap.reason !== "room") this.#countFailure(message, begin, broker);
+    return this.#withRemedy(trap);
+  }
+
+  #withRemedy(trap: GuestTrap): GuestTrap {
     const remedy = remedyFor(trap.reason, this.options);
     return new GuestTrap(trap.reason, `${trap.message}; ${remedy}`, `${errorSummary(trap)}; ${remedy}`);
   }
@@ -221,16 +254,20 @@ export class GuestGate {
 
   /** A module on the clients' thread cannot wait for the state of a module in a thread, and starts without it. */
   takeOver(state: GuestState): void {
-    if (this.#guest instanceof ThreadGuest) this.#guest.takeOver(state);
+    if (this.#guest instanceof RuleThread) this.#guest.takeOver(state);
     else if (!(state instanceof Promise)) this.#guest.takeOver(state);
   }
 
-  #countFailure(message: Message, begin: number, { clock }: HookBroker): void {
+  #countFailure(message: BreakerMessage, begin: number, { clock }: HookBroker): void {
     if (this.#version !== this.#breakerDigest) this.#breaker = new FailureBreaker();
     this.#breakerDigest = this.#version;
     const now = clock.now();
     this.#breaker.count(message, now, now - begin);
   }
+}
+
+function senderOf({ publisherId, tenant, payloadStart, payloadEnd }: ThreadMessage): BreakerMessage {
+  return { publisherId, tenant: tenant === "" ? undefined : tenant, payloadBytes: payloadEnd - payloadStart };
 }
 
 function remedyFor(reason: TrapReason, { fuel, memoryMegabytes, hasThread }: GuestGateOptions): string {

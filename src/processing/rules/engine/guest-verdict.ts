@@ -1,3 +1,5 @@
+import { copyBytes } from "../../../foundation/base/mod.ts";
+import type { ThreadMessage } from "../thread/batch.ts";
 import { decodeForwardedProperties, encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
 import type { GuestMessage, GuestResult } from "../wasm/guest-message.ts";
 import { noProperties } from "../../../foundation/protocol/mod.ts";
@@ -30,8 +32,33 @@ export function inputOf(message: Message, { clock }: HookBroker): GuestMessage {
   };
 }
 
+/** Like {@link inputOf}, but returns a copy that can wait for a thread. */
+export function threadInputOf(message: Message, broker: HookBroker): ThreadMessage {
+  const input = inputOf(message, broker);
+  const { id, at, topic, properties, publisherId, qos, retain, expirySeconds } = input;
+  const payload = Buffer.allocUnsafe(message.payloadBytes);
+  const payloadEnd = copyBytes(payload, 0, input.payload, input.payloadStart, input.payloadEnd);
+  const userName = message.client?.userName ?? "";
+  const tenant = message.tenant ?? "";
+  return {
+    id,
+    at,
+    topic,
+    payload,
+    payloadStart: 0,
+    payloadEnd,
+    properties,
+    publisherId,
+    qos,
+    retain,
+    expirySeconds,
+    userName,
+    tenant,
+  };
+}
+
 /** @throws Error if the module returned malformed properties */
-export function verdictOf(result: GuestResult | undefined, message: Message): GuestVerdict {
+export function verdictOf(result: GuestResult | undefined, { expirySeconds }: GuestMessage): GuestVerdict {
   if (result === undefined) return "dropped";
   if (result.kind === "unchanged") return null;
   if (result.kind === "refused") return { refusedWith: result.reasonCode };
@@ -40,9 +67,8 @@ export function verdictOf(result: GuestResult | undefined, message: Message): Gu
   if (payload !== null) changes.payload = { memory: payload, start: result.payloadStart, end: result.payloadEnd };
   if (topic !== null) changes.topic = topic;
   if (properties !== null) {
-    const { messageExpiryInterval } = message.properties;
     const given = decodeForwardedProperties(Buffer.from(properties), 0, properties.length);
-    changes.properties = messageExpiryInterval === undefined ? given : { ...given, messageExpiryInterval };
+    changes.properties = expirySeconds < 0 ? given : { ...given, messageExpiryInterval: expirySeconds };
   }
   return changes;
 }

@@ -14,6 +14,8 @@ const trapCauses: Readonly<Record<TrapReason, string>> = {
   trap: "its module traps",
   output: "its module returns invalid output",
   busy: "its module's queue is full",
+  input: "a message does not suit its model",
+  disabled: "its module is disabled",
 };
 
 /** Returns one of a few fixed descriptions of a rule's error. */

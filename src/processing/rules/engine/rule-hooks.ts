@@ -36,8 +36,8 @@ import {
 } from "../../../mqtt/hooks/mod.ts";
 import { ClientMessageNames } from "./client-message-names.ts";
 import { type CompiledRule, compileRule } from "./compile-rule.ts";
-import type { GuestGate, GuestState } from "./guest-gate.ts";
-import type { GuestVerdict } from "./guest-verdict.ts";
+import { disabled, type GuestGate, type GuestState } from "./guest-gate.ts";
+import { type GuestVerdict, threadInputOf } from "./guest-verdict.ts";
 import { applyChanges, changesOf } from "./message-changes.ts";
 import { MessageSamples } from "./message-samples.ts";
 import { contentVariables, decodedMessage, RuleDecoding } from "./rule-decoding.ts";
@@ -198,6 +198,10 @@ export class RuleHooks implements CountingHooks {
     return false;
   }
 
+  get hasThread(): boolean {
+    return this.#version.gate?.hasThread === true;
+  }
+
   reportAll(): void {
     this.#reportsAll = true;
   }
@@ -255,6 +259,7 @@ export class RuleHooks implements CountingHooks {
     this.#calls = (this.#calls + 1) % timedEvery;
     const verdict =
       this.#calls === 0 ? this.#evaluateTimed(rule, message, broker) : this.#evaluate(rule, message, broker);
+    if (!this.#notes.isSampling) return verdict;
     return verdict instanceof Promise ? this.#notedLater(message, verdict) : this.#noted(message, verdict);
   }
 
@@ -378,32 +383,42 @@ export class RuleHooks implements CountingHooks {
   }
 
   #callModule(gate: GuestGate, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
-    const counts = this.#counts;
-    if (this.#skippedFor(gate, message, broker) !== null) {
-      counts.skipped++;
-      return this.#afterFailure("the rule's module is disabled after repeated failures");
-    }
+    if (this.#skippedFor(gate, message, broker) !== null) return this.#skip();
     try {
-      const verdict = gate.run(message, broker);
-      if (verdict instanceof Promise) return this.#awaitModule(verdict, gate, message, broker);
-      this.#version.shadow?.compare(verdict, message, { broker, counts, rule: this.ruleName });
-      return this.#applyVerdict(verdict, message);
+      if (gate.hasThread) return this.#submit(gate, message, broker);
+      return this.#conclude(gate.run(message, broker), gate, message, broker);
     } catch (error) {
       return this.#moduleFailed(error, gate, message, broker);
     }
   }
 
-  async #awaitModule(
-    verdict: Promise<GuestVerdict>,
-    gate: GuestGate,
-    message: Message,
-    broker: HookBroker,
-  ): Promise<Verdict> {
+  #submit(gate: GuestGate, message: Message, broker: HookBroker): Promise<Verdict> {
+    const { promise, resolve, reject } = Promise.withResolvers<Verdict>();
+    gate.submit(threadInputOf(message, broker), broker, (result) => {
+      try {
+        resolve(this.#conclude(result, gate, message, broker));
+      } catch (error) {
+        // For example, an earlier hook has timed out, and the message is gone.
+        reject(error);
+      }
+    });
+    return promise;
+  }
+
+  #conclude(result: GuestVerdict | Error, gate: GuestGate, message: Message, broker: HookBroker): Verdict {
+    if (result === disabled) return this.#skip();
+    if (result instanceof Error) return this.#moduleFailed(result, gate, message, broker);
     try {
-      return this.#applyVerdict(await verdict, message);
+      this.#version.shadow?.compare(result, message, { broker, counts: this.#counts, rule: this.ruleName });
+      return this.#applyVerdict(result, message);
     } catch (error) {
       return this.#moduleFailed(error, gate, message, broker);
     }
+  }
+
+  #skip(): Verdict {
+    this.#counts.skipped++;
+    return this.#afterFailure(disabled.message);
   }
 
   #applyVerdict(verdict: GuestVerdict, message: Message): Verdict {

@@ -1,14 +1,20 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { assert, errorSummary } from "../../../foundation/base/mod.ts";
+import { errorSummary } from "../../../foundation/base/mod.ts";
 import { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "../shadow-comparison.ts";
 import type { HookBroker, Message, RuleCounts } from "../../../mqtt/hooks/mod.ts";
 import type { GuestGate } from "./guest-gate.ts";
-import type { GuestVerdict } from "./guest-verdict.ts";
+import { type GuestVerdict, threadInputOf } from "./guest-verdict.ts";
 import { bytesOf } from "./message-changes.ts";
 
 /** Maximum kinds of differences to log, each once. All differences are counted. */
 const loggedMax = 100;
+
+/** A shadow in a thread skips messages while it lags by this many bytes. */
+const lagBytesMax = 16 * 1024 * 1024;
+
+/** The parts of a message that a difference shows. */
+type Shown = Pick<Message, "topic" | "payload">;
 
 /** The context for counting and logging a comparison. */
 interface Dependencies {
@@ -48,23 +54,36 @@ export class ShadowGuest {
     const { broker, counts } = dependencies;
     const comparison = this.#comparison;
     comparison.begin(this.gate.digest);
+    const { gate } = this;
     // No message waits for a shadow module.
-    if (this.gate.disabledFor(message, broker) !== null || this.gate.mustWait(message, broker)) {
+    if (
+      gate.disabledFor(message, broker) !== null ||
+      gate.mustWait(message, broker) ||
+      gate.waitingBytes > lagBytesMax
+    ) {
       counts.shadowFailed++;
       comparison.count("skipped");
       return;
     }
-    const live = withView(given);
+    const live = withCopy(given);
     const begin = broker.clock.now();
-    let other: GuestVerdict | Error;
+    const finish = (other: GuestVerdict | Error, shown: Shown): void => {
+      comparison.begin(gate.digest);
+      comparison.time(1, broker.clock.now() - begin);
+      this.#count(live, other instanceof Error ? other : withCopy(other), shown, dependencies);
+    };
     try {
-      const verdict = this.gate.run(message, broker);
-      assert(!(verdict instanceof Promise), "a shadow module has no thread");
-      other = withView(verdict);
+      const input = gate.hasThread ? threadInputOf(message, broker) : null;
+      if (input === null) finish(gate.run(message, broker), message);
+      else gate.submit(input, broker, (other) => finish(other, input));
     } catch (error) {
-      other = error instanceof Error ? error : new Error(String(error));
+      finish(error instanceof Error ? error : new Error(String(error)), message);
     }
-    comparison.time(1, broker.clock.now() - begin);
+  }
+
+  #count(live: GuestVerdict, other: GuestVerdict | Error, message: Shown, dependencies: Dependencies): void {
+    const { counts } = dependencies;
+    const comparison = this.#comparison;
     if (other instanceof Error) {
       counts.shadowFailed++;
       comparison.count("failed");
@@ -82,7 +101,7 @@ export class ShadowGuest {
   #recordDifference(
     live: GuestVerdict,
     other: GuestVerdict | Error,
-    message: Message,
+    message: Shown,
     { broker, rule }: Dependencies,
   ): void {
     const { topic, payload } = message;
@@ -105,10 +124,10 @@ export class ShadowGuest {
   }
 }
 
-/** Payloads are at different offsets in each module's memory, so compare views of them. */
-function withView(verdict: GuestVerdict): GuestVerdict {
+/** Copies the payload out of the module's memory, which the next message overwrites. */
+function withCopy(verdict: GuestVerdict): GuestVerdict {
   if (verdict === null || typeof verdict === "string" || "refusedWith" in verdict) return verdict;
-  return verdict.payload === undefined ? verdict : { ...verdict, payload: bytesOf(verdict.payload) };
+  return verdict.payload === undefined ? verdict : { ...verdict, payload: Buffer.from(bytesOf(verdict.payload)) };
 }
 
 /** Describes a verdict for the log, without the payload. */

@@ -26,9 +26,9 @@ import { WebAssembly } from "./web-assembly.ts";
 /**
  * Why a call failed. `fuel`: out of fuel. `memory`: out of memory. `trap`: any other trap. `output`: invalid output.
  * `room`: no memory for an input of this size. `busy`: the queue is full.
- * `time`: over the time limit.
+ * `time`: over the time limit. `input`: the message does not suit a model. `disabled`: the circuit breaker is open.
  */
-export type TrapReason = "fuel" | "time" | "memory" | "trap" | "output" | "room" | "busy";
+export type TrapReason = "fuel" | "time" | "memory" | "trap" | "output" | "room" | "busy" | "input" | "disabled";
 
 /** A call into a module failed. The instance must be discarded, because its state may be inconsistent. */
 export class GuestTrap extends Error {

@@ -1,0 +1,83 @@
+// Lets the messages of one publisher share a batch in a rule's thread. While a PUBLISH waits, the rules also decide on
+// copies of the PUBLISH packets behind it. Those packets stay in the input and pass every check in their turn, where
+// they find their verdict ready. Order, acknowledgements and takeovers therefore work as for any other message.
+import { peekFrames } from "../../foundation/codec/mod.ts";
+import { HookMessage, type HookPoint, type MessageDecision } from "../hooks/mod.ts";
+import { PacketType } from "../../foundation/protocol/mod.ts";
+import type { Connection } from "./connection.ts";
+
+/** Reads a PUBLISH into `context.live` without handling it. `unknown`: it may be refused before the hooks. */
+export type PublishPreview = (
+  connection: Connection,
+  first: number,
+  bytes: Buffer,
+  start: number,
+  end: number,
+) => "hooked" | "unhooked" | "unknown";
+
+/** A publisher's share of a batch. The time keeps a slow rule fair: each publisher then has one waiting message. */
+const shareMax = { messages: 256, milliseconds: 50 } as const;
+
+/** The verdicts on the unhandled messages of one connection. */
+export class RuleLookahead {
+  readonly #connection: Connection;
+  readonly #preview: PublishPreview;
+  /** By the value that `Connection.messagesIn` has while the message is handled. */
+  readonly #decisions = new Map<number, MessageDecision>();
+  #share = 1;
+
+  private constructor(connection: Connection, preview: PublishPreview) {
+    this.#preview = preview;
+    this.#connection = connection;
+  }
+
+  static of(connection: Connection, preview: PublishPreview): RuleLookahead {
+    const { lookaheads } = connection.context;
+    const lookahead = lookaheads.get(connection) ?? new RuleLookahead(connection, preview);
+    lookaheads.set(connection, lookahead);
+    return lookahead;
+  }
+
+  /** Returns the decision on the current PUBLISH, if the rules have already seen it. */
+  take(): MessageDecision | undefined {
+    const { messagesIn } = this.#connection;
+    const decision = this.#decisions.get(messagesIn);
+    this.#decisions.delete(messagesIn);
+    return decision;
+  }
+
+  /** Decides on the current message and the messages behind it. Resolves with the verdict on the current message. */
+  async decide(point: HookPoint<"beforePublish">, message: HookMessage): Promise<MessageDecision["verdict"]> {
+    const { hooks, loop } = this.#connection.context.dependencies;
+    const current: MessageDecision = { message, verdict: null };
+    const begin = loop.now();
+    this.#decisions.clear();
+    await hooks.decideAll(point, () => {
+      this.#peek(message);
+      return [current, ...this.#decisions.values()];
+    });
+    const millisecondsEach = (loop.now() - begin) / (1 + this.#decisions.size);
+    this.#share = Math.min(shareMax.messages, shareMax.milliseconds / millisecondsEach);
+    return current.verdict;
+  }
+
+  /** Copies the following messages, up to the first packet that the rules might not get to see. */
+  #peek({ client }: HookMessage): void {
+    const connection = this.#connection;
+    const { partial, context } = connection;
+    // Packets must pass the rate limits first. A connection that was taken over has a limiter too.
+    if (partial === null || connection.rateLimiter !== null) return;
+    let ordinal = connection.messagesIn;
+    peekFrames(partial, connection.packetSizeMax, (first, bytes, start, end) => {
+      const type = first >> 4;
+      if (type !== PacketType.publish) return type >= PacketType.puback && type <= PacketType.pubcomp;
+      if (++ordinal - connection.messagesIn >= this.#share) return false;
+      const found = this.#preview(connection, first, bytes, start, end);
+      if (found !== "hooked") return found === "unhooked";
+      const message = new HookMessage(context.live, client);
+      message.keep();
+      this.#decisions.set(ordinal, { message, verdict: null });
+      return true;
+    });
+  }
+}
