@@ -106,6 +106,8 @@ export class Topic {
   #hasAlias = false;
   /** True once a message from any shard had the retain flag. The topic explorer then omits the topic once deleted. */
   wasRetained = false;
+  /** See `RetainedCache`. */
+  retainedLevel: object | null = null;
   /** Whether any hook matches the topic, cached for the hook filter version in `hookedAt`. */
   isHooked = true;
   hookedAt = -1;

@@ -345,7 +345,7 @@ export class Dispatcher {
       // shard may also have stored a message that has not arrived here yet.
       const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
       if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
-    } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication) !== null) {
+    } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication, topic) !== null) {
       this.#drop(DropReason.retainedLimit, null, publication);
       return false;
     } else if (publication.durable) {

@@ -362,3 +362,15 @@ test("a small message in a large store takes less than 450 bytes of heap, even a
   const each = (process.memoryUsage().heapUsed - before) / (store.count - packedFromCount);
   assert.ok(each < 450, `${each} bytes per message`);
 });
+
+test("a topic that was deleted since its position was cached gets its next message", () => {
+  const store = new MemoryRetainedStore(unlimited);
+  const cache = { retainedLevel: null };
+  const [first, second] = [message("a/b"), message("a/b")];
+  store.set(first, cache);
+  const { bytes } = store;
+  store.delete(first.topic.name);
+  store.set(second, cache);
+  assert.equal(store.get(second.topic.name), second);
+  assert.deepEqual([store.count, store.bytes], [1, bytes]);
+});

@@ -18,7 +18,7 @@ import {
   type TopicName,
 } from "../../foundation/protocol/mod.ts";
 import { MessageSlab } from "./message-slab.ts";
-import { messageMemoryBytes, Publication } from "./publication.ts";
+import { type KeptMessage, messageMemoryBytes, Publication } from "./publication.ts";
 import { UndeliveredChanges } from "./undelivered-changes.ts";
 
 /** Why a retained message was refused. */
@@ -50,7 +50,7 @@ export interface RetainedStore {
    * Replaces the topic's message with a lasting copy. Returns null, or the reason for a rejection, in which case the
    * old message stays.
    */
-  set(message: Publication): RetainedRefusal | null;
+  set(message: Publication, cache?: RetainedCache): RetainedRefusal | null;
   /**
    * Adds a message accepted in an earlier run, raising the byte limit if necessary: the counted size depends on the
    * version, and the default limit depends on the machine's memory.
@@ -86,6 +86,11 @@ export interface RetainedStore {
   sweep(now: number): (() => boolean) | null;
 }
 
+/** Remembers where one topic is in one store, so that its next message needs no lookup. Only the store reads it. */
+export interface RetainedCache {
+  retainedLevel: object | null;
+}
+
 /** A walk over retained messages. */
 export interface RetainedCursor {
   /** True once the walk is complete. */
@@ -115,7 +120,7 @@ export interface RetainedLimits {
 /** Memory that a topic level takes. Topics that begin with the same levels share them. */
 export const levelBytes = 100;
 
-/** A smaller store packs nothing: it would save under 3 MB, and its messages tend to be replayed often. */
+/** A smaller store has no {@link PackedMessage}: it would save under 3 MB, and its messages tend to be replayed often. */
 export const packedFromCount = 4096;
 
 /** Up to this size, a message takes less of the V8 heap as a string than its buffer objects would take. */
@@ -222,20 +227,20 @@ function hasBit(packed: PackedMessage, bit: number): boolean {
   return (packed.charCodeAt(layout.bits) & bit) !== 0;
 }
 
-type HeldMessage = Publication | PackedMessage;
+type HeldMessage = KeptMessage | PackedMessage;
 
 function unpacked(message: HeldMessage, slab: MessageSlab): Publication {
-  return typeof message === "string" ? unpack(message, slab) : message;
+  return typeof message === "string" ? unpack(message, slab) : message.keep();
 }
 
 function storedBytesOf(message: HeldMessage | null): number {
-  return typeof message === "string" ? fieldOf(message, layout.storedBytes) : (message?.storedBytes ?? 0);
+  return typeof message === "string" ? fieldOf(message, layout.storedBytes) : (message?.keptBytes ?? 0);
 }
 
 /** @param now monotonic milliseconds */
 function isExpired(message: HeldMessage, now: number, scratch: Buffer): boolean {
-  if (typeof message !== "string") return message.secondsLeft(now) === 0;
-  if (!hasBit(message, PackedBit.expires)) return false;
+  if (expires(message) === 0) return false;
+  if (typeof message !== "string") return message.keep().secondsLeft(now) === 0;
   scratch.write(message, 0, layout.end, "latin1");
   return now - scratch.readDoubleBE(layout.receivedAt) >= scratch.readUInt32BE(layout.expiry) * 1000;
 }
@@ -319,63 +324,80 @@ export class MemoryRetainedStore implements RetainedStore {
     return this.#bytes;
   }
 
-  set(message: Publication): RetainedRefusal | null {
-    // The tenant that has filled the store is the one that an operator needs to suspend.
-    if (isStateTopic(message.topic.name)) return this.#put(message.topic.name, message.keep(), null);
+  set(message: Publication, cache: RetainedCache = { retainedLevel: null }): RetainedRefusal | null {
+    const { name } = message.topic;
     // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
-    if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
-    if (this.#exceedsBytes(message)) return "too_many_bytes";
-    const held = this.#keepsIdentity(message) ? message.keep() : this.#smallest(message);
-    return this.#put(message.topic.name, held, this.#limits);
+    const refusal = this.#refusalOf(message);
+    // The tenant that has filled the store is the one that an operator needs to suspend.
+    if (refusal !== null && !isStateTopic(name)) return refusal;
+    const cached = cache.retainedLevel as Level | null;
+    // A level is in the tree for as long as it has a message.
+    const level = cached !== null && cached.message !== null ? cached : this.#openLevel(name);
+    cache.retainedLevel = level;
+    this.#put(name, this.#keepsIdentity(message) ? message.keep() : this.#smallest(message), level);
+    return null;
   }
 
   #smallest(message: Publication): HeldMessage {
-    const packs = this.#count >= packedFromCount && isPackable(message);
-    return packs ? pack(message, this.#scratch) : message.keep();
+    if (this.#count >= packedFromCount) return isPackable(message) ? pack(message, this.#scratch) : message.keep();
+    // Most states are replaced before a replay, which unpacks this copy and keeps both forms.
+    return message.keptBytes <= messageMemoryBytes ? message.pack() : message.keep();
   }
 
-  /** True if the message's own bytes do not fit, even without the overhead that `#put` adds. */
-  #exceedsBytes(message: Publication): boolean {
-    const missing = this.#bytes + message.keptBytes - Math.max(this.#limits.bytesMax, this.#restoredBytesMax);
-    return missing > 0 && missing > memoryBytes(this.#find(message.topic.name));
+  #refusalOf(message: Publication): RetainedRefusal | null {
+    const bytesMax = Math.max(this.#limits.bytesMax, this.#restoredBytesMax);
+    const bytes = this.#bytes + memoryBytes(message);
+    const isFull = this.count >= this.#limits.messagesMax;
+    // Far from the limits, even a new topic with a level for each character fits.
+    if (!isFull && bytes + (message.topic.name.length + 1) * levelBytes <= bytesMax) return null;
+    const parts = message.topic.name.split("/");
+    const path = this.#pathOf(parts);
+    const missing = parts.length + 1 - path.length;
+    const old = path[parts.length]?.message ?? null;
+    if (old === null && isFull) return "too_many_messages";
+    return bytes - memoryBytes(old) + missing * levelBytes > bytesMax ? "too_many_bytes" : null;
   }
 
   restore(message: Publication): RetainedRefusal | null {
-    if (isStateTopic(message.topic.name)) return this.#put(message.topic.name, message, null);
-    if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
-    this.#put(message.topic.name, this.#smallest(message), null);
-    this.#restoredBytesMax = Math.max(this.#restoredBytesMax, this.#bytes * (1 + restoredGrowth));
+    const { name } = message.topic;
+    const isLimited = !isStateTopic(name);
+    if (isLimited && this.count >= this.#limits.messagesMax && this.#find(name) === null) return "too_many_messages";
+    this.#put(name, isLimited ? this.#smallest(message) : message);
+    if (isLimited) this.#restoredBytesMax = Math.max(this.#restoredBytesMax, this.#bytes * (1 + restoredGrowth));
     return null;
   }
 
   adopt(message: Publication, isLive = true): void {
-    this.#put(message.topic.name, message, null, isLive);
+    this.#put(message.topic.name, message, this.#openLevel(message.topic.name), isLive);
   }
 
   adoptCopy(message: Publication): void {
-    this.#put(message.topic.name, this.#smallest(message), null);
+    this.#put(message.topic.name, this.#smallest(message));
   }
 
-  #put(topic: TopicName, message: HeldMessage, limits: RetainedLimits | null, isLive = true): RetainedRefusal | null {
-    const parts = topic.split("/");
-    const path = this.#pathOf(parts);
-    let level = path.at(-1) as Level;
-    const missing = parts.length + 1 - path.length;
-    const old = missing === 0 ? level.message : null;
-    const bytes = this.#bytes + memoryBytes(message) - memoryBytes(old) + missing * levelBytes;
-    if (limits !== null && bytes > Math.max(limits.bytesMax, this.#restoredBytesMax)) return "too_many_bytes";
-    for (let depth = path.length - 1; depth < parts.length; depth++) {
-      const child = makeLevel(ownText(parts[depth] as string, topic));
-      addChild(level, child, makeTable);
-      level = child;
-    }
+  #put(topic: TopicName, message: HeldMessage, level = this.#openLevel(topic), isLive = true): void {
+    const old = level.message;
     level.message = message;
     level.number = isLive ? ++this.#lastNumber : 0;
     this.#expiring += expires(message) - expires(old);
     if (old === null) this.#count++;
-    this.#bytes = bytes;
+    this.#bytes += memoryBytes(message) - memoryBytes(old);
     this.#countForTenant(topic, old, message);
-    return null;
+  }
+
+  /** Returns the topic's level, after adding the missing levels. */
+  #openLevel(topic: TopicName): Level {
+    let level = this.#root;
+    for (const part of topic.split("/")) {
+      let child = childOf(level, part);
+      if (child === null) {
+        child = makeLevel(ownText(part, topic));
+        addChild(level, child, makeTable);
+        this.#bytes += levelBytes;
+      }
+      level = child;
+    }
+    return level;
   }
 
   #countForTenant(topic: TopicName, removed: HeldMessage | null, added: HeldMessage | null): void {
