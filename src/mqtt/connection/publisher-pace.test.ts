@@ -153,6 +153,26 @@ test("a backend that streams messages shares the fleet's commits once a slow fsy
   assert.ok(site.commitsPerSecond <= 260, `${site.commitsPerSecond} commits per second`);
 });
 
+/** Returns the pace of a client that has sent a message every millisecond, up to 100, without any PUBACK. */
+function streamingPace(): PublisherPace {
+  const pace = new PublisherPace(0);
+  for (let now = 1; now <= 100; now++) pace.published(now, { size: 3, progressAt: 0 });
+  return pace;
+}
+
+test("a backend streams again after a pause of the broker, without another slow fsync", () => {
+  const pace = streamingPace();
+  const delays = Array.from({ length: 20 }, (_, index) => pace.published(105 + index, null));
+  assert.equal(delays.at(-1), 10);
+});
+
+test("a backend that has streamed and now waits for each PUBACK is delayed at most twice", () => {
+  const pace = streamingPace();
+  let now = 100;
+  for (let count = 0; count < 1000; count++) now += pace.published(now, null);
+  assert.equal(now, 120);
+});
+
 test("isolated messages do not wait", () => {
   const site = new Site(0.1);
   const fleet = site.offer(20, 50);

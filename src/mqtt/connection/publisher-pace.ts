@@ -18,7 +18,7 @@ const unacknowledgedMax = 8;
 export class PublisherPace {
   #publishedAt: number;
   #delayMilliseconds = 0;
-  /** The messages of the current run, up to `streaming.messages`. */
+  /** The messages of the current run, up to twice `streaming.messages`. */
   #runMessages = 0;
   #hasRunAhead = false;
 
@@ -32,14 +32,16 @@ export class PublisherPace {
     const interval = now - this.#publishedAt;
     this.#publishedAt = now;
     if (interval > streaming.milliseconds) {
+      // A pause soon after the delays began shows that the client waits. Any other pause may be the broker's own.
+      const delayed = this.#runMessages - streaming.messages;
+      if (delayed >= 0 && delayed < streaming.messages) this.#hasRunAhead = false;
       this.#runMessages = 0;
-      this.#hasRunAhead = false;
     } else {
-      if (this.#runMessages < streaming.messages) this.#runMessages++;
+      if (this.#runMessages < streaming.messages * 2) this.#runMessages++;
       this.#hasRunAhead ||= acks !== null && now - acks.progressAt > streaming.milliseconds;
     }
     if (acks !== null && acks.size + 1 >= unacknowledgedMax) return 0;
-    if (this.#hasRunAhead && this.#runMessages === streaming.messages) return commitDelayMillisecondsMax;
+    if (this.#hasRunAhead && this.#runMessages >= streaming.messages) return commitDelayMillisecondsMax;
     // The messages of a burst share the delay of the first message.
     if (acks === null || interval > 0) this.#delayMilliseconds = Math.floor(interval / intervalDivisor);
     return this.#delayMilliseconds;

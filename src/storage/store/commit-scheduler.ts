@@ -55,20 +55,17 @@ export class CommitScheduler {
     const now = this.#pace.now();
     if (log.lazy > 0 && this.#lazySince === Infinity) this.#lazySince = now;
     const lazyDue = log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity;
-    const earliest = this.#startedAt + this.#delayMilliseconds;
+    // Readers of streams and other shards wait for these events, and a delivery is never delayed.
+    const isAwaitedNow = log.isPrompt || log.forwards || log.isUrgent;
+    const latest = this.#startedAt + (isAwaitedNow ? 0 : Math.min(log.delayMilliseconds, commitDelayMillisecondsMax));
+    const isGroup = Math.max(log.awaited, log.live.size) >= groupEvents;
+    const earliest = isGroup ? Math.min(latest, this.#startedAt + groupDelayMilliseconds) : latest;
     // Subscribers may still cancel live entries, but not the other awaited events.
     const liveDue = log.awaited > 0 ? -Infinity : log.live.dueAt(now);
     if (now >= Math.min(Math.max(earliest, liveDue), lazyDue) || log.encodedBytes > waitingBytesMax) return true;
-    this.#wakeAt(Math.min(log.awaited > 0 ? earliest : Math.max(earliest, log.live.timerAt(liveDue)), lazyDue), now);
+    // The turns of a busy shard end the shorter delay. A short timeout would make each sleep reprogram the CPU's timer.
+    this.#wakeAt(Math.min(log.awaited > 0 ? latest : Math.max(latest, log.live.timerAt(liveDue)), lazyDue), now);
     return false;
-  }
-
-  get #delayMilliseconds(): number {
-    const log = this.#log;
-    // Readers of streams and other shards wait for these events, and a delivery is never delayed.
-    if (log.isPrompt || log.forwards || log.isUrgent) return 0;
-    const isGroup = Math.max(log.awaited, log.live.size) >= groupEvents;
-    return Math.min(log.delayMilliseconds, isGroup ? groupDelayMilliseconds : commitDelayMillisecondsMax);
   }
 
   /** Call before the log is sealed for a commit. Returns true if the commit needs an fsync. */
