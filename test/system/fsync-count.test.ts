@@ -7,11 +7,28 @@ import { startAkasaProcess } from "./akasa-process.ts";
 import { persistent } from "./persistent.ts";
 import { scenario } from "./scenario.ts";
 
+/** Counts the fsyncs in a trace, and the writes to files that were opened with O_DSYNC. */
+function countFlushes(trace: string): number {
+  // A call that another thread interrupts has two lines.
+  const opensSynchronous = new Map<string, boolean>();
+  const isSynchronous = new Map<string, boolean>();
+  let flushes = 0;
+  for (const line of trace.split("\n")) {
+    const [thread = ""] = line.split(" ");
+    if (line.includes(" openat(")) opensSynchronous.set(thread, line.includes("O_DSYNC"));
+    const opened = / openat\b.* = (\d+)$/.exec(line)?.[1];
+    if (opened !== undefined) isSynchronous.set(opened, opensSynchronous.get(thread) === true);
+    const written = / pwritev\((\d+)/.exec(line)?.[1] ?? "";
+    if (/\b(?:fsync|fdatasync)\(/.test(line) || isSynchronous.get(written) === true) flushes++;
+  }
+  return flushes;
+}
+
 /** Counts what a process asks the disk to keep; needs strace and the right to use it. */
 function flushCounter(): { readonly wrapper: readonly string[]; count(): number } & Disposable {
   const folder = temporaryFolder("strace");
   const file = join(folder, "calls");
-  const words = ["-D", "-f", "-o", file, "-e", "trace=fsync,fdatasync"];
+  const words = ["-D", "-f", "-o", file, "-e", "trace=fsync,fdatasync,openat,pwritev"];
   if (spawnSync("strace", [...words, "true"]).status !== 0) {
     rmSync(folder, { recursive: true });
     throw new SkipTest("strace is not there, or may not be used");
@@ -19,11 +36,7 @@ function flushCounter(): { readonly wrapper: readonly string[]; count(): number 
   return {
     // The runner of the tests asks for brokers that keep everything in memory.
     wrapper: ["env", "AKASA_DURABILITY=local", "strace", ...words],
-    // A call that another thread interrupts has two lines.
-    count: () =>
-      readFileSync(file, "utf8")
-        .split("\n")
-        .filter((line) => /\b(?:fsync|fdatasync)\(/.test(line)).length,
+    count: () => countFlushes(readFileSync(file, "utf8")),
     [Symbol.dispose]: () => rmSync(folder, { recursive: true, force: true }),
   };
 }

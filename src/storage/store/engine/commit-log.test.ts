@@ -73,6 +73,24 @@ test("small durable records rarely change the size of the file", async () => {
   assert.deepEqual([records, interrupted, [...sizes]], [200, null, [4096, 12_288, 28_672]]);
 });
 
+test("the records of a busy fleet overwrite zeros too", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const files = new FolderLogFiles(folder.path);
+  const { log } = await openLog(files);
+  const batches = Array.from({ length: 100 }, (_, index) => Buffer.alloc(3000 + index * 100, index + 1));
+  const sizes = new Set<number>();
+  for (const each of batches) {
+    await log.append(each, "now", "ample");
+    sizes.add(statSync(files.pathOf(1)).size);
+  }
+  await log.close();
+  const read: Buffer[] = [];
+  await readLog(files, 1, (each) => read.push(each));
+  assert.deepEqual(read, batches);
+  assert.ok(sizes.size <= 10, `${sizes.size} sizes`);
+});
+
 test("zeros at the end of an earlier log file are corruption", async () => {
   using folder = testFolder();
   const files = await writtenLog(folder.path);

@@ -18,12 +18,11 @@ const writesPerMark = 64;
 
 /**
  * An fsync that changes a file's size also commits the file system's journal, which costs more than a small record.
- * After such a record, the file therefore grows by zeros that later records overwrite: by its size, up to `bytesMax`.
+ * After such a record, the file therefore grows by zeros that later records overwrite: by its size, up to `pieces` writes.
  */
-const preallocation = { batchBytesMax: 2048, bytesMax: 64 * 1024 } as const;
+const preallocation = { batchBytesMax: 16_000, pieces: 16 } as const;
 
-/** Zeros are written a page at a time. Linux caches a larger write as one unit, which each record would make dirty. */
-const zeroPage = Buffer.alloc(4096);
+const pageBytes = 4096;
 
 /** Appends batches to the log. One call at a time. After a failure, the next call repairs the file first. */
 export class CommitLog {
@@ -44,8 +43,9 @@ export class CommitLog {
   #zerosEnd = 0;
   /** Bytes of the batches after the synced size. */
   #unsyncedBytes = 0;
-  /** Durable writes since the last call of {@link maintain}. */
+  /** Durable writes since the last call of {@link maintain}, plus `#countedFrom`. */
   #durableWrites = 0;
+  #countedFrom = 0;
   #isMarkBehind = false;
   /** The pending writes of the high-water mark. No commit waits for them. */
   #marking = Promise.resolve();
@@ -109,13 +109,19 @@ export class CommitLog {
     }
     if (this.#state !== "intact") await this.#repair();
     const end = batch.length === 0 ? this.#size : this.#size + recordHead + batch.length;
+    const isSmall = batch.length <= preallocation.batchBytesMax;
+    const addsZeros = end > this.#zerosEnd && isSmall && flush === "now" && space === "ample";
+    const isOnlyUnsynced = batch.length > 0 && this.#size === this.#syncedSize && !addsZeros;
     try {
       this.#state = "torn";
-      if (batch.length > 0) await this.#write(batch, this.#size);
-      const isSmall = batch.length <= preallocation.batchBytesMax;
-      if (end > this.#zerosEnd && isSmall && flush === "now" && space === "ample") await this.#preallocate(end);
-      this.#state = "unsure";
-      if (flush === "now" && end > this.#syncedSize) await this.#handle.sync();
+      if (flush === "now" && isOnlyUnsynced && this.#handle.writeThrough !== undefined) {
+        await this.#handle.writeThrough(this.#record(batch, this.#size), this.#size);
+      } else {
+        if (batch.length > 0) await this.#handle.write(this.#record(batch, this.#size), this.#size);
+        if (addsZeros) await this.#preallocate(end, batch.length);
+        this.#state = "unsure";
+        if (flush === "now" && end > this.#syncedSize) await this.#handle.sync();
+      }
       this.#state = "intact";
     } catch (error) {
       await this.#repair().catch(() => {
@@ -136,7 +142,10 @@ export class CommitLog {
 
   /** Brings the high-water mark up to date. Call once a second; may run during another call. */
   maintain(): void {
-    this.#durableWrites = 0;
+    // Under a steady load, the marks after the first few writes of each second would cost a fifth as much as the log.
+    const isSteady = this.#durableWrites - this.#countedFrom >= writesPerMark / 2;
+    this.#countedFrom = isSteady ? writesPerMark : 0;
+    this.#durableWrites = this.#countedFrom;
     if (this.#isMarkBehind) void this.#writeMark();
   }
 
@@ -180,17 +189,18 @@ export class CommitLog {
     return this.#marking;
   }
 
-  #write(batch: Buffer, offset: number): Promise<void> {
-    return this.#handle.write([recordHeader(batch, { file: this.file, offset }, this.#syncedSize), batch], offset);
+  #record(batch: Buffer, offset: number): Buffer[] {
+    return [recordHeader(batch, { file: this.file, offset }, this.#syncedSize), batch];
   }
 
   /** Never rejects: a record does not depend on the zeros after it. */
-  async #preallocate(start: number): Promise<void> {
-    const page = zeroPage.length;
-    this.#zerosEnd = Math.ceil((start + Math.min(start, preallocation.bytesMax)) / page) * page;
+  async #preallocate(start: number, batchBytes: number): Promise<void> {
+    // Linux caches each write as one unit, which every record in it makes dirty, so a piece holds only a few records.
+    const piece = Buffer.alloc(Math.max(pageBytes, 2 ** Math.floor(Math.log2(batchBytes * 4))));
+    this.#zerosEnd = Math.ceil((start + Math.min(start, preallocation.pieces * piece.length)) / pageBytes) * pageBytes;
     const writes: Promise<void>[] = [];
-    for (let at = start; at < this.#zerosEnd; at += page - (at % page)) {
-      writes.push(this.#handle.write([zeroPage.subarray(at % page)], at));
+    for (let at = start; at < this.#zerosEnd; at += piece.length - (at % piece.length)) {
+      writes.push(this.#handle.write([piece.subarray(at % piece.length).subarray(0, this.#zerosEnd - at)], at));
     }
     await Promise.allSettled(writes);
   }
@@ -199,7 +209,8 @@ export class CommitLog {
     if (this.#state === "superseded") return this.#startNextFile();
     if (this.#state === "unsure" && this.#unsyncedBytes > 0) {
       // One record replaces the unsynced records. It is no larger, so it needs no free space.
-      await this.#write(this.#lastBatches(this.#unsyncedBytes), this.#syncedSize);
+      const record = this.#record(this.#lastBatches(this.#unsyncedBytes), this.#syncedSize);
+      await this.#handle.write(record, this.#syncedSize);
       this.#size = this.#syncedSize + recordHead + this.#unsyncedBytes;
     }
     await this.#handle.truncate(this.#size);

@@ -1,6 +1,6 @@
 // The log files and the reserve of a store on a real file system.
 import { randomBytes } from "node:crypto";
-import type { StatsFs } from "node:fs";
+import { type StatsFs, writev } from "node:fs";
 import { constants, type FileHandle, open, readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../../../foundation/base/mod.ts";
@@ -50,19 +50,14 @@ export class FolderLogFiles implements LogFiles {
     return readFile(this.pathOf(file));
   }
 
-  async open(file: number): Promise<LogFile> {
-    return logFileOf(await open(this.pathOf(file), "r+"));
+  open(file: number): Promise<LogFile> {
+    return openLogFile(this.pathOf(file));
   }
 
   async create(file: number): Promise<LogFile> {
-    const handle = await open(this.pathOf(file), "w", 0o600);
-    try {
-      await syncDirectory(this.#folder);
-      return logFileOf(handle);
-    } catch (error) {
-      await handle.close();
-      throw error;
-    }
+    await writeFile(this.pathOf(file), "", { mode: 0o600 });
+    await syncDirectory(this.#folder);
+    return this.open(file);
   }
 
   remove(file: number): Promise<void> {
@@ -79,21 +74,32 @@ export class FolderLogFiles implements LogFiles {
   }
 }
 
-function logFileOf(handle: FileHandle): LogFile {
+async function openLogFile(path: string): Promise<LogFile> {
+  await using opening = new AsyncDisposableStack();
+  const handle = opening.use(await open(path, "r+"));
+  // On macOS, O_DSYNC does not flush the drive's cache. For an fsync, Node.js uses F_FULLFSYNC, which does.
+  const through =
+    process.platform === "linux" ? opening.use(await open(path, constants.O_WRONLY | constants.O_DSYNC)) : null;
+  const handles = opening.move();
   return {
-    async write(parts, position) {
-      let { bytesWritten: done } = await handle.writev(parts, position);
-      if (done === parts.reduce((sum, { length }) => sum + length, 0)) return;
-      // Only the write that follows a short write reports the cause.
-      const all = Buffer.concat(parts);
-      while (done < all.length)
-        done += (await handle.write(all, done, all.length - done, position + done)).bytesWritten;
-    },
-    // On macOS, Node.js uses F_FULLFSYNC, which also flushes the drive's cache.
+    write: (parts, position) => writeAll(handle, parts, position),
+    ...(through === null ? {} : { writeThrough: (parts, position) => writeAll(through, parts, position) }),
     sync: () => handle.datasync(),
     truncate: (size) => handle.truncate(size),
-    close: () => handle.close(),
+    close: () => handles.disposeAsync(),
   };
+}
+
+/** Uses the callback API, because each call of a `FileHandle` allocates two typed arrays and four promises. */
+function writeAll(handle: FileHandle, parts: readonly Buffer[], position: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    writev(handle.fd, parts, position, (error, done) => {
+      if (error !== null) reject(error);
+      else if (done === parts.reduce((sum, { length }) => sum + length, 0)) resolve();
+      // Only the write that follows a short write reports the cause.
+      else resolve(writeAll(handle, [Buffer.concat(parts).subarray(done)], position + done));
+    });
+  });
 }
 
 /** The file system of a data directory. Its file RESERVE only takes up space. */
