@@ -1,6 +1,6 @@
-// Compares one ONNX model in a sandboxed rule and in a JavaScript flow step, and measures a bystander's latency.
-import { spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+// Compares three ONNX models as a rule, as a flow step and in a JavaScript flow module.
+import { type ChildProcess, spawn } from "node:child_process";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -10,92 +10,113 @@ import { connectAsync, type MqttClient } from "mqtt";
 import { freePort, stopChild, untilReady } from "./broker-process.ts";
 import { Bystander, latencyLine } from "./bystander/bystander.ts";
 
-const usage = `node bench/models.ts [--seconds 4] [--rate 2000]
+const usage = `node bench/models.ts [--seconds 4] [--only REGEX]
 
-  Sends pictures from 20 publishers through each setup: first at a fixed rate, and then as fast as the results arrive.
-  Prints the results per second, and the ping latency of a client that does not use the model.
-  Needs "cargo build --release" in examples/wasm-model, and "npm install" in examples/onnx.
+  Sends samples from 20 publishers through each model and setup, as fast as the results arrive. Prints the broker's CPU
+  time per message, and the ping latency of a client that does not use the model. Linux only.
 `;
 
 const { values: options } = parseArgs({
   options: {
     help: { type: "boolean" },
     seconds: { type: "string", default: "4" },
-    rate: { type: "string", default: "2000" },
+    only: { type: "string", default: "" },
   },
 });
 const root = join(import.meta.dirname, "..");
-const onnx = join(root, "examples/onnx");
-const wasm = join(root, "examples/wasm-model/target/wasm32-unknown-unknown/release/classifier.wasm");
-const [picture = ""] = readFileSync(join(onnx, "pictures.ndjson"), "utf8").split("\n");
-const rule = { filter: "meters/+/picture", wasm, data: join(onnx, "digits.onnx") };
-const inFlightMax = 1000;
+const fixtures = join(root, "test/fixtures/models");
+const firstLine = (file: string): Record<string, unknown> =>
+  JSON.parse(readFileSync(file, "utf8").split("\n")[0] ?? "") as Record<string, unknown>;
+const inFlightMax = 2000;
 
-const setups = [
-  { name: "no model", results: "meters/#", settings: {} },
-  { name: "rule", results: "meters/#", settings: { hooks: [{ module: "akasa:rule", options: rule }] } },
+const models = [
   {
-    name: "rule in a thread",
-    results: "meters/#",
-    settings: { hooks: [{ module: "akasa:rule", options: { ...rule, thread: true } }] },
+    name: "digits",
+    file: join(root, "examples/onnx/digits.onnx"),
+    samples: firstLine(join(root, "examples/onnx/pictures.ndjson"))["pixels"],
   },
-  { name: "JavaScript step", results: "readings/#", settings: { flows_dir: join(onnx, "flows") } },
+  ...["keras-convolution", "keras-lstm"].map((name) => ({
+    name,
+    file: join(fixtures, `${name}.onnx`),
+    samples: [firstLine(join(fixtures, `${name}.ndjson`))["input"]].flat(2),
+  })),
 ];
 
-/** Publishes for some seconds, waits for all results, and returns the results per second. */
-async function load(
-  subscriber: MqttClient,
-  publishers: readonly MqttClient[],
-  seconds: number,
-  rate: number,
-): Promise<number> {
+/** Each setup with a model replaces the samples with the most likely class. */
+function setupsOf(model: string): Record<string, { readonly rule?: object; readonly steps?: readonly object[] }> {
+  const [input, select] = ["payload.samples", { class: "argmax(output)" }];
+  const module = { module: join(import.meta.dirname, "model-module.ts"), options: { model } };
+  return {
+    "no model": {},
+    "model rule": { rule: { filter: "in/+", model, input, select } },
+    "model step": { steps: [{ model, input }, { select }] },
+    "flow module": { steps: [module] },
+    "flow module, batched": { steps: [{ ...module, batched: true }] },
+  };
+}
+
+/** Publishes for some seconds, waits for all results, and returns their number. */
+async function load(subscriber: MqttClient, publishers: readonly MqttClient[], payload: string): Promise<number> {
+  const seconds = Number(options.seconds);
   const counts = { sent: 0, received: 0 };
   subscriber.removeAllListeners("message").on("message", () => counts.received++);
   const begin = performance.now();
   const elapsed = (): number => (performance.now() - begin) / 1000;
   while (elapsed() < seconds || counts.received < counts.sent) {
     if (elapsed() > seconds + 60) throw new Error(`${counts.sent - counts.received} results are missing`);
-    const due = elapsed() < seconds ? Math.min(elapsed() * rate, counts.received + inFlightMax) : 0;
+    const due = elapsed() < seconds ? counts.received + inFlightMax : 0;
     for (; counts.sent < due; counts.sent++) {
       const index = counts.sent % publishers.length;
-      publishers[index]?.publish(`meters/${index}/picture`, picture);
+      publishers[index]?.publish(`in/${index}`, payload);
     }
     await pause(1);
   }
-  return counts.received / elapsed();
+  return counts.received;
 }
 
-async function measure({ name, results }: (typeof setups)[number], port: number): Promise<void> {
+/** The CPU time of all threads of a process, in microseconds. Linux counts it in hundredths of a second. */
+function cpuTimeOf({ pid }: ChildProcess): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+  return (Number(fields[11]) + Number(fields[12])) * 10_000;
+}
+
+async function measure(
+  name: string,
+  broker: ChildProcess,
+  port: number,
+  { results, payload }: Record<"results" | "payload", string>,
+): Promise<void> {
   const connect = (): Promise<MqttClient> => connectAsync(`mqtt://127.0.0.1:${port}`, { reconnectPeriod: 0 });
   const [subscriber, ...publishers] = await Promise.all([connect(), ...Array.from({ length: 20 }, connect)]);
   await subscriber.subscribeAsync(results);
   const bystander = new Bystander(port);
-  const seconds = Number(options.seconds);
-  // The first round loads the model, and the second round warms up the compilers.
-  for (const rate of [100, Infinity]) await load(subscriber, publishers, seconds / 4, rate);
-  for (const rate of [Number(options.rate), Infinity]) {
-    await bystander.latencies();
-    const reached = await load(subscriber, publishers, seconds, rate);
-    process.stdout.write(latencyLine(`${name}, ${Math.round(reached)}/s`, await bystander.latencies()));
-  }
+  // The first round loads the model, and warms up the compilers.
+  await load(subscriber, publishers, payload);
+  await bystander.latencies();
+  const before = cpuTimeOf(broker);
+  const count = await load(subscriber, publishers, payload);
+  const microseconds = ((cpuTimeOf(broker) - before) / count).toFixed(1);
+  process.stdout.write(latencyLine(`${name}: ${microseconds} µs`.padEnd(52), await bystander.latencies()));
   await Promise.all([bystander.stop(), ...[subscriber, ...publishers].map((client) => client.endAsync())]);
 }
 
-if (options.help === true || !existsSync(wasm) || !existsSync(join(onnx, "node_modules"))) {
-  process.stdout.write(usage);
-  process.exitCode = options.help === true ? 0 : 1;
-} else {
-  for (const setup of setups) {
+if (options.help === true) process.stdout.write(usage);
+for (const { name: model, file, samples } of options.help === true ? [] : models) {
+  for (const [setup, { rule, steps }] of Object.entries(setupsOf(file))) {
+    const name = `${model}, ${setup}`;
+    if (!new RegExp(options.only).test(name)) continue;
     const [cwd, port] = [mkdtempSync(join(tmpdir(), "akasa-bench-")), await freePort()];
-    writeFileSync(
-      join(cwd, "akasa.yaml"),
-      JSON.stringify({ listeners: { mqtt: { addr: `127.0.0.1:${port}` } }, ...setup.settings }),
-    );
-    const words = [join(root, "src/admin/cli/main.ts"), "start", "--config", "akasa.yaml"];
-    const broker = spawn(process.execPath, words, { cwd, stdio: ["ignore", "ignore", "inherit"] });
+    const write = (path: string, values: object): void => writeFileSync(join(cwd, path), JSON.stringify(values));
+    const hooks = rule === undefined ? [] : [{ module: "akasa:rule", options: rule }];
+    write("akasa.yaml", { listeners: { mqtt: { addr: `127.0.0.1:${port}` } }, hooks, flows_dir: "flows" });
+    mkdirSync(join(cwd, "flows"));
+    const batch = { messages: 256, milliseconds: 5 };
+    if (steps !== undefined) write("flows/model.yaml", { from: ["in/+"], steps, batch, to: { topic: "'out'" } });
+    const args = [join(root, "src/admin/cli/main.ts"), "start", "--config", "akasa.yaml"];
+    const broker = spawn(process.execPath, args, { cwd, stdio: ["ignore", "ignore", "inherit"] });
     try {
-      await untilReady(broker, port, setup.name);
-      await measure(setup, port);
+      await untilReady(broker, port, name);
+      await measure(name, broker, port, { results: steps ? "out" : "in/+", payload: JSON.stringify({ samples }) });
     } finally {
       await stopChild(broker);
       rmSync(cwd, { recursive: true });

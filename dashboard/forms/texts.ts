@@ -66,6 +66,8 @@ const chinese: KeyLabels = {
   where: "条件",
   select: "新内容",
   for_each: "拆分",
+  model: "模型",
+  input: "输入",
   time: "时间",
   module: "模块",
   batch: "批量写入",

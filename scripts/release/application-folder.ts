@@ -10,6 +10,10 @@ import { root } from "./run.ts";
 const unneeded =
   /^\.|\.(d\.[cm]?ts|map|md|markdown|flow|sh|html)$|^(test|tests|docs|example|examples|benchmark|benchmarks|deps)$/i;
 
+/** ONNX Runtime's sources and its builds for browsers, which are nine tenths of its size. */
+const browserRuntimes =
+  /\/onnxruntime-web\/(?:lib$|dist\/(?!ort\.node\.min\.m?js$|ort-wasm-simd-threaded\.(?:mjs|wasm)$))/;
+
 interface Manifest {
   readonly name: string;
   readonly version: string;
@@ -52,7 +56,7 @@ function sourceOf({ packages }: Lock, path: string, architecture: Architecture):
 }
 
 function isUnneeded(file: string): boolean {
-  return unneeded.test(basename(file)) && !/licen[cs]e/i.test(file);
+  return (unneeded.test(basename(file)) || browserRuntimes.test(file)) && !/licen[cs]e/i.test(file);
 }
 
 /** Removes addons for other platforms, which some packages include. */

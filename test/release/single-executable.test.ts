@@ -50,7 +50,7 @@ scenario(
 );
 
 scenario(
-  "the single executable has the dashboard, rules, and flows with their drivers inside",
+  "the single executable has the dashboard, rules, models, and flows with their drivers inside",
   async () => {
     const folder = temporaryFolder("release-binary");
     const closed = `host: 127.0.0.1, port: ${await freePort()}, database: a, user: a`;
@@ -64,6 +64,12 @@ flows_dir: ./flows
 hooks:
   - module: akasa:rule
     options: { filter: "plant/+/reading", set: { fahrenheit: payload.celsius * 1.8 + 32 } }
+  - module: akasa:rule
+    options:
+      filter: "plant/+/reading"
+      model: ${join(import.meta.dirname, "../fixtures/models/double.onnx")}
+      input: "[payload.celsius, 0]"
+      drop_unless: output[0] == 40
 `,
       "flows/connections/archive.yaml": `file: { directory: ${folder}/archive }\n`,
       "flows/connections/mysql.yaml": `mysql: { ${closed} }\n`,

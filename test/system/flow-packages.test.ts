@@ -8,7 +8,7 @@ import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 
 const root = join(import.meta.dirname, "../..");
-const drivers = ["pg", "mysql2", "@platformatic/kafka"];
+const drivers = ["pg", "mysql2", "@platformatic/kafka", "onnxruntime-web"];
 
 /** A copy of Akasa that has every package except the optional drivers. */
 function installWithoutDrivers(): string {
@@ -52,11 +52,14 @@ it("check-config reports missing packages, and a running broker uses them once t
   const table = { connection: "postgresql", table: "t", values: { id: "id" } };
   write(join(folder, "flows/table.yaml"), { from: ["unused"], to: table });
   write(join(folder, "flows/step.yaml"), { from: ["in"], steps: [{ module: "late" }], to: { topic: "'out'" } });
+  const model = join(root, "test/fixtures/models/double.onnx");
+  write(join(folder, "flows/model.yaml"), { from: ["x"], steps: [{ model, input: "payload" }], to: { topic: "'y'" } });
 
   const checked = await run(process.execPath, [main, "check-config", config]).finished;
   assert.equal(checked.exitCode, 78);
   assert.match(checked.errors, /table\.yaml: connection postgresql: the package pg is missing/);
   assert.match(checked.errors, /step\.yaml: steps\.0\.module: the package late is missing/);
+  assert.match(checked.errors, /model\.yaml: steps\.0\.model: .*"npm install onnxruntime-web"/);
   assert.match(checked.output + checked.errors, /connection mysql: the package mysql2 is missing/);
 
   await using broker = run(process.execPath, [main, "start", "--config", config], { within: 120_000 });

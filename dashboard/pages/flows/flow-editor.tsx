@@ -165,7 +165,7 @@ function FlowForm({ schemas, values, onChange, problems, connections, form, isCr
 function inputSchemaOf(schemas: DefinitionFormProps["schemas"], values: Values): FormSchema {
   const { to: _, from, steps, ...others } = (schemas.flow as FormSchema).properties ?? {};
   const used = new Set([values["steps"]].flat().flatMap((step) => Object.keys(valuesOf(step))));
-  const isOffered = (kind: string): boolean => (kind !== "wasm" && kind !== "module") || used.has(kind);
+  const isOffered = (kind: string): boolean => !["wasm", "module", "model"].includes(kind) || used.has(kind);
   const names = [...new Set(["where", "select", ...Object.keys(schemas.stepKinds)])].filter(isOffered);
   const kinds = Object.fromEntries(names.map((kind) => [kind, schemas.stepKinds[kind] ?? []]));
   const filters = { ...from, title: texts().topicFilters, placeholder: "sensors/+/temperature", default: undefined };

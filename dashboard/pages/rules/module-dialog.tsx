@@ -12,18 +12,30 @@ import { texts } from "./texts.ts";
 async function createRule(form: FormData): Promise<string> {
   const name = form.get("name") as string;
   const values: Record<string, unknown> = { filter: form.get("filter"), ...(form.has("thread") && { thread: true }) };
-  for (const option of ["wasm", "data"]) {
+  for (const option of ["wasm", "model", "data"]) {
     const file = form.get(option);
     if (!(file instanceof File) || file.name === "") continue;
     await putFile(`rules/${encodeURIComponent(name)}/files/${option}`, file);
     values[option] = `${name}.${option}`;
   }
+  for (const option of ["input", "drop_unless", "set"]) {
+    const text = (form.get(option) as string | null)?.trim() ?? "";
+    if (text !== "") values[option] = expressionsIn(text);
+  }
   await call("rules", "POST", { name, values });
   return name;
 }
 
-/** The dialog that creates a rule from a WebAssembly module. */
-export function ModuleDialog({ onClose }: { onClose: (saved: string | null) => void }) {
+/** Lines of the form NAME=EXPRESSION become a map. Any other text is one expression. */
+function expressionsIn(text: string): unknown {
+  const lines = text.split(/\s*\n\s*/).map((line) => /^([^="'<>!]+?)\s*=(?!=)\s*(.*)$/.exec(line));
+  return lines.every((line) => line !== null)
+    ? Object.fromEntries(lines.map(([, name, value]) => [name, value]))
+    : text;
+}
+
+/** The dialog that creates a rule from a WebAssembly module or an ONNX model. */
+export function ModuleDialog({ isModel, onClose }: { isModel: boolean; onClose: (saved: string | null) => void }) {
   const [labels, common] = [texts(), commonTexts()];
   const [failure, setFailure] = useState<Failure | null>(null);
   const [isBusy, setBusy] = useState(false);
@@ -44,13 +56,28 @@ export function ModuleDialog({ onClose }: { onClose: (saved: string | null) => v
     </>
   );
   return (
-    <Dialog title={labels.addModule} actions={actions} onSubmit={submit} onClose={() => onClose(null)}>
+    <Dialog
+      title={isModel ? labels.addModel : labels.addModule}
+      actions={actions}
+      onSubmit={submit}
+      onClose={() => onClose(null)}
+    >
       <Field label={labels.ruleName}>
         <input name="name" required autocomplete="off" />
       </Field>
       <Field label={labels.filter}>
         <input name="filter" required placeholder="plant/#" />
       </Field>
+      {isModel ? <ModelFields /> : <ModuleFields />}
+      <Problem text={failure} />
+    </Dialog>
+  );
+}
+
+function ModuleFields() {
+  const labels = texts();
+  return (
+    <>
       <Field label={labels.module} help={labels.moduleHelp}>
         <input name="wasm" type="file" accept=".wasm" required />
       </Field>
@@ -58,7 +85,26 @@ export function ModuleDialog({ onClose }: { onClose: (saved: string | null) => v
         <input name="data" type="file" />
       </Field>
       <Checkbox name="thread" label={labels.thread} />
-      <Problem text={failure} />
-    </Dialog>
+    </>
+  );
+}
+
+function ModelFields() {
+  const labels = texts();
+  return (
+    <>
+      <Field label={labels.model}>
+        <input name="model" type="file" required />
+      </Field>
+      <Field label={labels.input} help={labels.inputHelp}>
+        <textarea name="input" rows={2} required placeholder="payload.samples" />
+      </Field>
+      <Field label={labels.dropUnless} help={labels.dropUnlessHelp}>
+        <input name="drop_unless" autocomplete="off" placeholder="output[0] > 0.8" />
+      </Field>
+      <Field label={labels.setKeys} help={labels.setKeysHelp}>
+        <textarea name="set" rows={2} placeholder="wear=output[0]" />
+      </Field>
+    </>
   );
 }

@@ -32,6 +32,9 @@ export function RulesPage() {
       <LinkButton icon={Upload} href={hrefWith({ edit: "module" })}>
         {labels.addModule}
       </LinkButton>
+      <LinkButton icon={Upload} href={hrefWith({ edit: "model" })}>
+        {labels.addModel}
+      </LinkButton>
       <LinkButton variant="primary" icon={Plus} href={links.rules({ edit: "form" })}>
         {labels.newRule}
       </LinkButton>
@@ -95,8 +98,8 @@ export function RulesPage() {
       </SplitView>
       {queryParameter("edit") !== "" &&
         mayAdminister() &&
-        (queryParameter("edit") === "module" ? (
-          <ModuleDialog onClose={closeEditor} />
+        (["module", "model"].includes(queryParameter("edit")) ? (
+          <ModuleDialog isModel={queryParameter("edit") === "model"} onClose={closeEditor} />
         ) : (
           <RuleEditor key={name} name={name ?? null} onClose={closeEditor} />
         ))}

@@ -35,7 +35,7 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
       </DetailPane>
     );
   }
-  const { file, module, data, last, microseconds, comparison } = rule;
+  const { file, module, model, data, last, microseconds, comparison } = rule;
   const uploadField = (label: string, query: string, done: string) => {
     const upload = async (input: HTMLInputElement): Promise<void> => {
       const [chosen, path] = [input.files?.[0], `rules/${encodeURIComponent(name)}/file${query}`];
@@ -73,12 +73,14 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
           [labels.lastOutput, sample !== false && <Code isTruncated>{sample}</Code>],
           [labels.file, file === null ? labels.inConfiguration : <Code>{file.path}</Code>],
           [labels.version, file !== null && <Code>{(module ?? file).sha256.slice(0, 8)}</Code>],
+          [labels.model, model !== null && <Code>{model.signature}</Code>],
+          [labels.batching, model !== null && (model.isBatched ? labels.batched : labels.unbatched)],
           [labels.data, data !== null && <Code>{data.sha256.slice(0, 8)}</Code>],
           [labels.shadow, rule.shadow !== null && <Code>{rule.shadow.sha256.slice(0, 8)}</Code>],
         ]}
       />
       {file?.kind === "expressions" && <SavedDefinition collection="rules" name={name} version={file.sha256} />}
-      {module !== null && uploadField(labels.replaceModule, "", labels.replaced)}
+      {module !== null && uploadField(model === null ? labels.replaceModule : labels.replaceModel, "", labels.replaced)}
       {data !== null && uploadField(labels.replaceData, "?data=true", labels.replaced)}
       {comparison !== null && (
         <>

@@ -34,7 +34,7 @@ export function RuleEditor({ name, onClose }: { name: string | null; onClose: (s
         <>
           {name === null && values["refuse_unless"] === example.refuse_unless && <Notice>{labels.example}</Notice>}
           <SchemaForm
-            schema={{ ...(schemas.rule as FormSchema), primary }}
+            schema={{ ...(schemas.rule as FormSchema), primary: "model" in values ? [...primary, "input"] : primary }}
             value={values}
             {...{ onChange, problems }}
           />

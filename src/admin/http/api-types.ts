@@ -909,6 +909,10 @@ export interface ApiSchemas {
       /** @deprecated */
       readonly isText: boolean;
     } | null;
+    readonly model: {
+      readonly signature: string;
+      readonly isBatched: boolean;
+    } | null;
     readonly data: {
       readonly path: string;
       readonly sha256: string;

@@ -63,6 +63,7 @@ export {
   allHooksOf,
   isWebAssembly,
   type ModuleOption,
+  moduleFileProblem,
   moduleOptions,
   modulePathOf,
   type RuleDirectoryFile,
@@ -115,3 +116,4 @@ export { chapters, configSchema } from "./schema.ts";
 export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.ts";
 export { keyPaths, schemaProblems } from "./validate.ts";
 export { withPathsRelativeTo } from "./relative-paths.ts";
+export { modelFileProblem, modelFormatOf, savedModelProblem } from "./model-file.ts";

@@ -2,6 +2,7 @@
 import { readdirSync } from "node:fs";
 import { join, parse } from "node:path";
 import { AkasaError, systemReason } from "../base/mod.ts";
+import { modelFileProblem } from "./model-file.ts";
 import type { Config, HookReference } from "./config.ts";
 
 const fileName = /^([A-Za-z0-9][\w.-]{0,63})\.ya?ml$/;
@@ -43,7 +44,7 @@ export function allHooksOf({ hooks, rules_dir }: Pick<Config, "hooks" | "rules_d
 }
 
 /** The options with which a rule file names binary files. Each option is also the extension of its file. */
-export const moduleOptions = ["wasm", "shadow", "data"] as const;
+export const moduleOptions = ["wasm", "model", "shadow", "data"] as const;
 
 /** One of {@link moduleOptions}. */
 export type ModuleOption = (typeof moduleOptions)[number];
@@ -57,4 +58,11 @@ export function modulePathOf(ruleFile: string, option: ModuleOption): string {
 /** True if the content starts like a module in the WebAssembly binary format. */
 export function isWebAssembly(content: Uint8Array): boolean {
   return Buffer.from("\0asm").equals(content.subarray(0, 4));
+}
+
+/** Returns why the content cannot be the file of an option, as the words that follow the file's name; or null. */
+export function moduleFileProblem(option: ModuleOption, content: Uint8Array): string | null {
+  if (option === "model") return modelFileProblem(content, "");
+  if (option === "data" || isWebAssembly(content)) return null;
+  return option === "shadow" && modelFileProblem(content, "") === null ? null : "is not a WebAssembly module";
 }

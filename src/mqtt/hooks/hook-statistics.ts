@@ -47,7 +47,7 @@ export interface CountingHooks extends Hooks {
   onFilters: () => void;
   /** Resolves when background work, such as preparing a module instance, is complete. */
   ready(): Promise<void>;
-  /** Logs every failure from now on, not only the first. */
+  /** Logs every failure from now on, not only the first. Before the start, also makes a model log its tensors. */
   reportAll(): void;
   /** Returns the current status, and samples an upcoming message for the next report. */
   report(): RuleReport;

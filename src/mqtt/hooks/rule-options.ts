@@ -29,7 +29,15 @@ export interface RuleOptions {
   readonly drop_unless?: RuleExpression;
   /** Path of a WebAssembly module that validates or transforms messages, relative to the configuration file. */
   readonly wasm?: string;
-  /** A second module that receives the same messages. Its results are compared with those of `wasm`, then discarded. */
+  /** Path of an ONNX model. Guards and changes read its first output as `output`, and all by name as `outputs`. */
+  readonly model?: string;
+  /** The input of the model: an expression, or one for each input by name. */
+  readonly input?: RuleExpression | Readonly<Record<string, RuleExpression>>;
+  /** False runs the model on one message at a time. Default: in batches, if its rows are independent. */
+  readonly batched?: boolean;
+  /** Time limit of the model per message. Default: 5000. */
+  readonly timeout_milliseconds?: number;
+  /** A second module or model that receives the same messages. Its results are compared, then discarded. */
   readonly shadow?: string;
   /** A file that the module loads at its start, such as a model. It is reloaded when it changes. */
   readonly data?: string;
@@ -37,7 +45,7 @@ export interface RuleOptions {
   readonly thread?: boolean;
   /** A fixed fuel limit per message, about one unit per instruction. Default: a limit on the average. */
   readonly fuel?: number;
-  /** Memory limit of the module in MiB. Default: 16, or 256 with `thread`. */
+  /** Memory limit of the module in MiB. Default: 16, or 256 with `thread`, or 512 for a model. */
   readonly memory_mb?: number;
   /** The new payload: an expression, or one for each key of a JSON object. */
   readonly select?: RuleExpression | Readonly<Record<string, RuleExpression>>;
@@ -71,6 +79,10 @@ export const ruleOptionNames: readonly (keyof RuleOptions)[] = [
   "reason_code",
   "drop_unless",
   "wasm",
+  "model",
+  "input",
+  "batched",
+  "timeout_milliseconds",
   "shadow",
   "data",
   "thread",

@@ -29,6 +29,8 @@ export interface RuleReport {
   readonly file: RuleFile | null;
   /** The active module. */
   readonly module: RuleFile | null;
+  /** Null unless the module is an ONNX model. */
+  readonly model: { readonly signature: string; readonly isBatched: boolean } | null;
   /** The data file of the module. */
   readonly data: RuleFile | null;
   /** The shadow module. */

@@ -1,4 +1,4 @@
-import { silentLogger, systemClock } from "../../foundation/base/mod.ts";
+import { type LogFields, silentLogger, systemClock } from "../../foundation/base/mod.ts";
 import { encodeForwardedProperties } from "../../foundation/codec/mod.ts";
 import { noProperties, qualified, type ReasonCode, topicName } from "../../foundation/protocol/mod.ts";
 import { Publication } from "../../storage/store/mod.ts";
@@ -23,6 +23,8 @@ export interface TrialStep {
   readonly result: keyof RuleCounts | "ignored";
   /** Errors that occurred while the rule ran. */
   readonly problems: readonly string[];
+  /** A line for each input and output. Absent if no model has run. */
+  readonly tensors?: readonly string[];
 }
 
 /** The result of all rules for one message. */
@@ -37,6 +39,8 @@ export interface Trial {
 /** Runs rules on given messages, without a broker. */
 export class RuleTrial {
   readonly #rules: readonly CountingHooks[];
+  /** The lines that a model's thread has logged for the current message. */
+  readonly #tensors: string[] = [];
 
   private constructor(rules: readonly CountingHooks[]) {
     this.#rules = rules;
@@ -53,7 +57,11 @@ export class RuleTrial {
       "trial",
     );
     const trial = new RuleTrial(modules.map(({ hooks }) => hooks).filter(isRuleHooks));
-    const broker = { clock: systemClock, logger: silentLogger } as unknown as HookBroker;
+    const debug = (_line: string, { tensors }: LogFields = {}): void => {
+      if (typeof tensors === "string") trial.#tensors.push(...tensors.split("\n"));
+    };
+    for (const rule of trial.#rules) rule.reportAll();
+    const broker = { clock: systemClock, logger: { ...silentLogger, debug } } as unknown as HookBroker;
     try {
       for (const rule of trial.#rules) await rule.start?.(broker);
       return trial;
@@ -100,7 +108,8 @@ export class RuleTrial {
       rule.countIn(counts);
       rule.reportAll();
       const verdict = (await rule.beforePublish?.(message, brokerFor(given, problems))) as Refused | Dropped | null;
-      steps.push({ rule: rule.ruleName, result: resultOf(counts), problems });
+      const tensors = this.#tensors.splice(0);
+      steps.push({ rule: rule.ruleName, result: resultOf(counts), problems, ...(tensors.length > 0 && { tensors }) });
       if (verdict?.kind === "dropped") return { steps, outcome: { kind: "dropped" } };
       if (verdict?.kind === "refused") {
         const { reasonCode, reason = "" } = verdict;

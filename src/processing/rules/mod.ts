@@ -1,5 +1,5 @@
 /**
- * The rule engine, and the two languages that rules and flows share: CEL expressions and WebAssembly modules. A broker
+ * The rule engine, and what rules and flows share: CEL expressions, WebAssembly modules and ONNX models. A broker
  * loads this layer only if it has a rule or a flow.
  */
 export { birthLimits, type BirthRecord, BirthTable, type SequenceCheck } from "./decoders/birth-table.ts";
@@ -28,6 +28,10 @@ export { aliasOf, variableOf } from "./expressions/selected-names.ts";
 export { setMembers } from "./expressions/set-members.ts";
 export { type TimeOptions, TimeReader } from "./expressions/time-reader.ts";
 export { ExactTime, parseTime } from "./expressions/time-value.ts";
+export { LiveModel, modelDefaults } from "./models/live-model.ts";
+export { type InputExpressions, outputVariables } from "./models/model-expressions.ts";
+export { missingRuntime } from "./models/read-model.ts";
+export { infer } from "./models/tensor-jobs.ts";
 export { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "./shadow-comparison.ts";
 export type { GuestMessage, GuestResult } from "./wasm/guest-message.ts";
 export { GuestTrap } from "./wasm/guest.ts";

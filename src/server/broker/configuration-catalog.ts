@@ -10,9 +10,9 @@ import {
   deviceCaFolderOf,
   deviceListsIn,
   type HookReference,
-  isWebAssembly,
   managedFolder,
   type ModuleOption,
+  moduleFileProblem,
   moduleOptions,
   modulePathOf,
   namedAuthenticators,
@@ -140,7 +140,8 @@ export class ConfigurationCatalog implements DocumentCatalog {
       if (signature === this.#flows.signature) return this.#flows.files;
       const files = flowDocumentsIn(directory).map(({ kind, name, path }): DocumentFile => {
         if (kind === "flow") return flowFile(`${flowPrefix}${name}`, path);
-        if (kind === "module") return moduleFile(`${flowModulePrefix}${name}`, path);
+        if (kind === "module" || kind === "model")
+          return binaryFile(`${flowModulePrefix}${name}`, path, kind === "model" ? kind : "wasm");
         return this.#connectionFile(`connections/${name}`, path, directory);
       });
       this.#flows = { signature, files };
@@ -213,11 +214,9 @@ function directoryModule(ruleFile: string, option: ModuleOption): DocumentFile {
 }
 
 function binaryFile(id: string, path: string, option: ModuleOption): DocumentFile {
-  return option === "data" ? { id, path, isBinary: true, keepsPrevious: true } : moduleFile(id, path);
-}
-
-function moduleFile(id: string, path: string): DocumentFile {
-  const refusalOf = (content: Buffer): string | null =>
-    isWebAssembly(content) ? null : "the new version is not a WebAssembly module";
+  const refusalOf = (content: Buffer): string | null => {
+    const problem = moduleFileProblem(option, content);
+    return problem && `the new version ${problem}`;
+  };
   return { id, path, isBinary: true, keepsPrevious: true, refusalOf };
 }

@@ -142,3 +142,22 @@ scenario("the dashboard adds a module, and replaces it", async () => {
   await page.getByLabel("Replace the module").setInputFiles(fileOf("i64.const -1"));
   while ((await client.publishAcked("r", "1")).reasonCode !== 0x10);
 });
+
+scenario("the dashboard adds a model, and shows its inputs and outputs", async () => {
+  await using api = await startTestApi({ rules_dir: temporaryFolder("dashboard-new-model") });
+  await using dashboard = await browser.open(`${api.admin.url}/#/rules`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await page.getByRole("link", { name: "Add model" }).click();
+  await page.getByLabel("Rule name").fill("worn");
+  await page.getByLabel("Topic filter").fill("r");
+  await page.getByLabel("ONNX model").setInputFiles(join(import.meta.dirname, "../../fixtures/models/double.onnx"));
+  await page.getByPlaceholder("payload.samples").fill("x=payload");
+  await page.getByLabel("Drop unless").fill("output[0] >= 4");
+  assert.deepEqual(await dashboard.faults(), []);
+  await confirmDialog(page, "Add");
+  await page.getByText("x float32[?, 2] -> y float32[?, 2]").waitFor();
+  const client = await RawClient.connected(api.admin, 5);
+  assert.equal((await client.publishAcked("r", "[1,0]")).reasonCode, 0);
+  assert.equal((await client.publishAcked("r", "[2,0]")).reasonCode, 0x10);
+});

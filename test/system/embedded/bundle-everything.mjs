@@ -4,5 +4,11 @@ for (const [format, outfile] of Object.entries({ esm: "bundle.mjs", cjs: "bundle
   const stdin = { contents: 'import "akasa";', resolveDir: import.meta.dirname };
   const options = { absWorkingDir: import.meta.dirname, bundle: true, platform: "node", logLevel: "error" };
   // The optional database clients are not installed.
-  await build({ ...options, stdin, format, outfile, external: ["@platformatic/kafka", "mysql2", "pg"] });
+  await build({
+    ...options,
+    stdin,
+    format,
+    outfile,
+    external: ["@platformatic/kafka", "mysql2", "onnxruntime-web", "pg"],
+  });
 }

@@ -9,7 +9,7 @@ import { ExitCode } from "../exit-code.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
-import { addRuleFlags, uploadRuleFiles } from "./rule-create.ts";
+import { addRuleFlags, printModel, uploadRuleFiles } from "./rule-create.ts";
 
 type Noun = "flow" | "connection" | "rule";
 
@@ -27,11 +27,12 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
     if (json !== true) process.stdout.write(`${safeText(name)} ${done}\n`);
   };
   const create = command("create", `Create a ${noun} from a YAML file. An existing ${noun} is never replaced.`)
-    .argument("<file>", "the definition")
-    .action(async (name: string, file: string, options: ApiOptions) => {
-      const text = noun === "rule" ? await uploadRuleFiles(name, file, options) : readWholeText(file);
+    .argument(noun === "rule" ? "[file]" : "<file>", "the definition")
+    .action(async (name: string, file: string | undefined, options: ApiOptions) => {
+      const text = noun === "rule" ? await uploadRuleFiles(name, file, options) : readWholeText(file ?? "");
       await callApi(options, `/${noun}s`, { method: "POST", json: { name, text } });
       report(name, "created", options);
+      if (noun === "rule") await printModel(name, text, options);
     });
   if (noun === "rule") addRuleFlags(create);
   const definitionOf = async (name: string, options: ApiOptions): Promise<ApiSchemas["Definition"]> =>

@@ -10,6 +10,8 @@ import type { TrialMessage } from "../../../mqtt/hooks/mod.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
 import { printTrial, type TriedMessage } from "../output/print-trial.ts";
+import { binaryOptionOf } from "./rule-create.ts";
+import { addOptionFlags, type OptionFlags, optionsOf } from "./rule-flags.ts";
 
 const more = `
 Each line of the messages file is a JSON object:
@@ -24,24 +26,30 @@ reason code, or true). Exit code 1: a message is not as expected.
 
 /** `akasa rule test` */
 export function addRuleTest(rule: Command): void {
-  rule
+  const test = rule
     .command("test")
     .description("Run rules on sample messages and check the results, without a broker.")
-    .argument("<rules>", "a configuration file, whose rules run in order, or a .wasm file")
+    .argument("<rules>", "a configuration file, whose rules run in order, a .wasm file, or a model with --input")
     .argument("<messages>", "NDJSON file with one message per line")
     .option("--fuel <units>", "a fixed fuel limit per message for a .wasm file")
     .addHelpText("after", more)
-    .action((rules: string, messages: string, { fuel }: { readonly fuel?: string }) =>
-      printTrial(tryRules(rules, messages, fuel)),
+    .action((rules: string, messages: string, flags: OptionFlags & { readonly fuel?: string }) =>
+      printTrial(tryRules(rules, messages, flags.fuel, flags)),
     );
+  addOptionFlags(test);
 }
 
 /**
  * Runs rules on the messages of a file.
  * @param fuel the fuel limit if `rules` is a .wasm file; default: the default of `akasa:rule`
  */
-export async function* tryRules(rules: string, messages: string, fuel?: string): AsyncGenerator<TriedMessage> {
-  const trial = await RuleTrial.load(referencesIn(rules, fuel));
+export async function* tryRules(
+  rules: string,
+  messages: string,
+  fuel?: string,
+  flags: OptionFlags = {},
+): AsyncGenerator<TriedMessage> {
+  const trial = await RuleTrial.load(referencesIn(rules, fuel, optionsOf(flags)));
   try {
     if (trial.ruleCount === 0) throw new AkasaError("usage", `${rules}: has no rules (module: akasa:rule)`);
     for (const line of readMessageLines(messages)) {
@@ -57,13 +65,16 @@ export async function* tryRules(rules: string, messages: string, fuel?: string):
   }
 }
 
-function referencesIn(file: string, fuel: string | undefined): readonly HookReference[] {
-  if (file.endsWith(".wasm")) {
-    const options = { wasm: file, ...(fuel === undefined ? {} : { fuel: Number(fuel) }) };
+function referencesIn(file: string, fuel: string | undefined, given: object): readonly HookReference[] {
+  const binary = binaryOptionOf(file);
+  if (binary !== null) {
+    const options = { [binary]: file, ...given, ...(fuel === undefined ? {} : { fuel: Number(fuel) }) };
     return [{ module: "akasa:rule", from: ".", options }];
   }
   if (fuel !== undefined)
     throw new AkasaError("usage", `--fuel is for a .wasm file: ${file} sets the fuel of each rule`);
+  const flag = Object.keys(given)[0]?.replace("_", "-");
+  if (flag !== undefined) throw new AkasaError("usage", `--${flag} is for a model: ${file} defines its own rules`);
   return allHooksOf(loadConfigFile(file).config);
 }
 
@@ -79,8 +90,10 @@ function expectedOf({ expect = {}, wrong }: MessageLine): Expected {
 }
 
 function report(message: TrialMessage, { steps, outcome }: Trial, differences: readonly string[]): string[] {
-  const lines = steps.map(({ rule, result, problems }) => {
-    return `${rule}: ${result}${problems.map((problem) => ` (${problem})`).join("")}`;
+  const lines = steps.flatMap(({ rule, result, problems, tensors = [] }) => {
+    return [...tensors, `${result}${problems.map((problem) => ` (${problem})`).join("")}`].map(
+      (line) => `${rule}: ${line}`,
+    );
   });
   return [message.topic, ...lines, `-> ${outcomeText(outcome)}`, ...differences];
 }

@@ -22,6 +22,8 @@ Examples:
   akasa rules create guard guard.yaml           add a rule to rules_dir
   akasa rules create guard guard.wasm --filter "plant/#"
                                                 add a WebAssembly module
+  akasa rules create worn --model bearing.onnx --input payload.samples --set "wear=output[0]"
+                                                add an ONNX model
   akasa rules upload guard guard.wasm --shadow  run a new version as a shadow of the active module
   akasa rules differences guard                 compare the output of the two modules
   akasa rules promote guard                     make the shadow module active
@@ -41,11 +43,11 @@ export function addRules(program: Command): void {
   addDefinitionCommands(rules, "rule");
   const upload = rules
     .command("upload")
-    .description("Replace the file of a rule: a WebAssembly module, or expressions in YAML.")
+    .description("Replace the file of a rule: a WebAssembly module, a model, or expressions in YAML.")
     .argument("<rule>", "name of the rule")
     .argument("<file>", "the new version")
     .option("--shadow", "run it as a shadow of the active module")
-    .addOption(new Option("--data", "replace the data file of the module, such as a model").conflicts("shadow"));
+    .addOption(new Option("--data", "replace the data file of the module").conflicts("shadow"));
   addApiOptions(upload).action(uploadFile);
   const differences = rules
     .command("differences")

@@ -1,11 +1,11 @@
-// Stores the WebAssembly module and the data file of a rule in `rules_dir`, before the rule's definition names them.
+// Stores the module, the model or the data file of a rule in `rules_dir`, before the rule's definition names them.
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { parse, resolve } from "node:path";
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
 import {
-  isWebAssembly,
+  moduleFileProblem,
   type ModuleOption,
   moduleOptions,
   modulePathOf,
@@ -33,7 +33,7 @@ export function addRuleModuleRoutes(
       config: { role: "admin", fileTypes },
       bodyLimit: fileBytesMax,
       schema: {
-        summary: "Add a module or a data file for a rule",
+        summary: "Add a module, a model or a data file for a rule",
         description:
           "Stores the body as `RULE.OPTION` in `rules_dir`. The file is validated and takes effect when the rule is " +
           "created or changed with that option, such as `wasm: guard.wasm`. If the rule already uses the file, and " +
@@ -62,9 +62,10 @@ export function addRuleModuleRoutes(
           `a rule already uses ${parse(path).base}; replace the file with \`akasa rules upload\``,
         );
       }
-      if (option !== "data" && !isWebAssembly(content)) {
+      const problem = moduleFileProblem(option, content);
+      if (problem !== null) {
         await uploads.discard(definition);
-        throw new Problem("file-rejected", "the file is not a WebAssembly module in the binary format");
+        throw new Problem("file-rejected", `the file ${problem}${option === "model" ? "" : " in the binary format"}`);
       }
       reportUnapplied(reply, await swapModuleFile(files.broker, path, content));
       if (!isConfigured) uploads.add(path);

@@ -34,6 +34,13 @@ const Rule = Type.Object(
     filters: Type.Array(Type.String()),
     file: File,
     module: File,
+    model: orNull(
+      Type.Object({
+        signature: Type.String({ description: "The names, types and shapes of the inputs and outputs." }),
+        isBatched: Type.Boolean({ description: "Whether waiting messages share a call of the model." }),
+      }),
+      { description: "Null unless `module` is an ONNX model." },
+    ),
     data: File,
     shadow: File,
     isRemovable: Type.Boolean({ description: "Whether the rule is in `rules_dir`, so that the API can delete it." }),
@@ -105,6 +112,7 @@ export async function addRuleRoutes(
             rule.file?.isText === true &&
             isInRulesDirectory(control.current, localRulePath(control.current, rule.name, rule.file.path)),
           module: withKind(rule.module ?? null),
+          model: rule.model ?? null,
           data: withKind(rule.data ?? null),
           shadow: withKind(rule.shadow),
           problem: mayReadPayloads(owner) || rule.problem === "" ? rule.problem : hiddenProblem,
@@ -135,7 +143,7 @@ export async function addRuleRoutes(
       schema: {
         summary: "Replace a rule's file",
         description:
-          "The body is a WebAssembly module or YAML expressions, whichever the rule is configured with. It is " +
+          "The body is a WebAssembly module, an ONNX model or YAML expressions, whichever the rule uses. It is " +
           "validated first. In a cluster, all nodes are changed.",
         params: ruleParameter,
         querystring: fileQuery,

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { missingPackage, missingPackageText } from "../../../foundation/outbound/mod.ts";
+import { missingRuntime } from "../../rules/mod.ts";
 import type { SinkType } from "../sinks/mod.ts";
 import { protoProblemOf } from "../steps/decode-step.ts";
 import type { ConnectionDefinition, FlowDefinition } from "./flow-definition.ts";
@@ -38,7 +39,9 @@ export function checkFlowFolder(directory: string): FlowFolderFindings {
 }
 
 function missingDependenciesOf({ connection, source, steps }: FlowDefinition, directory: string): readonly string[] {
-  const modules = steps.flatMap(({ module }, index) => {
+  const modules = steps.flatMap(({ module, model }, index) => {
+    const runtime = model === undefined ? null : missingRuntime();
+    if (runtime !== null) return [`steps.${index}.model: ${runtime}`];
     const name = module === undefined ? null : missingPackage(module, directory);
     return name === null ? [] : [`steps.${index}.module: ${missingPackageText(name)}`];
   });

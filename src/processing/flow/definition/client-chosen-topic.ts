@@ -1,4 +1,5 @@
 import { Expressions } from "../../rules/mod.ts";
+import { namesDefinedBy } from "../steps/flow-names.ts";
 import type { FlowDefinition } from "./flow-definition.ts";
 
 /**
@@ -7,7 +8,7 @@ import type { FlowDefinition } from "./flow-definition.ts";
  */
 export function letsClientChooseTopic({ source, connection, target, steps }: FlowDefinition): boolean {
   if (source !== null || connection.system !== "broker") return false;
-  const names = steps.flatMap(({ select }) => Object.keys(select ?? {}));
+  const names = namesDefinedBy(steps);
   const { text, variables, prefix } = new Expressions({ names }).compile(String(target["topic"]));
   if (text.trim() !== "topic") return !prefix.includes("/") && variables.length > 0;
   // The client was allowed to publish to the message's own topic, unless a step replaces that topic.

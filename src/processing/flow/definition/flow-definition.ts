@@ -34,14 +34,19 @@ export interface StepDefinition {
   readonly time?: TimeOptions & { readonly from?: ExpressionText };
   /** Path of a WebAssembly module. */
   readonly wasm?: string;
-  /** Resource limits; only with `wasm`. */
+  /** Path of an ONNX model. */
+  readonly model?: string;
+  /** One expression, or one for each input by name; only with `model`. */
+  readonly input?: ExpressionText | Readonly<Record<string, ExpressionText>>;
+  readonly timeout_milliseconds?: number;
+  /** Resource limits of `wasm`. A `model` has `memory_mb` too. */
   readonly fuel?: number;
   readonly memory_mb?: number;
   /** Path or package name of a TypeScript or JavaScript module. */
   readonly module?: string;
   /** Passed to the module's `open`; only with `module`. */
   readonly options?: Settings;
-  /** True: the module gets several messages per call. False: always one. Only with `wasm` and `module`. */
+  /** True: the module gets several messages per call. False: always one. Only for modules and models. */
   readonly batched?: boolean;
   /** A shadow version of the module, which runs on the same messages. Only with `wasm` and `module`. */
   readonly shadow?: string;

@@ -6,23 +6,26 @@ import { isFlowName, pathOfFlow, yamlFiles } from "./flow-files.ts";
 
 /** A file that belongs to the flows. */
 export interface FlowDocument {
-  readonly kind: "flow" | "connection" | "module";
-  /** For a WebAssembly module, the path relative to the flows directory. */
+  readonly kind: "flow" | "connection" | "module" | "model";
+  /** For a WebAssembly module or a model, the path relative to the flows directory. */
   readonly name: string;
   readonly path: string;
 }
 
 const bytesMax = 16 * 1024 * 1024;
 
-/** The flows, connections and WebAssembly modules of a directory, without validating or compiling them. */
+/** The flows, connections, models and WebAssembly modules of a directory, without validating or compiling them. */
 export function flowDocumentsIn(directory: string): readonly FlowDocument[] {
   const named = (kind: FlowDocument["kind"], folder: string): FlowDocument[] =>
     yamlFiles(folder).map((path) => ({ kind, name: parse(path).name, path }));
   const flows = named("flow", directory);
-  const modules = flows
-    .flatMap(({ path }) => modulesIn(textOf(path)).wasm)
-    .map((file) => resolve(directory, file))
-    .map((path): FlowDocument => ({ kind: "module", name: relative(directory, path), path }));
+  const modules = flows.flatMap((flow) => {
+    const { wasm, models } = modulesIn(textOf(flow.path));
+    return [...wasm, ...models].map((file): FlowDocument => {
+      const path = resolve(directory, file);
+      return { kind: wasm.includes(file) ? "module" : "model", name: relative(directory, path), path };
+    });
+  });
   return [...flows, ...named("connection", join(directory, "connections")), ...modules];
 }
 
@@ -33,14 +36,16 @@ export function flowPathFor(directory: string, name: string): string | null {
 
 /**
  * Returns why a flow from another node must not replace the local file, or null. Only a local file may add a JavaScript
- * module, which is not sandboxed, or a WebAssembly module outside the directory, which an upload could then overwrite.
+ * module, which is not sandboxed, or a module or model outside the directory, which an upload could then overwrite.
  */
 export function foreignFlowProblem(content: Uint8Array, current: Uint8Array | null): string | null {
   const [next, known] = [modulesIn(decodeText(content)), modulesIn(decodeText(current ?? new Uint8Array()))];
-  const isInside = (file: string): boolean => !isAbsolute(file) && !file.includes("..") && file.endsWith(".wasm");
+  const isInside = (file: string, extension: string): boolean =>
+    !isAbsolute(file) && !file.includes("..") && file.endsWith(extension);
   const added =
     next.scripts.find((file) => !known.scripts.includes(file)) ??
-    next.wasm.find((file) => !known.wasm.includes(file) && !isInside(file));
+    next.wasm.find((file) => !known.wasm.includes(file) && !isInside(file, ".wasm")) ??
+    next.models.find((file) => !known.models.includes(file) && !isInside(file, ".onnx"));
   return added === undefined ? null : `${added} is not a module that this flow already uses on this node`;
 }
 
@@ -54,12 +59,12 @@ function textOf(path: string): string {
   }
 }
 
-function modulesIn(text: string): { readonly wasm: readonly string[]; readonly scripts: readonly string[] } {
+function modulesIn(text: string): Readonly<Record<"wasm" | "models" | "scripts", readonly string[]>> {
   const { steps } = readYaml(text).values;
   const all = (Array.isArray(steps) ? steps : []) as readonly (Readonly<Record<string, unknown>> | null)[];
   const filesOf = (key: string): string[] =>
     all
       .flatMap((step) => (step?.[key] === undefined ? [] : [step[key], step["shadow"]]))
       .filter((file) => typeof file === "string");
-  return { wasm: filesOf("wasm"), scripts: filesOf("module") };
+  return { wasm: filesOf("wasm"), models: filesOf("model"), scripts: filesOf("module") };
 }

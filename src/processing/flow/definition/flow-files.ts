@@ -182,7 +182,7 @@ function readFlow(file: string | FileDraft, connections: Connections): FlowDefin
   const target = resolveHiddenNames(readTarget(file, connection.system, given), given, rest.steps);
   const conflict = targetProblem(connection.system, target);
   if (conflict !== null) throw invalid(`to.${conflict}`);
-  const hasModule = rest.steps.some(({ module, wasm }) => (module ?? wasm) !== undefined);
+  const hasModule = rest.steps.some(({ module, wasm, model }) => (module ?? wasm ?? model) !== undefined);
   if (hasModule && overlapOf(connection.system, target) !== null) {
     throw invalid("to.in_flight: expected 1 in a flow with a module, which processes one batch at a time");
   }
@@ -231,6 +231,7 @@ export const stepKinds = {
   for_each: ["as"],
   wasm: ["fuel", "memory_mb", "batched", "shadow"],
   module: ["options", "batched", "shadow"],
+  model: ["input", "memory_mb", "timeout_milliseconds", "batched"],
 } as const;
 
 function stepsProblem(steps: readonly StepDefinition[]): string | null {

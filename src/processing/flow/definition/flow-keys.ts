@@ -81,7 +81,25 @@ export const flowSchema: KeySchema = section("A flow.", {
           maximum: 1_000_000_000,
           description: "Fuel limit per message. Default: 10,000,000, plus 100 per byte up to 512 KiB.",
         },
-        memory_mb: { ...positiveInteger, maximum: 4096, description: "Memory limit in MiB. Default: 256." },
+        memory_mb: {
+          ...positiveInteger,
+          maximum: 4096,
+          description: "Memory limit in MiB. Default: 256, or 512 for a model.",
+        },
+        model: {
+          type: "string",
+          description: "Path of an ONNX model. Later steps read its result as output or outputs.",
+        },
+        input: {
+          ...expressionMap("The input of the model: one expression, or an expression for each input by name."),
+          type: ["object", "string", "number", "boolean"],
+        },
+        timeout_milliseconds: {
+          ...positiveInteger,
+          minimum: 100,
+          maximum: 60_000,
+          description: "Time limit of the model per message. Default: 5000.",
+        },
         module: { type: "string", description: "Path or package of a TypeScript or JavaScript module." },
         options: {
           type: "object",

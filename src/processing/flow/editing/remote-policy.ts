@@ -153,7 +153,10 @@ export function checkModules({ steps }: FlowDefinition, before: FlowDefinition |
     before?.steps.flatMap(({ module, shadow }) => (module === undefined ? [] : [module, shadow])),
   );
   const protoFiles = new Set(before?.steps.flatMap(({ decode }) => protoFilesOf(decode)));
-  for (const [index, { decode, wasm, module, shadow }] of steps.entries()) {
+  for (const [index, { decode, wasm, module, model, shadow }] of steps.entries()) {
+    if (model !== undefined && before?.steps.some((step) => step.model === model) !== true) {
+      throw new AkasaError("config_invalid", `steps.${index}: ${model} is not a model that this flow already uses`);
+    }
     // Errors quote the file, so an upload must not choose it.
     for (const path of protoFilesOf(decode).filter((one) => !protoFiles.has(one))) {
       throw new AkasaError(

@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import {
   type CheckedFile,
   checkOnly,
@@ -12,11 +13,13 @@ import { LiveGuest, type LiveGuestOptions } from "../../rules/mod.ts";
 import type { FlowDefinition, StepDefinition } from "../definition/flow-definition.ts";
 import { isFlowName, pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
 import { checkModules } from "../editing/remote-policy.ts";
+import { expressionsOf } from "../sinks/mod.ts";
+import { FlowSteps } from "../steps/flow-steps.ts";
 import { guestOptions } from "../steps/wasm-step.ts";
 
 /** An update to a flow's files. */
 export type FlowChange = {
-  /** Zero-based index of the `wasm` step whose module changes. Null for the flow file itself. */
+  /** Zero-based index of the `wasm` or `model` step whose file changes. Null for the flow file itself. */
   readonly step: number | null;
 } & (
   | { readonly action: "replace"; readonly content: Uint8Array }
@@ -46,6 +49,16 @@ export async function changeFlow(
   write: FileWriter = replaceChecked,
 ): Promise<CheckedFile> {
   const { step } = change;
+  if (step !== null && definition?.steps[step]?.model !== undefined) {
+    if (change.action === "shadow" || change.action === "promote") {
+      throw new AkasaError("usage", `steps.${step} of ${name} has no \`shadow\` module`);
+    }
+    const { steps, connection, target } = definition;
+    const file = resolve(directory, definition.steps[step].model);
+    const model = new FlowSteps(steps, expressionsOf(connection.system, target)).modelAt(step);
+    const content = change.action === "replace" ? change.content : await contentBefore(file);
+    return write(file, content, async (candidate) => model?.check(candidate));
+  }
   if (step !== null)
     return changeModule(definition?.steps[step], `steps.${step} of ${name}`, { directory, write }, change);
   if (change.action === "shadow" || change.action === "promote") {

@@ -1,5 +1,6 @@
 // Decides which flows must run on the same node, and which flows cannot leave the first slot.
 import { Expressions } from "../../rules/mod.ts";
+import { namesDefinedBy } from "../steps/flow-names.ts";
 import { bridgeOf } from "../bridge/mqtt-settings.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { SecretSources } from "../../../foundation/outbound/mod.ts";
@@ -55,7 +56,7 @@ function reachedFlows(flows: readonly FlowDefinition[]): ReadonlyMap<FlowDefinit
 
 /** Every topic that the flow publishes starts with one of the returned strings. */
 function outputPrefixes({ from, target, steps }: FlowDefinition): readonly string[] {
-  const names = steps.flatMap(({ select }) => Object.keys(select ?? {}));
+  const names = namesDefinedBy(steps);
   const { text, prefix } = new Expressions({ names }).compile(String(target["topic"]));
   if (text.trim() !== "topic") return [prefix];
   const isReplaced = names.includes("topic") || steps.some(({ wasm, module }) => (wasm ?? module) !== undefined);

@@ -1,11 +1,21 @@
 /** Which built-in names the expressions of a flow may use, and what they mean after a `select` hides one. */
 import type { ExpressionText, Settings, StepDefinition } from "../definition/flow-definition.ts";
+import { outputVariables } from "../../rules/mod.ts";
+import { ElementNames } from "./for-each-step.ts";
 
 /** Names whose value a flow does not know, with the error text for each. */
 export function unavailableNames({ hasSource }: { readonly hasSource: boolean }): Readonly<Record<string, string>> {
   if (!hasSource) return {};
   const reason = "a `source` does not report who published a message. Use topic, payload or properties";
   return { userName: reason, clientId: reason };
+}
+
+/** All variables that the steps of a valid flow define. */
+export function namesDefinedBy(steps: readonly StepDefinition[]): string[] {
+  return steps.flatMap(({ select, for_each, as, model }) => {
+    if (for_each !== undefined) return new ElementNames(as).all;
+    return model === undefined ? Object.keys(select ?? {}) : outputVariables;
+  });
 }
 
 function replacesNames({ decode, select, module, wasm }: StepDefinition): boolean {

@@ -5,6 +5,7 @@ import {
   Expressions,
   isTooManyValues,
   type MessageNames,
+  outputVariables,
   plainValue,
   presentValue,
   type ShadowStats,
@@ -20,6 +21,7 @@ import type { BeginWork } from "../worker/batch-mark.ts";
 import { birthsPublisher, DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
 import { unavailableNames } from "./flow-names.ts";
 import { ElementNames, metricPartsMax, partsMax, split } from "./for-each-step.ts";
+import { ModelStep } from "./model-step.ts";
 import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
 import { problemsOf, type StepFailure } from "./module-results.ts";
 import type { ModuleDependencies } from "./step-module.ts";
@@ -35,6 +37,7 @@ type Step = { readonly place: string } & (
   | { readonly kind: "select"; readonly fields: Fields }
   | { readonly kind: "time"; readonly from: Expression; readonly reader: TimeReader }
   | { readonly kind: "for_each"; readonly list: Expression; readonly names: ElementNames; readonly partsMax: number }
+  | { readonly kind: "model"; readonly model: ModelStep }
   // `position` counts the modules of the flow, starting at 1.
   | { readonly kind: "module"; readonly module: ModuleHost; readonly position: number }
 );
@@ -132,8 +135,15 @@ export class FlowSteps {
     const limit = new ValueLimit(options?.valuesMax);
     this.#limit = limit;
     let expressions = new Expressions({ unavailable, limit });
-    const compile = (place: string, text: ExpressionText, type?: "bool"): Expression =>
-      located(place, () => expressions.compile(String(text), type));
+    /** The step whose outputs are variables. */
+    let model: ModelStep | null = null;
+    const compile = (place: string, text: ExpressionText, type?: "bool"): Expression => {
+      const expression = located(place, () => expressions.compile(String(text), type));
+      model?.readers.push([place, expression]);
+      return expression;
+    };
+    const compileAll = (place: string, texts: Readonly<Record<string, ExpressionText>>): Fields =>
+      Object.entries(texts).map(([name, text]) => [name, compile(`${place}.${shownName(name)}`, text)]);
     this.#onStep = options?.onStep;
     const modules = new Map<string, number>();
     let position = 0;
@@ -180,6 +190,13 @@ export class FlowSteps {
         define(...names, "at");
         return { place, kind: "time", from, reader };
       }
+      if (step.model !== undefined) {
+        const [place, { input = "" }] = [`steps.${index}.input`, step];
+        const compiled = typeof input === "object" ? compileAll(place, input) : compile(place, input);
+        model = new ModelStep(step, compiled, options?.dependencies ?? null);
+        define(...names, ...outputVariables);
+        return { place: `steps.${index}.model`, kind: "model", model };
+      }
       if (step.select === undefined) {
         // A module can return any payload, so earlier selected names are no longer valid.
         kept = kept.filter((name) => name === "at");
@@ -192,15 +209,12 @@ export class FlowSteps {
         return { place: `steps.${index}.${kind}`, kind: "module", module, position: ++position };
       }
       const place = `steps.${index}.select`;
-      const fields = Object.entries(step.select).map(
-        ([name, text]) => [name, compile(`${place}.${shownName(name)}`, text)] as const,
-      );
+      const fields = compileAll(place, step.select);
+      model = null;
       define(...kept, ...fields.map(([name]) => name));
       return { place, kind: "select", fields };
     });
-    this.#values = Object.entries(values).map(
-      ([name, text]) => [name, compile(`to.${shownName(name)}`, text)] as const,
-    );
+    this.#values = compileAll("to", values);
   }
 
   /**
@@ -212,7 +226,7 @@ export class FlowSteps {
     const modules = this.#modules();
     // Only opening can throw. The caller then repeats the run, so no module may have seen the batch by then.
     for (const step of this.#steps) if (step.kind === "decode") step.decode.open(this.#limit);
-    for (const module of modules) await module.open();
+    for (const module of this.#withFiles()) await module.open();
     // A marker is not a message, even if the flow no longer has the Sparkplug step that reads it from the batch.
     const messages = batch
       .map((message, place) => stepMessageOf(message, place, this.#limit))
@@ -242,6 +256,7 @@ export class FlowSteps {
       if (step.kind === "where") messages = mapSlice((one) => (isTrue(step, one, unparsable, fail) ? one : null));
       else if (step.kind === "select") messages = mapSlice((one) => selected(step.fields, one, fail));
       else if (step.kind === "time") messages = mapSlice((one) => timed(step, one, fail));
+      else if (step.kind === "model") messages = await step.model.run(this.#sliceOf(given, index, run), fail);
       else if (step.kind === "decode") {
         // Births must be applied in order, so the step does not see the messages that an earlier step has deferred.
         const batch = run.batch.slice(0, deferred.at(-1)?.messages[0]?.source.place);
@@ -310,7 +325,7 @@ export class FlowSteps {
 
   /** Number of completed module calls, which shows whether a long run is making progress. */
   get completedCalls(): number {
-    return this.#modules().reduce((sum, module) => sum + module.completedCalls, 0);
+    return this.#withFiles().reduce((sum, module) => sum + module.completedCalls, 0);
   }
 
   /** Stops waiting for a pending module call, and repeats it with the same messages. */
@@ -326,7 +341,9 @@ export class FlowSteps {
 
   /** True if there is a module or a similar step, in which case {@link run} may be slow or fail. */
   get hasModules(): boolean {
-    return this.#steps.some((step) => step.kind === "module" || (step.kind === "decode" && step.decode.runsInOrder));
+    return (
+      this.#withFiles().length > 0 || this.#steps.some((step) => step.kind === "decode" && step.decode.runsInOrder)
+    );
   }
 
   /**
@@ -342,7 +359,7 @@ export class FlowSteps {
 
   /** Checks the module files for changes immediately. Returns the errors of the modules that failed to load. */
   async reload(): Promise<string[]> {
-    const problems = await Promise.all(this.#modules().map((module) => module.reload()));
+    const problems = await Promise.all(this.#withFiles().map((module) => module.reload()));
     return problems.filter((problem) => problem !== null);
   }
 
@@ -352,8 +369,18 @@ export class FlowSteps {
   }
 
   close(): void {
-    for (const module of this.#modules()) module.close();
+    for (const module of this.#withFiles()) module.close();
     for (const step of this.#steps) if (step.kind === "decode") step.decode.close();
+  }
+
+  /** Null if the step with this index is not a model. */
+  modelAt(index: number): ModelStep | null {
+    const step = this.#steps[index];
+    return step?.kind === "model" ? step.model : null;
+  }
+
+  #withFiles(): (ModuleHost | ModelStep)[] {
+    return [...this.#modules(), ...this.#steps.flatMap((step) => (step.kind === "model" ? [step.model] : []))];
   }
 
   #modules(): ModuleHost[] {

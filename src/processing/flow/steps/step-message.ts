@@ -317,6 +317,12 @@ export class StepMessage {
     return new StepMessage(this.source, this.id, this.#publication, { body, variables, kept });
   }
 
+  /** The same message with further variables, which last until the next `select`. */
+  withVariables(added: Values): StepMessage {
+    const scope = { body: null, kept: null, ...this.#scope, variables: { ...this.#scope?.variables, ...added } };
+    return new StepMessage(this.source, this.id, this.#publication, scope);
+  }
+
   /** The same message with another value of `at`. */
   at(time: Date): StepMessage {
     return new StepMessage({ ...this.source, time }, this.id, this.#publication, withTime(this.#scope, time));

@@ -1,5 +1,5 @@
 // Validates the options of a rule and compiles its expressions.
-import { basename, resolve } from "node:path";
+import { basename, parse, resolve } from "node:path";
 
 import { configuredValuesMax, errorDetail } from "../../../foundation/base/mod.ts";
 import { ReasonCode, type TopicFilter } from "../../../foundation/protocol/mod.ts";
@@ -19,10 +19,18 @@ import {
   ruleOptionNames,
   type RuleOptions,
 } from "../../../mqtt/hooks/mod.ts";
+import { modelDefaults } from "../models/live-model.ts";
+import { type ModelExpressions, outputVariables } from "../models/model-expressions.ts";
 import type { GuestGateOptions } from "./guest-gate.ts";
 
 /** Compiled expressions by output key. */
 export type ExpressionMap = readonly (readonly [key: string, Expression])[];
+
+/** The expressions of a rule's model. A guard that reads the outputs is here, and not in the rule itself. */
+export interface RuleModel extends ModelExpressions {
+  readonly refuseUnless: Expression | null;
+  readonly dropUnless: Expression | null;
+}
 
 /** A validated rule. Options that are not set are null. */
 export interface CompiledRule {
@@ -38,6 +46,7 @@ export interface CompiledRule {
   readonly refusal: Refused;
   readonly dropUnless: Expression | null;
   readonly guest: GuestGateOptions | null;
+  readonly model: RuleModel | null;
   readonly shadow: GuestGateOptions | null;
   readonly select: Expression | ExpressionMap | null;
   readonly set: ExpressionMap | null;
@@ -45,7 +54,7 @@ export interface CompiledRule {
   readonly qos: Expression | null;
   readonly retain: Expression | null;
   readonly userProperties: ExpressionMap | null;
-  /** True if the rule has a condition. */
+  /** True if the rule has a condition that does not read the outputs of a model. */
   readonly hasCondition: boolean;
   /** True if the rule has `refuse_unless` or `drop_unless`. */
   readonly hasGuard: boolean;
@@ -72,14 +81,22 @@ export function compileRule(
   const limit = valueLimitOf(options);
   const expressions = new Expressions({
     limit,
+    names: options.model === undefined ? [] : outputVariables,
     unavailable: { id: "only flows number their messages. For a key of the payload, write payload.id" },
   });
+  const readers: [option: string, Expression][] = [];
   const compile = (name: string, value: unknown, type?: "bool" | "string" | "int"): Expression => {
     if (!["string", "number", "boolean"].includes(typeof value)) {
       throw new OptionError(name, `${name}: expected an expression, such as payload.celsius > 80`);
     }
     try {
-      return expressions.compile(String(value), type);
+      const expression = expressions.compile(String(value), type);
+      if (options.model !== undefined && expression.variables.some((variable) => outputVariables.includes(variable))) {
+        if (name === "where" || name === "input")
+          throw new TypeError("cannot read the outputs, because the model runs later");
+        readers.push([name, expression]);
+      }
+      return expression;
     } catch (error) {
       throw new OptionError(name, `${name}: ${errorDetail(error)}`, error);
     }
@@ -100,18 +117,25 @@ export function compileRule(
   // Only a literal can be checked now. The result of an expression is checked per message.
   if (options.qos !== undefined) numberOption("qos", typeof options.qos === "number" ? options.qos : 0, [0, 2], 0);
   const filters = filtersOf(options.filter);
-  const guest = guestOf(options, from);
+  const guest = options.model === undefined ? guestOf(options, from) : modelOf(options, from);
+  const [where, refuseUnless, dropUnless] = conditionOptions.map((name) => one(name, "bool"));
+  const afterModel = (guard?: Expression | null): Expression | null =>
+    readers.find(([, reader]) => reader === guard)?.[1] ?? null;
+  const beforeModel = (guard: Expression | null = null): Expression | null =>
+    afterModel(guard) === null ? guard : null;
+  const input = typeof options.input === "object" ? several("input") : one("input");
   return {
     name: nameOf(options, filters),
     digest: "",
     filters,
     decoder: decoderOf(options, from, protoFiles, limit),
     protoFiles: protoFilesOf(options.decode),
-    where: one("where", "bool"),
-    refuseUnless: one("refuse_unless", "bool"),
+    where: where ?? null,
+    refuseUnless: beforeModel(refuseUnless),
     refusal: refusalOf(options),
-    dropUnless: one("drop_unless", "bool"),
+    dropUnless: beforeModel(dropUnless),
     guest,
+    model: input && { input, readers, refuseUnless: afterModel(refuseUnless), dropUnless: afterModel(dropUnless) },
     shadow: shadowOf(options, guest, from),
     select: typeof options.select === "object" ? several("select") : one("select"),
     set: several("set"),
@@ -119,7 +143,7 @@ export function compileRule(
     qos: one("qos", "int"),
     retain: one("retain", "bool"),
     userProperties: several("user_properties"),
-    hasCondition: conditionOptions.some((name) => options[name] !== undefined),
+    hasCondition: [where, refuseUnless, dropUnless].some((condition) => beforeModel(condition) !== null),
     hasGuard: options.refuse_unless !== undefined || options.drop_unless !== undefined,
     hasChanges: changeOptions.some((name) => options[name] !== undefined),
     onError: failureOf(options.on_error),
@@ -165,8 +189,43 @@ const conditionOptions = ["where", "refuse_unless", "drop_unless"] as const;
 /** Options that change a message with expressions. */
 const changeOptions = ["select", "set", "topic", "qos", "retain", "user_properties"] as const;
 
+function modelOf(options: RuleOptions, from: string): GuestGateOptions {
+  const { model, input, decode, memory_mb, timeout_milliseconds: timeout, batched = true } = options;
+  if (typeof model !== "string" || model === "")
+    throw new OptionError("model", "model: expected the path of an ONNX file");
+  const conflicting = (["wasm", "data", "fuel", "thread"] as const).find((name) => options[name] !== undefined);
+  if (conflicting !== undefined) throw new OptionError(conflicting, `${conflicting}: cannot be combined with model`);
+  if (input === undefined) throw new OptionError("model", "model: requires input, such as payload.samples");
+  if (Array.isArray(input))
+    throw new OptionError("input", 'input: write a list in quotes, such as "[payload.x, payload.y]"');
+  if (typeof batched !== "boolean") throw new OptionError("batched", "batched: expected true or false");
+  // The model's thread does not see all births, and may be restarted.
+  if ([decode].flat().includes("sparkplug")) {
+    throw new OptionError(
+      "decode",
+      "decode: sparkplug cannot be combined with model; use a flow, or decode in an earlier rule",
+    );
+  }
+  const timeoutMilliseconds = numberOption(
+    "timeout_milliseconds",
+    timeout,
+    [100, 60_000],
+    modelDefaults.timeoutMilliseconds,
+  );
+  return {
+    file: resolve(from, model),
+    dataFile: undefined,
+    fuel: null,
+    memoryMegabytes: numberOption("memory_mb", memory_mb, [16, 4096], modelDefaults.memoryMegabytes),
+    hasThread: true,
+    model: { timeoutMilliseconds, mayBatch: batched, rule: { options, from: resolve(from) } },
+  };
+}
+
 function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
   const { wasm, data, fuel, memory_mb, thread = false } = options;
+  const ofModel = (["input", "batched", "timeout_milliseconds"] as const).find((name) => options[name] !== undefined);
+  if (ofModel !== undefined) throw new OptionError(ofModel, `${ofModel}: requires model`);
   if (typeof thread !== "boolean") throw new OptionError("thread", "thread: expected true or false");
   const limits = {
     fuel: fuel === undefined ? null : numberOption("fuel", fuel, [1000, thread ? 100_000_000_000 : 1_000_000_000], 0),
@@ -225,7 +284,8 @@ function filtersOf(filter: unknown): readonly TopicFilter[] {
   return list.map((entry) => filterOption("filter", entry));
 }
 
-function nameOf({ name, wasm }: RuleOptions, filters: readonly TopicFilter[]): string {
+function nameOf({ name, wasm, model }: RuleOptions, filters: readonly TopicFilter[]): string {
+  if (name === undefined && model !== undefined) return parse(model).name;
   if (name === undefined) return typeof wasm === "string" ? basename(wasm, ".wasm") : filters.join(" ");
   if (typeof name === "string" && /^[\w. -]{1,100}$/u.test(name)) return name;
   throw new OptionError("name", "name: expected 1 to 100 letters, digits, dots, hyphens, underscores or spaces");

@@ -18,3 +18,17 @@ export function isDataAbsent(error: unknown, where: Expression, names: MessageNa
 export function isClearing(error: unknown, names: MessageNames): boolean {
   return error instanceof UnreadablePayload && names.retain && names.size === 0n;
 }
+
+/** Evaluates a condition. @throws Error if it fails, or does not return a boolean */
+export function resultOf(condition: Expression, names: MessageNames): boolean {
+  const result = condition.evaluate(names);
+  if (typeof result === "boolean") return result;
+  throw new TypeError(`expected true or false from ${condition.text}`);
+}
+
+/** The `message` of a CEL error includes a multi-line source excerpt; its `summary` is just the description. */
+export function textOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const text = "summary" in error && typeof error.summary === "string" ? error.summary : error.message;
+  return text.slice(0, 500);
+}

@@ -5,8 +5,10 @@ import { LiveGuest } from "../wasm/live-guest.ts";
 import { ruleFuelDefault, ruleTimeDefault, type TimeLimits } from "../wasm/module-limits.ts";
 import { readModule } from "../wasm/read-module.ts";
 import { threadGuest } from "../wasm/thread-guest.ts";
+import { LiveModel, type ModelOptions } from "../models/live-model.ts";
+import type { ModelExpressions } from "../models/model-expressions.ts";
 import { bodyBytes, type Outcome, type ThreadMessage } from "../thread/batch.ts";
-import { RuleThread } from "../thread/rule-thread.ts";
+import type { RuleThread } from "../thread/rule-thread.ts";
 import type { HookBroker, Message } from "../../../mqtt/hooks/mod.ts";
 import { type BreakerMessage, FailureBreaker } from "./failure-breaker.ts";
 import { type GuestVerdict, inputOf, verdictOf } from "./guest-verdict.ts";
@@ -20,6 +22,8 @@ export interface GuestGateOptions {
   readonly fuel: number | null;
   readonly memoryMegabytes: number;
   readonly hasThread: boolean;
+  /** Present if the file is an ONNX model. */
+  readonly model?: Omit<ModelOptions, "file" | "memoryMegabytes">;
 }
 
 /** A module's state for its next version. A module in a thread hands it over after its waiting messages. */
@@ -59,7 +63,7 @@ export const disabled: GuestTrap = new GuestTrap("disabled", "the rule's module 
  */
 export class GuestGate {
   readonly options: GuestGateOptions;
-  readonly #guest: LiveGuest | RuleThread;
+  readonly #guest: LiveGuest | RuleThread | LiveModel;
   #breaker = new FailureBreaker();
   /** The version that the breaker has counted. A new version is used immediately. */
   #breakerDigest = "";
@@ -69,14 +73,21 @@ export class GuestGate {
   readonly #pacedLine = new WaitingLine();
   #waitingBytes = 0;
 
-  private constructor(options: GuestGateOptions, guest: LiveGuest | RuleThread) {
+  private constructor(options: GuestGateOptions, guest: LiveGuest | RuleThread | LiveModel) {
     this.options = options;
     this.#guest = guest;
   }
 
-  /** @throws AkasaError if the module cannot be read or is invalid */
-  static async open(options: GuestGateOptions): Promise<GuestGate> {
+  /**
+   * @param expressions required for a model, which must fit them
+   * @throws AkasaError if the module cannot be read or is invalid
+   */
+  static async open(options: GuestGateOptions, expressions: ModelExpressions | null = null): Promise<GuestGate> {
     const { file, dataFile, fuel, memoryMegabytes, hasThread } = options;
+    if (options.model !== undefined) {
+      assert(expressions !== null, "a model has an input");
+      return new GuestGate(options, await LiveModel.open({ ...options.model, file, memoryMegabytes }, expressions));
+    }
     const source = { file, dataFile, name: "rule module" };
     if (hasThread) {
       const limits = {
@@ -107,7 +118,12 @@ export class GuestGate {
 
   /** True if messages go to {@link submit}, and false if they go to {@link run}. */
   get hasThread(): boolean {
-    return this.#guest instanceof RuleThread;
+    return !(this.#guest instanceof LiveGuest);
+  }
+
+  /** Null for a WebAssembly module. */
+  get model(): LiveModel | null {
+    return this.#guest instanceof LiveModel ? this.#guest : null;
   }
 
   /** The memory that the waiting messages take. */
@@ -147,7 +163,7 @@ export class GuestGate {
   /** True if running the module on this message now would block clients. A module in a thread never does. */
   mustWait(message: Message, broker: HookBroker): boolean {
     const guest = this.#guest;
-    if (guest instanceof RuleThread) return false;
+    if (!(guest instanceof LiveGuest)) return false;
     return !this.#line.isEmpty || guest.nextInstance !== null || this.disabledFor(message, broker) === "size";
   }
 
@@ -205,7 +221,7 @@ export class GuestGate {
    * @throws GuestTrap if too many bytes are waiting
    */
   submit(input: ThreadMessage, broker: HookBroker, onResult: (result: GuestVerdict | GuestTrap) => void): void {
-    assert(this.#guest instanceof RuleThread, "the module must have a thread");
+    assert(!(this.#guest instanceof LiveGuest), "the module must have a thread");
     const bytes = this.#admit(input);
     this.#guest.run(input, {
       check: () => (this.disabledFor(senderOf(input), broker) === "client" ? disabled : null),
@@ -220,7 +236,7 @@ export class GuestGate {
     if (outcome === null || outcome === "dropped") return outcome;
     try {
       if (!(outcome instanceof GuestTrap)) return verdictOf(outcome, input);
-      if (outcome === disabled || outcome.reason === "input") return outcome;
+      if (outcome === disabled || outcome.isBadMessage) return outcome;
       throw outcome;
     } catch (error) {
       // The time in the queue is not the cost of this failure.
@@ -254,7 +270,7 @@ export class GuestGate {
 
   /** A module on the clients' thread cannot wait for the state of a module in a thread, and starts without it. */
   takeOver(state: GuestState): void {
-    if (this.#guest instanceof RuleThread) this.#guest.takeOver(state);
+    if (!(this.#guest instanceof LiveGuest)) this.#guest.takeOver(state);
     else if (!(state instanceof Promise)) this.#guest.takeOver(state);
   }
 
@@ -270,13 +286,14 @@ function senderOf({ publisherId, tenant, payloadStart, payloadEnd }: ThreadMessa
   return { publisherId, tenant: tenant === "" ? undefined : tenant, payloadBytes: payloadEnd - payloadStart };
 }
 
-function remedyFor(reason: TrapReason, { fuel, memoryMegabytes, hasThread }: GuestGateOptions): string {
+function remedyFor(reason: TrapReason, { fuel, memoryMegabytes, hasThread, model }: GuestGateOptions): string {
   switch (reason) {
     case "fuel":
       return fuel === null && !hasThread
         ? "look for an endless loop, or set `thread: true` for an expensive module"
         : `look for an endless loop, or raise \`fuel\` (now ${fuel ?? threadFuelDefault.fuel})`;
     case "time":
+      if (model !== undefined) return "raise `timeout_milliseconds` for a slow model";
       return `look for an endless loop, or set ${hasThread ? "`fuel`" : "`thread: true`"} for an expensive module`;
     case "memory":
     case "room":

@@ -1,5 +1,5 @@
 import { isTopicName, type Properties, type Qos } from "../../../foundation/protocol/mod.ts";
-import type { MessageNames } from "../expressions/message-names.ts";
+import type { MessageNames, NamedMessage } from "../expressions/message-names.ts";
 import { payloadOf, plainValue } from "../expressions/plain-value.ts";
 import { setMembers } from "../expressions/set-members.ts";
 import { HookMessage, type Message } from "../../../mqtt/hooks/mod.ts";
@@ -23,7 +23,7 @@ export interface Changes {
 }
 
 /** Evaluates a rule's changes for a message. @throws Error if an expression fails */
-export function changesOf(rule: CompiledRule, names: MessageNames, message: Message): Changes {
+export function changesOf(rule: CompiledRule, names: MessageNames, message: NamedMessage): Changes {
   const changes: Changes = {};
   try {
     addContent(changes, rule, names, message);
@@ -49,7 +49,7 @@ export function changesOf(rule: CompiledRule, names: MessageNames, message: Mess
   return changes;
 }
 
-function addContent(changes: Changes, rule: CompiledRule, names: MessageNames, message: Message): void {
+function addContent(changes: Changes, rule: CompiledRule, names: MessageNames, message: NamedMessage): void {
   if (rule.select !== null) {
     changes.payload = payloadOf("text" in rule.select ? rule.select.evaluate(names) : valuesOf(rule.select, names));
   }

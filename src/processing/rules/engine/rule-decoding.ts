@@ -42,7 +42,7 @@ function rejectLostMetrics(problems: readonly SparkplugProblem[]): void {
 }
 
 /** The message as expressions see it after decoding. The new payload is serialized on first use. */
-export function decodedMessage(message: Message, { value }: Decoded): NamedMessage {
+export function decodedMessage(message: NamedMessage, { value }: Decoded): NamedMessage {
   let bytes: Buffer | null = null;
   const { topic, tenant, qos, retain, publisherId } = message;
   return {

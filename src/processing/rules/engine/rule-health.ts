@@ -15,6 +15,8 @@ const trapCauses: Readonly<Record<TrapReason, string>> = {
   output: "its module returns invalid output",
   busy: "its module's queue is full",
   input: "a message does not suit its model",
+  refuse_unless: "an expression fails",
+  drop_unless: "an expression fails",
   disabled: "its module is disabled",
 };
 

@@ -34,6 +34,8 @@ import {
   type TopicChanges,
   type TrialMessage,
 } from "../../../mqtt/hooks/mod.ts";
+import { GuestTrap } from "../wasm/guest.ts";
+import { signatureText } from "../models/signature.ts";
 import { ClientMessageNames } from "./client-message-names.ts";
 import { type CompiledRule, compileRule } from "./compile-rule.ts";
 import { disabled, type GuestGate, type GuestState } from "./guest-gate.ts";
@@ -47,7 +49,7 @@ import { RuleNotes } from "./rule-notes.ts";
 import { clientControlOf, predictRuleTopic } from "./rule-topic.ts";
 import { changeRuleFile } from "./rule-upload.ts";
 import { RuleVersion } from "./rule-version.ts";
-import { isClearing, isDataAbsent } from "./expression-failure.ts";
+import { isClearing, isDataAbsent, resultOf, textOf } from "./expression-failure.ts";
 
 type Verdict = Refused | Dropped | null;
 
@@ -204,6 +206,8 @@ export class RuleHooks implements CountingHooks {
 
   reportAll(): void {
     this.#reportsAll = true;
+    const model = this.#version.gate?.model;
+    if (model) model.logsTensors = true;
   }
 
   countIn(counts: RuleCounts): void {
@@ -217,6 +221,7 @@ export class RuleHooks implements CountingHooks {
   report(): RuleReport {
     const rule = this.#rule;
     const dataFile = rule.guest?.dataFile;
+    const model = this.#version.gate?.model ?? null;
     const ofGate = (gate: GuestGate | null): RuleFile | null =>
       gate === null ? null : { ...fileReport(gate.options.file, gate.digest), isText: false };
     return {
@@ -227,6 +232,7 @@ export class RuleHooks implements CountingHooks {
           ? ofGate(this.#version.gate)
           : { ...fileReport(this.#source.path, rule.digest), isText: true },
       module: ofGate(this.#version.gate),
+      model: model && { signature: signatureText(model.signature), isBatched: model.isBatched },
       data:
         dataFile === undefined
           ? null
@@ -329,9 +335,14 @@ export class RuleHooks implements CountingHooks {
     }
     if (onError !== "pass" || (refuseUnless === null && dropUnless === null)) return this.#failed(error, broker);
     // A malformed payload must not bypass a condition.
+    return this.#guardFailed(refuseUnless === null ? "drop_unless" : "refuse_unless", error, broker);
+  }
+
+  /** A guard that cannot be evaluated counts as false, whatever `on_error` is. */
+  #guardFailed(guard: "refuse_unless" | "drop_unless", error: unknown, broker: HookBroker): Verdict {
     this.#report(error, broker);
-    this.#counts[refuseUnless === null ? "dropped" : "refused"]++;
-    return refuseUnless === null ? drop : rule.refusal;
+    this.#counts[guard === "drop_unless" ? "dropped" : "refused"]++;
+    return guard === "drop_unless" ? drop : this.#rule.refusal;
   }
 
   #apply(rule: CompiledRule, names: MessageNames, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
@@ -441,6 +452,8 @@ export class RuleHooks implements CountingHooks {
   }
 
   #moduleFailed(error: unknown, gate: GuestGate, message: Message, broker: HookBroker): Verdict {
+    const reason = error instanceof GuestTrap ? error.reason : null;
+    if (reason === "refuse_unless" || reason === "drop_unless") return this.#guardFailed(reason, error, broker);
     this.#health.fail(this.#name, error, broker);
     const failed = this.#failed(error, broker);
     const scope = this.#skippedFor(gate, message, broker);
@@ -518,12 +531,6 @@ function clearsRetained({ retain, payloadBytes }: Message): boolean {
   return retain && payloadBytes === 0;
 }
 
-function resultOf(condition: Expression, names: MessageNames): boolean {
-  const result = condition.evaluate(names);
-  if (typeof result === "boolean") return result;
-  throw new TypeError(`expected true or false from ${condition.text}`);
-}
-
 /** The `.proto` files that a rule file uses now. */
 function protoFilesIn(file: ExpressionsFile): readonly string[] {
   try {
@@ -536,11 +543,4 @@ function protoFilesIn(file: ExpressionsFile): readonly string[] {
 
 function fileReport(path: string, sha256: string): Omit<RuleFile, "isText"> {
   return { path, sha256, hasPrevious: existsSync(previousOf(path)) };
-}
-
-/** The `message` of a CEL error includes a multi-line source excerpt; its `summary` is just the description. */
-function textOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  const text = "summary" in error && typeof error.summary === "string" ? error.summary : error.message;
-  return text.slice(0, 500);
 }

@@ -11,8 +11,8 @@ const brokerVariables: ReadonlySet<string> = new Set(["at", "id", "tenant"]);
 const predictableVariables: ReadonlySet<string> = new Set(["topic", "levels", "clientId", "userName", "tenant"]);
 
 /** Describes how a client influences the topic that the rule sets; empty if it cannot. */
-export function clientControlOf({ guest, topic, name }: CompiledRule): readonly string[] {
-  if (guest !== null) return [`the WebAssembly module of rule "${name}" can set any topic`];
+export function clientControlOf({ guest, model, topic, name }: CompiledRule): readonly string[] {
+  if (guest !== null && model === null) return [`the WebAssembly module of rule "${name}" can set any topic`];
   const variables = topic?.variables.filter((variable) => !brokerVariables.has(variable)) ?? [];
   return variables.length === 0 ? [] : [`rule "${name}" builds the topic from ${variables.join(", ")}`];
 }
@@ -22,7 +22,7 @@ export function clientControlOf({ guest, topic, name }: CompiledRule): readonly 
  * @throws Error an expression cannot be evaluated
  */
 export function predictRuleTopic(rule: CompiledRule, topic: string, client: TopicPublisher): TopicPrediction {
-  if (rule.guest !== null) return { kind: "unknown" };
+  if (rule.guest !== null && rule.model === null) return { kind: "unknown" };
   if (rule.topic === null) return { kind: "known", topic };
   const variables = [...rule.topic.variables, ...(rule.where?.variables ?? [])];
   if (!variables.every((variable) => predictableVariables.has(variable))) return { kind: "unknown" };

@@ -9,7 +9,7 @@ import {
   type FileWriter,
   previousOf,
 } from "../../../foundation/base/mod.ts";
-import { isWebAssembly } from "../../../foundation/config/mod.ts";
+import { isWebAssembly, modelFormatOf } from "../../../foundation/config/mod.ts";
 import type { RuleChange } from "../../../mqtt/hooks/mod.ts";
 import { GuestGate } from "./guest-gate.ts";
 import { type ExpressionsFile, readExpressionsFile } from "./rule-file.ts";
@@ -43,8 +43,8 @@ export async function changeRuleFile(
     write(path, content, check);
   switch (change.action) {
     case "replace": {
-      const isModule =
-        definition === null || (wasm !== null && (change.content.length === 0 || isWebAssembly(change.content)));
+      const isBinary = isWebAssembly(change.content) || modelFormatOf(change.content) !== null;
+      const isModule = definition === null || (wasm !== null && (change.content.length === 0 || isBinary));
       return replace(needed(isModule ? wasm : definition, "file"), change.content);
     }
     case "shadow":
@@ -71,7 +71,7 @@ function filesOf({
   source,
   version,
 }: UploadTarget): Record<"definition" | "wasm" | "shadow" | "data", ReplaceableFile | null> {
-  const { guest, shadow, name, protoFiles } = version.rule;
+  const { guest, shadow, model, name, protoFiles } = version.rule;
   const dataFile = guest?.dataFile;
   return {
     definition: source && {
@@ -79,8 +79,8 @@ function filesOf({
       check: async (candidate) =>
         RuleVersion.ofFile(readExpressionsFile({ ...source, name, protoFiles }, candidate), candidate, version),
     },
-    wasm: guest && { path: guest.file, check: (file) => GuestGate.open({ ...guest, file }) },
-    shadow: shadow && { path: shadow.file, check: (file) => GuestGate.open({ ...shadow, file }) },
+    wasm: guest && { path: guest.file, check: (file) => GuestGate.open({ ...guest, file }, model) },
+    shadow: shadow && { path: shadow.file, check: (file) => GuestGate.open({ ...shadow, file }, model) },
     data:
       guest === null || dataFile === undefined
         ? null

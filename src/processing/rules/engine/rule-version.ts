@@ -24,8 +24,8 @@ export class RuleVersion {
    * @throws OptionError if a module is invalid
    */
   static async open(rule: CompiledRule, before: RuleVersion | null = null): Promise<RuleVersion> {
-    const gate = await gateFor("wasm", rule.guest, before?.gate);
-    const other = await gateFor("shadow", rule.shadow, before?.shadow?.gate);
+    const gate = await gateFor(rule.model === null ? "wasm" : "model", rule.guest, rule, before?.gate);
+    const other = await gateFor("shadow", rule.shadow, rule, before?.shadow?.gate);
     return new RuleVersion(
       rule,
       gate,
@@ -72,12 +72,13 @@ export class RuleVersion {
 async function gateFor(
   option: string,
   options: GuestGateOptions | null,
+  { model }: CompiledRule,
   known?: GuestGate | null,
 ): Promise<GuestGate | null> {
   if (options === null) return null;
   if (known && isDeepStrictEqual(known.options, options)) return known;
   try {
-    return await GuestGate.open(options);
+    return await GuestGate.open(options, model);
   } catch (error) {
     throw new OptionError(option, `${option}: ${errorDetail(error)}`, error);
   }

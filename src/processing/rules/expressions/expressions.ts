@@ -26,6 +26,7 @@ import { timeFunctions } from "./time-functions.ts";
 export interface Expression {
   /** The source text. */
   readonly text: string;
+  readonly syntax: ASTNode;
   /** The result type: `bool`, `string`, `int`, ... or `dyn` if it depends on the message. */
   readonly type: string;
   /** The names of the variables that it reads. */
@@ -109,7 +110,7 @@ export class Expressions {
     }
     const shortcut = shortcutFor(parsed.ast);
     const run = this.#timeCalls.bind(parsed.ast, this.#metered(parsed.ast));
-    const shape = { variables: variablesOf(parsed.ast), prefix: prefixOf(parsed.ast) };
+    const shape = { syntax: parsed.ast, variables: variablesOf(parsed.ast), prefix: prefixOf(parsed.ast) };
     return {
       text,
       type: given,

@@ -29,6 +29,13 @@ function extreme(name: "min" | "max"): (list: readonly unknown[]) => unknown {
   };
 }
 
+/** The index of the first largest element, such as the class that a model finds most likely. */
+function argmax(list: readonly unknown[]): bigint {
+  const index = list.length === 0 ? -1 : list.indexOf(extreme("max")(list));
+  if (index < 0) throw evaluationError("empty_list", "argmax(): the list is empty or contains NaN");
+  return BigInt(index);
+}
+
 function sqrt(value: Numeric): number {
   return Math.sqrt(doubleOf(value));
 }
@@ -70,6 +77,8 @@ export const numberFunctions: Functions = {
   "list.min(): dyn": extreme("min"),
   "max(list): dyn": extreme("max"),
   "list.max(): dyn": extreme("max"),
+  "argmax(list): int": argmax,
+  "list.argmax(): int": argmax,
   "abs(double): dyn": Math.abs,
   "abs(int): int": (value: bigint) => (value < 0n ? negated(value) : value),
   "abs(number): dyn": (value: ExactNumber) => (value.text.startsWith("-") ? negated(value) : value),

@@ -27,8 +27,20 @@ import { WebAssembly } from "./web-assembly.ts";
  * Why a call failed. `fuel`: out of fuel. `memory`: out of memory. `trap`: any other trap. `output`: invalid output.
  * `room`: no memory for an input of this size. `busy`: the queue is full.
  * `time`: over the time limit. `input`: the message does not suit a model. `disabled`: the circuit breaker is open.
+ * `refuse_unless`, `drop_unless`: that condition cannot be evaluated on a model's outputs.
  */
-export type TrapReason = "fuel" | "time" | "memory" | "trap" | "output" | "room" | "busy" | "input" | "disabled";
+export type TrapReason =
+  | "fuel"
+  | "time"
+  | "memory"
+  | "trap"
+  | "output"
+  | "room"
+  | "busy"
+  | "input"
+  | "disabled"
+  | "refuse_unless"
+  | "drop_unless";
 
 /** A call into a module failed. The instance must be discarded, because its state may be inconsistent. */
 export class GuestTrap extends Error {
@@ -40,6 +52,11 @@ export class GuestTrap extends Error {
     super(message);
     this.reason = reason;
     withSummary(this, summary);
+  }
+
+  /** True if a model's thread has rejected the message at no cost, so that the circuit breaker need not count it. */
+  get isBadMessage(): boolean {
+    return this.reason === "input" || this.reason === "refuse_unless" || this.reason === "drop_unless";
   }
 
   /** True if the call has used up its fuel or its time. */

@@ -150,7 +150,7 @@ export class CollectedFiles {
 
   #addRule(path: string): void {
     this.#addDocument(path, dirname(path), (values) =>
-      referencesMatching(values, /^(?:wasm|shadow|data|decode\.(?:\d+\.)?protobuf)$/),
+      referencesMatching(values, /^(?:wasm|model|shadow|data|decode\.(?:\d+\.)?protobuf)$/),
     );
   }
 
@@ -165,7 +165,7 @@ export class CollectedFiles {
         follow(referenceAt(typeof given?.[index] === "string" ? key : [...key, "module"], module));
       else if (!module.startsWith("akasa:")) this.omissions.add(`the npm package ${module}`);
       const pattern = module.startsWith("akasa:")
-        ? /^(?:file|wasm|shadow|data|decode\.(?:\d+\.)?protobuf|(?:\w+\.\d+\.)?schema)$/
+        ? /^(?:file|wasm|model|shadow|data|decode\.(?:\d+\.)?protobuf|(?:\w+\.\d+\.)?schema)$/
         : /(?:^|[._])(?:file|dir|path)$|[a-z](?:File|Dir|Path)$/;
       if (list === "plugins") {
         this.#noteVariables(options);
@@ -186,7 +186,7 @@ export class CollectedFiles {
     this.#addFolder(folder, values, "flows_dir");
     this.folders.add(join(folder, "connections"));
     for (const path of filesIn(folder, yamlName)) {
-      const pattern = /^steps\.\d+\.(?:wasm|module|shadow|decode\.(?:\d+\.)?protobuf)$/;
+      const pattern = /^steps\.\d+\.(?:wasm|model|module|shadow|decode\.(?:\d+\.)?protobuf)$/;
       this.#addDocument(path, folder, (flow) =>
         referencesMatching(flow, pattern).filter(({ role, file }) => {
           const isScript = role === "module" || role === "shadow";

@@ -1,0 +1,33 @@
+// ONNX Runtime creates its WebAssembly memory with a maximum of 4 GiB, and has no option for a lower maximum. The
+// `resourceLimits` of a thread do not cover that memory either. So the thread gets its own `WebAssembly.Memory`.
+import { type WasmMemory, WebAssembly } from "../wasm/web-assembly.ts";
+
+/** The state of a thread's memory limit. */
+export interface MemoryLimit {
+  /** True once a memory has been created with the limit. */
+  isApplied: boolean;
+  /** True if the latest attempt to grow has failed. */
+  isExceeded: boolean;
+}
+
+const pagesPerMegabyte = 16;
+
+/** Limits each WebAssembly memory that this thread creates from now on. Other threads are not affected. */
+export function limitMemory(megabytes: number): MemoryLimit {
+  const limit = { isApplied: false, isExceeded: false };
+  const api = WebAssembly as unknown as { Memory: new (descriptor: object) => WasmMemory };
+  api.Memory = class extends api.Memory {
+    constructor(descriptor: { readonly maximum?: number }) {
+      super({ ...descriptor, maximum: Math.min(descriptor.maximum ?? Infinity, megabytes * pagesPerMegabyte) });
+      limit.isApplied = true;
+    }
+
+    override grow(pages: number): number {
+      limit.isExceeded = true;
+      const before = super.grow(pages);
+      limit.isExceeded = false;
+      return before;
+    }
+  };
+  return limit;
+}

@@ -1,0 +1,85 @@
+// Decides which messages share a call of a model, in the model's thread.
+import type { Clock } from "../../../foundation/base/mod.ts";
+import type { Outcome, ThreadMessage } from "../thread/batch.ts";
+import { GuestTrap } from "../wasm/guest.ts";
+import type { ModelOutput, ModelSession } from "./model-session.ts";
+import { rowsMax } from "./row-independence.ts";
+import type { ModelInput } from "./tensors.ts";
+
+/** A message that needs the model. */
+export interface ModelJob {
+  readonly input: ModelInput;
+  readonly finish: (output: ModelOutput) => Outcome;
+}
+
+/** Returns the job for a message, or the outcome of a message that does not reach the model. */
+export type PrepareJob = (message: ThreadMessage) => ModelJob | { readonly outcome: Outcome };
+
+/** The thread responds about this often, so the time limit applies to one slow message and not to its neighbors. */
+const sliceMilliseconds = 20;
+
+/** Runs messages through a model. */
+export class ModelBatches {
+  readonly #session: Pick<ModelSession, "run">;
+  readonly #prepare: PrepareJob;
+  readonly #rowsMax: number;
+  /** The rows that fit into a time slice, at the speed of the latest call. */
+  #rows = 1;
+
+  constructor(session: Pick<ModelSession, "run">, prepare: PrepareJob, { isBatched }: { readonly isBatched: boolean }) {
+    this.#session = session;
+    this.#prepare = prepare;
+    this.#rowsMax = isBatched ? rowsMax : 1;
+  }
+
+  /** Returns the outcomes of as many messages as fit into a time slice, and at least one. */
+  async run(messages: readonly ThreadMessage[], clock: Clock): Promise<Outcome[]> {
+    const outcomes: Outcome[] = [];
+    const end = clock.now() + sliceMilliseconds;
+    do {
+      const begin = clock.now();
+      const part = messages.slice(outcomes.length, outcomes.length + this.#rows);
+      const groups: PlacedJob[][] = [];
+      for (const message of part) {
+        const job = this.#prepare(message);
+        const place = outcomes.push("outcome" in job ? job.outcome : null) - 1;
+        if ("outcome" in job) continue;
+        const group = groups.find(([first]) => canShareCall(job.input, first?.job.input ?? []));
+        if (group === undefined) groups.push([{ job, place }]);
+        else group.push({ job, place });
+      }
+      for (const group of groups) await this.#call(group, outcomes);
+      const fitting = Math.floor((part.length * sliceMilliseconds) / (clock.now() - begin));
+      if (groups.length > 0) this.#rows = Math.max(1, Math.min(this.#rowsMax, fitting));
+    } while (outcomes.length < messages.length && clock.now() < end);
+    return outcomes;
+  }
+
+  async #call(group: readonly PlacedJob[], outcomes: Outcome[]): Promise<void> {
+    try {
+      const outputs = await this.#session.run(group.map(({ job }) => job.input));
+      for (const [index, { job, place }] of group.entries()) outcomes[place] = job.finish(outputs[index] ?? []);
+    } catch (error) {
+      if (!(error instanceof GuestTrap)) throw error;
+      // A bad message fails alone.
+      for (const member of group) {
+        if (group.length === 1) outcomes[member.place] = error;
+        else await this.#call([member], outcomes);
+      }
+    }
+  }
+}
+
+interface PlacedJob {
+  readonly job: ModelJob;
+  /** The index of the message. */
+  readonly place: number;
+}
+
+/** Rows of different lengths are never padded, because that would change their results. */
+function canShareCall(one: ModelInput, other: ModelInput): boolean {
+  return one.every(({ isRow, dims }, index) => {
+    const tensor = other[index];
+    return isRow && tensor?.isRow === true && dims.every((size, at) => size === tensor.dims[at]);
+  });
+}

@@ -1,0 +1,181 @@
+// Evaluates the expressions of a rule in its model's thread, so that the clients' thread need not parse the payload.
+import { inspect } from "node:util";
+
+import { assert, errorSummary, type Logger, type WatchedFileDependencies } from "../../../foundation/base/mod.ts";
+import { decodeForwardedProperties, encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
+import type { Properties, Qos } from "../../../foundation/protocol/mod.ts";
+import { bufferOf } from "../decoders/decoded-value.ts";
+import { watchProtoFiles } from "../decoders/watch-proto-files.ts";
+import { type CompiledRule, compileRule, type RuleModel } from "../engine/compile-rule.ts";
+import { isClearing, resultOf, textOf } from "../engine/expression-failure.ts";
+import { bytesOf, changesOf } from "../engine/message-changes.ts";
+import { decodedMessage } from "../engine/rule-decoding.ts";
+import { MessageNames, type NamedMessage } from "../expressions/message-names.ts";
+import type { Outcome, ThreadMessage } from "../thread/batch.ts";
+import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
+import type { GuestResult } from "../wasm/guest-message.ts";
+import type { RuleSource } from "./live-model.ts";
+import type { PrepareJob } from "./model-batches.ts";
+import { modelInputOf, outputValuesOf } from "./model-expressions.ts";
+import type { ModelOutput } from "./model-session.ts";
+import { type Signature, specText } from "./signature.ts";
+import { type InputTensor, type ModelInput, valueOf } from "./tensors.ts";
+
+/** A message of a batch, as expressions read it. */
+class BatchedMessage implements NamedMessage {
+  readonly topic: string;
+  readonly qos: Qos;
+  readonly retain: boolean;
+  readonly publisherId: string;
+  readonly tenant: string;
+  readonly payloadBytes: number;
+  readonly #message: ThreadMessage;
+
+  constructor(message: ThreadMessage) {
+    this.topic = message.topic;
+    this.qos = message.qos;
+    this.retain = message.retain;
+    this.publisherId = message.publisherId;
+    this.tenant = message.tenant;
+    this.payloadBytes = message.payloadEnd - message.payloadStart;
+    this.#message = message;
+  }
+
+  get payload(): Buffer {
+    return this.#message.payload.subarray(this.#message.payloadStart, this.#message.payloadEnd);
+  }
+
+  get payloadText(): string {
+    return this.#message.payload.toString("utf8", this.#message.payloadStart, this.#message.payloadEnd);
+  }
+
+  get properties(): Readonly<Properties> {
+    const { properties, expirySeconds } = this.#message;
+    const forwarded = decodeForwardedProperties(properties, 0, properties.length);
+    return expirySeconds < 0 ? forwarded : { ...forwarded, messageExpiryInterval: expirySeconds };
+  }
+}
+
+/** The variables of a message, with the outputs of the model. */
+class ModelNames extends MessageNames {
+  /** The outputs, or why the model has not run. */
+  result: { readonly values: ModelOutput; readonly signature: Signature } | { readonly error: unknown } | null = null;
+
+  get output(): unknown {
+    return this.#result.values[0];
+  }
+
+  get outputs(): unknown {
+    return outputValuesOf(this.#result.values, this.#result.signature)["outputs"];
+  }
+
+  get #result(): { readonly values: ModelOutput; readonly signature: Signature } {
+    assert(this.result !== null, "an input cannot read an output");
+    if ("error" in this.result) throw this.result.error;
+    return this.result;
+  }
+}
+
+/** Maps messages to the inputs of a model, and its outputs to verdicts. */
+export class RuleJobs {
+  readonly #rule: CompiledRule;
+  readonly #model: RuleModel;
+  readonly #signature: Signature;
+  readonly #refused: GuestResult;
+  #tensorLog: Logger | null = null;
+
+  constructor({ options, from }: RuleSource, signature: Signature) {
+    this.#rule = compileRule(options, from);
+    assert(this.#rule.model !== null, "the rule must have a model");
+    this.#model = this.#rule.model;
+    this.#signature = signature;
+    const unused = { qos: 0, retain: false, topic: null, payload: null, properties: null } as const;
+    const { reasonCode } = this.#rule.refusal;
+    this.#refused = { ...unused, source: 0, kind: "refused", reasonCode, payloadStart: 0, payloadEnd: 0 };
+  }
+
+  /** Watches the rule's `.proto` files until the thread ends. */
+  start(services: WatchedFileDependencies, { logsTensors }: { readonly logsTensors: boolean }): void {
+    const { protoFiles, decoder, name } = this.#rule;
+    if (protoFiles.length > 0) watchProtoFiles(() => decoder, services, { rule: name });
+    if (logsTensors) this.#tensorLog = services.logger;
+  }
+
+  prepare(given: ThreadMessage): ReturnType<PrepareJob> {
+    const message = new BatchedMessage(given);
+    let names: ModelNames | undefined;
+    try {
+      const known = (names = this.#namesOf(message, given));
+      const input = modelInputOf(this.#model.input, known, this.#signature);
+      const finish = (values: ModelOutput): Outcome => {
+        this.#tensorLog?.debug("model has run", { tensors: tensorLines(input, values, this.#signature) });
+        known.result = { values, signature: this.#signature };
+        return this.#outcomeOf(known, message);
+      };
+      return { input, finish };
+    } catch (error) {
+      if (names === undefined || !isClearing(error, names)) return { outcome: trapOf("input", error) };
+      // As in other rules, the guards decide whether a client may clear a retained message.
+      names.result = { error };
+      return { outcome: this.#outcomeOf(names, message) };
+    }
+  }
+
+  #namesOf(message: NamedMessage, { at, userName }: ThreadMessage): ModelNames {
+    const { decoder } = this.#rule;
+    const origin = { ...this.#rule.origin, at, userName };
+    if (decoder === null || (message.retain && message.payloadBytes === 0)) return new ModelNames(message, origin);
+    const decoded = decoder.decode(message.payload);
+    return new ModelNames(decodedMessage(message, decoded), { ...origin, decoded });
+  }
+
+  #outcomeOf(names: ModelNames, message: NamedMessage): Outcome {
+    const { refuseUnless, dropUnless } = this.#model;
+    let stage: TrapReason = "refuse_unless";
+    try {
+      if (refuseUnless !== null && !resultOf(refuseUnless, names)) return this.#refused;
+      stage = "drop_unless";
+      if (dropUnless !== null && !resultOf(dropUnless, names)) return "dropped";
+      stage = "input";
+      return this.#rule.hasChanges ? this.#changed(names, message) : null;
+    } catch (error) {
+      return trapOf(stage, error);
+    }
+  }
+
+  #changed(names: ModelNames, message: NamedMessage): GuestResult {
+    const changes = changesOf(this.#rule, names, message);
+    const payload = changes.payload === undefined ? null : bufferOf(bytesOf(changes.payload));
+    return {
+      source: 0,
+      kind: "changed",
+      qos: changes.qos ?? message.qos,
+      retain: changes.retain ?? message.retain,
+      reasonCode: 0,
+      topic: changes.topic ?? null,
+      payload,
+      payloadStart: 0,
+      payloadEnd: payload?.length ?? 0,
+      properties: changes.properties === undefined ? null : encodeForwardedProperties(changes.properties),
+    };
+  }
+}
+
+function trapOf(reason: TrapReason, error: unknown): GuestTrap {
+  return new GuestTrap(reason, textOf(error), errorSummary(error));
+}
+
+function tensorLines(input: ModelInput, output: ModelOutput, { inputs, outputs }: Signature): string {
+  const shown = (value: unknown, type: string): string => {
+    const maxArrayLength = Array.isArray(value) && Array.isArray(value[0]) ? 4 : 16;
+    const text = inspect(value, { maxArrayLength, depth: 4, compact: true, breakLength: Infinity });
+    return type.includes("int") ? text.replaceAll(/(?<=\d)n/g, "") : text;
+  };
+  return [
+    ...inputs.map((spec, index) => {
+      const { values, dims } = input[index] as InputTensor;
+      return `input ${specText(spec)}: ${shown(valueOf(values, spec.type, dims), spec.type)}`;
+    }),
+    ...outputs.map((spec, index) => `output ${specText(spec)}: ${shown(output[index], spec.type)}`),
+  ].join("\n");
+}

@@ -1,0 +1,241 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, it } from "node:test";
+import { promisify } from "node:util";
+
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
+import { rule } from "../../src/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
+import { startTestApi } from "../kit/api-under-test.ts";
+import { RawClient, temporaryFolder } from "../kit/mod.ts";
+
+const fixtures = join(import.meta.dirname, "../fixtures/models");
+const fileOf = (model: string): string => join(fixtures, `${model}.onnx`);
+
+async function akasa(args: readonly string[], env: object = {}): Promise<string> {
+  const options = { cwd: fixtures, env: { ...process.env, ...env } };
+  return (await promisify(execFile)(process.execPath, [akasaMain, ...args], options)).stdout;
+}
+
+/** A broker with a rule for each model, which applies to the topic of the model's name. */
+async function start(models: Readonly<Record<string, object>>, settings: object = {}) {
+  const rules_dir = temporaryFolder("model-rules");
+  for (const [name, options] of Object.entries(models)) {
+    copyFileSync(fileOf(name), join(rules_dir, `${name}.model`));
+    if ("shadow" in options) copyFileSync(fileOf(name), join(rules_dir, `${name}.shadow`));
+    const values = { filter: name, model: `${name}.model`, input: "payload", select: "output", ...options };
+    writeFileSync(join(rules_dir, `${name}.yaml`), JSON.stringify(values));
+  }
+  const api = await startTestApi({ rules_dir, sys_interval_seconds: 0, ...settings });
+  const connect = (): Promise<RawClient> => RawClient.connected(api.admin, 5);
+  const [publisher, subscriber] = [await connect(), await connect()];
+  await subscriber.subscribe("+");
+  const headers = { authorization: `Bearer ${api.keys.admin}` };
+  const next = async (): Promise<unknown> => JSON.parse(String((await subscriber.receive()).payload));
+  return {
+    rules_dir,
+    publisher,
+    connect,
+    next,
+    cli: (line: string) => akasa([...line.split(" "), "--url", api.admin.url], { AKASA_API_KEY: api.keys.admin }),
+    async report(name: string): Promise<ApiSchemas["Rule"] | undefined> {
+      const response = await fetch(`${api.admin.url}/api/v1/rules`, { headers });
+      return ((await response.json()) as { items: ApiSchemas["Rule"][] }).items.find((item) => item.name === name);
+    },
+    /** Publishes a burst, and returns the first `count` deliveries. */
+    async burst(topic: string, payloads: readonly unknown[], count = payloads.length): Promise<unknown[]> {
+      for (const payload of payloads) publisher.publish(topic, JSON.stringify(payload));
+      const results: unknown[] = [];
+      while (results.length < count) results.push(await next());
+      return results;
+    },
+    [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
+  };
+}
+
+function leavesOf(value: unknown): unknown[] {
+  return typeof value === "object" && value !== null ? Object.values(value).flatMap(leavesOf) : [value];
+}
+
+// While one model is loaded, V8 shares the compiled runtime with the threads of all other tests.
+const lasting = await start({ "any-length": {} });
+after(() => lasting[Symbol.asyncDispose]());
+
+const twoInputs = { input: { kind: "payload.kind", samples: "payload.samples" } };
+
+for (const [name, options] of Object.entries({
+  "keras-convolution": {},
+  "keras-lstm": {},
+  "sklearn-forest": { select: "outputs" },
+  "torch-embedding": twoInputs,
+})) {
+  it(`${name} returns its framework's results in batches, between bad messages`, async () => {
+    await using broker = await start({ [name]: { ...options, on_error: "drop" } });
+    const lines = readFileSync(join(fixtures, `${name}.ndjson`), "utf8")
+      .repeat(10)
+      .trim()
+      .split("\n");
+    const cases = lines.map((line) => JSON.parse(line) as { input: unknown; output: unknown });
+    // For PyTorch, only the runtime can reject this index.
+    const bad = { kind: 99, samples: [1, 2, 3, 4, 5, 6] };
+    const payloads = cases.flatMap(({ input }, index) => (index % 70 === 3 ? [bad, input] : [input]));
+    const results = leavesOf(await broker.burst(name, payloads, cases.length));
+    const expected = leavesOf(cases.map(({ output }) => output));
+    const rounded = results.map((value, at) =>
+      Math.abs(Number(value) - Number(expected[at])) < 1e-5 ? expected[at] : value,
+    );
+    assert.deepEqual(rounded, expected);
+    const report = await broker.report(name);
+    assert.deepEqual([report?.model?.isBatched, report?.failed], [true, 2]);
+  });
+}
+
+for (const name of ["fixed-batch", "batch-maximum", "rare-interaction", "quantized"]) {
+  it(`${name} runs unbatched, so a result does not depend on its neighbors`, async () => {
+    await using broker = await start({ [name]: {} });
+    const [small, large] = [
+      [1, 2],
+      [1e12, 1e12],
+    ];
+    const [alone] = await broker.burst(name, [small]);
+    assert.deepEqual((await broker.burst(name, [large, large, small, large]))[2], alone);
+    assert.equal((await broker.report(name))?.model?.isBatched, false);
+  });
+}
+
+it("rows of different lengths are not padded", async () => {
+  assert.deepEqual(await lasting.burst("any-length", [[-1], [-3, -2], [-4], [-7, -6, -5]]), [-1, -2, -4, -5]);
+});
+
+it("one command creates a rule that filters messages, and a rejected rule leaves no file", async () => {
+  await using broker = await start({});
+  const create = "rules create worn --filter in --model double.onnx --input payload.samples --set wear=output[1]";
+  await assert.rejects(broker.cli(`${create} --drop-unless output>5`), /output is a list.*The model is x float32/);
+  assert.deepEqual(readdirSync(broker.rules_dir), []);
+  assert.match(await broker.cli(`${create} --drop-unless output[0]>=5`), /y float32\[\?, 2\] \(batched\)/);
+  const results = await broker.burst("in", [{ samples: [2, 1] }, { samples: [3, 4] }], 1);
+  assert.deepEqual(results, [{ samples: [3, 4], wear: 8 }]);
+});
+
+it("a wrong shape, type, name or operator is reported when the rule is created", async () => {
+  for (const [model, options, problem] of [
+    ["double", { input: "[payload.a, payload.b, payload.c]" }, /expected x float32\[\?, 2\], got a list of 3/],
+    ["double", { input: "topic" }, /expected x float32\[\?, 2\], got string/],
+    ["double", { input: { z: "payload" } }, /no input is named z/],
+    ["double", { select: "output[2]" }, /the last index of output is 1/],
+    ["double", { select: "outputs.z" }, /no output is named z/],
+    ["double", { where: "output[0] > 1" }, /where: cannot read the outputs/],
+    ["torch-embedding", {}, /an expression for each input.*kind int64/],
+    ["sklearn-forest", { drop_unless: "output == 1" }, /output is of type string/],
+    ["sklearn-zipmap", { select: "outputs.output_probability" }, /"zipmap": False/],
+    ["unknown-operator", {}, /an operator that onnxruntime-web lacks.*Wavelet/],
+    ["external-data", {}, /a model cannot read files/],
+  ] as const) {
+    await assert.rejects(rule({ model: fileOf(model), input: "payload", ...options }), problem);
+  }
+});
+
+it("a file of another format is rejected with its conversion command, and a large file with its limit", async () => {
+  const folder = temporaryFolder("model-formats");
+  for (const [name, content, problem] of [
+    ["my pump.tflite", "\x1c\0\0\0TFL3", /tf2onnx\.convert --tflite 'my pump\.tflite'/],
+    ["pump.keras", "PK\x03\x04 metadata.json", /load_model.* pump\.keras && python -m tf2onnx/],
+    ["empty.onnx", "", /is not an ONNX model/],
+    ["large.onnx", "\x08".repeat(9_000_000), /raise `memory_mb` \(now 16\)/],
+  ] as const) {
+    writeFileSync(join(folder, name), content);
+    await assert.rejects(rule({ model: join(folder, name), input: "payload", memory_mb: 16 }), problem);
+  }
+});
+
+it("a guard that fails on the outputs is false, even with on_error: pass", async () => {
+  const options = {
+    input: "payload.x",
+    refuse_unless: "output[0] < payload.limit",
+    reason_code: 0x99,
+    on_error: "pass",
+  };
+  await using broker = await start({ double: options });
+  const codeOf = async (payload: string) => (await broker.publisher.publishAcked("double", payload)).reasonCode;
+  assert.equal(await codeOf('{"x":[1,1]}'), 0x99);
+  assert.equal(await codeOf('{"x":[1,1],"limit":1}'), 0x99);
+  assert.equal(await codeOf('{"x":[1,1],"limit":3}'), 0);
+});
+
+it("a model that hangs or exhausts its memory fails one message, and does not delay another rule", async () => {
+  await using broker = await start({ loop: { timeout_milliseconds: 1500 }, allocate: { memory_mb: 64 } });
+  const culprit = await broker.connect();
+  // The restarted thread must not read the file again.
+  writeFileSync(join(broker.rules_dir, "loop.model"), "damaged");
+  const hanging = culprit.publishAcked("loop", "1000000000000");
+  assert.deepEqual(await Promise.race([hanging, broker.burst("allocate", [[10]])]), [0]);
+  assert.equal((await hanging).reasonCode, 0x83);
+  assert.match((await broker.report("loop"))?.problem ?? "", /time limit.*timeout_milliseconds/);
+  assert.equal((await culprit.publishAcked("allocate", "[50000000]")).reasonCode, 0x83);
+  assert.match((await broker.report("allocate"))?.problem ?? "", /out of memory.*memory_mb/);
+  assert.deepEqual([await broker.burst("loop", [3]), await broker.burst("allocate", [[10]])], [[1], [0]]);
+});
+
+it("a message that crashes the runtime fails alone, and its neighbors keep their order", async () => {
+  await using broker = await start({ divide: { input: { x: "payload", d: -1 }, on_error: "drop" } });
+  const results = broker.burst("divide", [1, 2, -(2 ** 31), 3], 3);
+  assert.deepEqual(await lasting.burst("any-length", [[7]]), [7]);
+  assert.deepEqual(await results, [-1, -2, -3]);
+  assert.match((await broker.report("divide"))?.problem ?? "", /crashed/);
+});
+
+it("a shadow model is compared and promoted while messages flow, without loss or reordering", async () => {
+  await using broker = await start({ double: { shadow: "double.shadow", select: "[payload[0], output[1]]" } });
+  await assert.rejects(broker.cli("rules upload double torch-embedding.onnx"), /an expression for each input/);
+  await broker.cli("rules upload double square.onnx --shadow");
+  while ((await broker.report("double"))?.shadowDifferent === 0) {
+    assert.deepEqual(await broker.burst("double", [[0, 3]]), [[0, 6]]);
+  }
+  const promotion = broker.cli("rules promote double");
+  const numbers = Array.from({ length: 50 }, (_, index) => index);
+  const versions: unknown[] = [];
+  while (versions.at(-1) !== 9) {
+    const results = (await broker.burst(
+      "double",
+      numbers.map((number) => [number, 3]),
+    )) as number[][];
+    assert.deepEqual(
+      results.map(([number]) => number),
+      numbers,
+    );
+    for (const [, version] of results) if (version !== versions.at(-1)) versions.push(version);
+  }
+  await promotion;
+  assert.deepEqual(versions, [6, 9]);
+});
+
+it("rules test shows the inputs and outputs of a model", async () => {
+  const messages = join(temporaryFolder("model-trial"), "messages.ndjson");
+  writeFileSync(messages, '{"topic":"a","payload":[1,2],"expect":{"payload":1}}\n');
+  const output = await akasa([
+    "rules",
+    "test",
+    "double.onnx",
+    messages,
+    "--input",
+    "payload",
+    "--select",
+    "argmax(output)",
+  ]);
+  assert.match(output, /input x float32\[\?, 2\]: \[ 1, 2 \]\n.*output y float32\[\?, 2\]: \[ 2, 4 \]/);
+});
+
+it("a flow step passes the outputs to later steps, skips a bad message, and takes a new model", async () => {
+  const flows_dir = temporaryFolder("model-flows");
+  copyFileSync(fileOf("double"), join(flows_dir, "score.onnx"));
+  const steps = [{ for_each: "payload" }, { model: "score.onnx", input: "item" }, { where: "output[0] > 2" }];
+  const to = { topic: "'out' + string(output[0] + item[0])", payload: "outputs.y" };
+  writeFileSync(join(flows_dir, "score.yaml"), JSON.stringify({ from: ["in/1"], steps, to }));
+  await using broker = await start({}, { flows_dir });
+  assert.deepEqual(await broker.burst("in/1", [[[1, 1]], [[1]], [[3, 4]]], 1), [[6, 8]]);
+  await assert.rejects(broker.cli("flows upload score torch-embedding.onnx --step 1"), /for each input/);
+  await broker.cli("flows upload score square.onnx --step 1");
+  while (String(await broker.burst("in/1", [[[3, 4]]])) !== "9,16");
+});
