@@ -1,5 +1,6 @@
 // Generates the configuration reference and the JSON Schema for editors from the key schemas.
 
+import { quantityPattern } from "../src/foundation/base/mod.ts";
 import {
   chapters,
   configSchema,
@@ -9,6 +10,7 @@ import {
   itemOf,
   type KeySchema,
   type KeySchemas,
+  quantityUnitOf,
   sentence,
   variableOf,
 } from "../src/foundation/config/mod.ts";
@@ -161,6 +163,8 @@ function jsonSchema(key: KeySchema, path: readonly string[]): Record<string, unk
   const out: Record<string, unknown> = { description: sentence(description), ...rest };
   if (items !== undefined) out["items"] = item === undefined ? items : jsonSchema(item, [...path, "*"]);
   if (unit !== undefined) out["description"] = `${sentence(description)} In ${unit}.`;
+  if (quantityUnitOf(key, path.at(-1) ?? "") !== null)
+    Object.assign(out, { type: [key.type, "string"].flat(), allOf: [{ pattern: quantityPattern.source }] });
   if (noEffect !== undefined)
     Object.assign(out, { deprecated: true, description: `No effect: ${sentence(noEffect)}.` });
   if (properties !== undefined) {

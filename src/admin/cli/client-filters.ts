@@ -1,6 +1,6 @@
 // The options that select clients in `akasa clients` and `akasa sessions`.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { systemClock } from "../../foundation/base/mod.ts";
+import { systemClock, parseQuantity, quantityHint } from "../../foundation/base/mod.ts";
 
 /** The values of the options that {@link addClientFilters} adds. */
 export interface FilterOptions {
@@ -21,13 +21,11 @@ export interface ListOptions extends FilterOptions {
   readonly desc?: true;
 }
 
-const unitSeconds: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
-
+/** Needs a unit, because `30` for 30 days would select nearly all sessions. */
 function secondsOf(text: string): number {
-  const [, count, unit = ""] = /^(\d{1,6})\s*([smhd])$/.exec(text.trim()) ?? [];
-  const seconds = Number(count) * (unitSeconds[unit] ?? Number.NaN);
-  if (Number.isNaN(seconds)) throw new InvalidArgumentError("Expected a duration such as 90s, 15m, 12h or 30d.");
-  return seconds;
+  const seconds = parseQuantity(text, "seconds");
+  if (seconds !== null && Number.isInteger(seconds)) return seconds;
+  throw new InvalidArgumentError(`Expected ${quantityHint("seconds")}.`);
 }
 
 /** Adds the filters that apply to offline sessions. */

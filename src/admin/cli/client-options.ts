@@ -7,6 +7,7 @@ import { readPemFile } from "../../foundation/base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type GivenProperties, givenProperties } from "./mqtt-properties.ts";
 import { CommandError } from "./report-error.ts";
+import { quantityOption } from "./quantity.ts";
 
 /** The options that `pub` and `sub` share, named as in mosquitto_pub and mosquitto_sub. */
 export interface ClientOptions {
@@ -72,12 +73,12 @@ export function addClientOptions(command: Command): Command {
     .option("-I, --id-prefix <prefix>", "client identifier prefix; the process ID is appended")
     .option("-u, --username <name>", "user name")
     .option("-P, --password <password>", "password (other users of this machine may see it while the command runs)")
-    .option("-k, --keepalive <seconds>", "Keep Alive interval", seconds, 60)
+    .option("-k, --keepalive <seconds>", "Keep Alive interval", quantityOption("seconds", 0, 0xffff_ffff), 60)
     .option("-c, --disable-clean-session", "keep the session when the connection ends (needs -i)")
     .option(
       "-x, --session-expiry-interval <seconds>",
       "session expiry interval (MQTT 5; default with -c: never expires)",
-      seconds,
+      quantityOption("seconds", 0, 0xffff_ffff),
     )
     .option("--cafile <file>", "use TLS with the CA certificates in this PEM file")
     .option("--tls-use-os-certs", "use TLS with the CA certificates of the system")
@@ -250,12 +251,6 @@ function portNumber(text: string): number {
 function qosNumber(text: string): number {
   if (["0", "1", "2"].includes(text)) return Number(text);
   throw new InvalidArgumentError("Expected 0, 1 or 2.");
-}
-
-function seconds(text: string): number {
-  const number = Number(text);
-  if (Number.isInteger(number) && number >= 0 && number <= 0xffff_ffff) return number;
-  throw new InvalidArgumentError("Expected an integer number of seconds.");
 }
 
 function brokerUrl(text: string): BrokerUrl {

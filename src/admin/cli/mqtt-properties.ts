@@ -1,3 +1,4 @@
+import { parseQuantity } from "../../foundation/base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
 import { CommandError } from "./report-error.ts";
 
@@ -62,9 +63,11 @@ export function givenProperties(args: readonly string[]): GivenProperties {
 function valueOf(property: string, kind: Kind, text: string): PropertyValue {
   if (kind === "text") return text;
   if (kind === "bytes") return Buffer.from(text);
-  const number = Number(text);
+  const unit = property.endsWith("-interval") ? "seconds" : property.endsWith("-size") && "bytes";
+  const digits = String(unit === false ? text : (parseQuantity(text, unit) ?? text));
+  const number = Number(digits);
   const max = kind === "flag" ? 1 : 0xffff_ffff;
-  if (!/^\d+$/.test(text) || number > max) throw usageError(`${property} must be an integer from 0 to ${max}`);
+  if (!/^\d+$/.test(digits) || number > max) throw usageError(`${property} must be an integer from 0 to ${max}`);
   return kind === "flag" ? number === 1 : number;
 }
 

@@ -64,6 +64,7 @@ export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.t
 export { syncDirectory, syncDirectorySync } from "./sync-directory.ts";
 export { isSystemEntry, withoutSystemEntries } from "./system-entries.ts";
 export { systemCode, systemReason } from "./system-reason.ts";
+export { parseQuantity, quantityHint, quantityPattern, type QuantityUnit, unitInName } from "./quantity.ts";
 export { asErrorOutput, isJournal, syslogSeverities, withPriority } from "./systemd-journal.ts";
 export {
   decodeText,

@@ -1,3 +1,5 @@
+import { type QuantityUnit, unitInName } from "../base/mod.ts";
+
 /**
  * The schema of one configuration key: JSON Schema (draft 2020-12) with custom keywords. Error messages, the reference
  * and the default file are generated from it.
@@ -38,6 +40,15 @@ export type KeySchemas = Readonly<Record<string, KeySchema>>;
 /** A description as one line. */
 export function sentence(text: string | readonly string[]): string {
   return typeof text === "string" ? text : text.join(" ");
+}
+
+/** Returns the unit of a key that is a size or a duration: its declared unit, or else the unit in its name. */
+export function quantityUnitOf(
+  { type = [], unit }: Pick<KeySchema, "type" | "unit">,
+  name: string,
+): QuantityUnit | null {
+  const isNumber = (type.includes("integer") || type.includes("number")) && !type.includes("string");
+  return isNumber ? unitInName(unit ?? name) : null;
 }
 
 /** Expands the list shorthand of a section. Returns other values unchanged. */

@@ -70,7 +70,16 @@ export {
   ruleFilesIn,
   ruleReferenceOf,
 } from "./rule-directory.ts";
-export { isSection, itemOf, keyAt, type KeySchema, type KeySchemas, section, sentence } from "./key-schema.ts";
+export {
+  isSection,
+  itemOf,
+  keyAt,
+  type KeySchema,
+  type KeySchemas,
+  quantityUnitOf,
+  section,
+  sentence,
+} from "./key-schema.ts";
 export {
   type ConfigProblem,
   type ConfigSource,

@@ -1,12 +1,12 @@
 // Validates values against a key schema, with error messages that suggest keys and never quote secrets.
 
-import { isMisspelling, nearest } from "../base/mod.ts";
+import { isMisspelling, nearest, quantityHint } from "../base/mod.ts";
 import { parseAddressRange } from "./address-range.ts";
 import { parseListenerAddress } from "./address.ts";
 import { isMapping } from "./defaults.ts";
 import { expectation, shown } from "./expectation.ts";
 import { fitsSchema } from "./fits-schema.ts";
-import { isSection, itemOf, keyAt, type KeySchema } from "./key-schema.ts";
+import { isSection, itemOf, keyAt, type KeySchema, quantityUnitOf } from "./key-schema.ts";
 import { dotted, type Problem } from "./problem.ts";
 
 /**
@@ -79,7 +79,9 @@ function mismatch(schema: KeySchema, value: unknown, path: readonly string[]): s
   const got = path[0] === "scram_users" || schema.secret === true ? "" : `, got ${shown(value, schema)}`;
   // Common in text copied from a web page: it looks like the space after a colon, but YAML does not treat it as one.
   const cause = typeof value === "string" && value.includes("\u00A0") ? "; it has a no-break space (U+00A0)" : "";
-  return `expected ${expectation(schema)}${got}${cause}`;
+  const unit = typeof value === "string" ? quantityUnitOf(schema, path.at(-1) ?? "") : null;
+  const hint = unit === null ? "" : `; ${quantityHint(unit)} is also accepted`;
+  return `expected ${expectation(schema)}${got}${cause}${hint}`;
 }
 
 /** Returns the value at `path`, or undefined if the path does not exist. */

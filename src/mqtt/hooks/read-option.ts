@@ -1,4 +1,4 @@
-import { isMisspelling } from "../../foundation/base/mod.ts";
+import { isMisspelling, parseQuantity, unitInName } from "../../foundation/base/mod.ts";
 import { isTopicFilter, type TopicFilter } from "../../foundation/protocol/mod.ts";
 
 /** Unvalidated options from a configuration file. */
@@ -26,8 +26,10 @@ export function checkNames(options: object, names: readonly string[]): void {
 }
 
 /** Reads an integer option, or returns the default. @throws TypeError */
-export function numberOption(name: string, value: unknown, range: readonly [number, number], fallback: number): number {
-  if (value === undefined) return fallback;
+export function numberOption(name: string, given: unknown, range: readonly [number, number], fallback: number): number {
+  if (given === undefined) return fallback;
+  const unit = unitInName(name);
+  const value = typeof given === "string" && unit !== null ? parseQuantity(given, unit) : given;
   const [min, max] = range;
   if (Number.isInteger(value) && (value as number) >= min && (value as number) <= max) return value as number;
   throw new OptionError(name, `${name}: expected an integer from ${min} to ${max}`);

@@ -1,8 +1,9 @@
-import { Argument, type Command, InvalidArgumentError } from "commander";
+import { Argument, type Command } from "commander";
 import { formatDuration } from "../../../foundation/base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
 import { tableLines } from "../safe-text.ts";
+import { quantityOption } from "../quantity.ts";
 
 type BanItem = ApiSchemas["Ban"];
 
@@ -28,7 +29,11 @@ export function addBans(program: Command): void {
     .description("Ban a client, user or address.")
     .addArgument(new Argument("<kind>", "what to ban").choices(kinds))
     .argument("<name>", "IP address or range, client identifier, or user name")
-    .option("--seconds <number>", "duration of the ban (default: permanent)", wholeSeconds);
+    .option(
+      "--seconds <number>",
+      "duration of the ban (default: permanent)",
+      quantityOption("seconds", 1, 0xffff_ffff),
+    );
   addTenantOptions(add).action(addBan);
   const remove = bans
     .command("remove")
@@ -36,12 +41,6 @@ export function addBans(program: Command): void {
     .addArgument(new Argument("<kind>", "as shown by akasa bans list").choices([...kinds, "logins", "flapping"]))
     .argument("<name>", "as shown by akasa bans list");
   addTenantOptions(remove).action(removeBan);
-}
-
-function wholeSeconds(text: string): number {
-  const seconds = Number(text);
-  if (Number.isInteger(seconds) && seconds >= 1 && seconds <= 0xffff_ffff) return seconds;
-  throw new InvalidArgumentError("Expected an integer number of seconds.");
 }
 
 async function listBans(options: ApiOptions): Promise<void> {

@@ -10,6 +10,7 @@ import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { addRuleFlags, printModel, uploadRuleFiles } from "./rule-create.ts";
+import { quantityOption } from "../quantity.ts";
 
 type Noun = "flow" | "connection" | "rule";
 
@@ -64,7 +65,7 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
     .command("preview")
     .description(`Run a ${noun} on live messages, without saving it or writing anything.`)
     .argument("<file>", "the definition")
-    .option("--seconds <number>", "how long to wait for a message", Number, 10);
+    .option("--seconds <number>", "how long to wait for a message", quantityOption("seconds", 0), 10);
   addApiOptions(preview).action((file: string, options: ApiOptions & { readonly seconds: number }) =>
     printPreview(noun, file, options),
   );

@@ -1,7 +1,13 @@
 // The subcommands that `akasa streams` and `akasa queues` have in common.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { formatSize, nameInProxiedPath } from "../../../foundation/base/mod.ts";
-import { destinationFilters, destinationNameProblem, queueKeys, streamKeys } from "../../../foundation/config/mod.ts";
+import {
+  destinationFilters,
+  destinationNameProblem,
+  quantityUnitOf,
+  queueKeys,
+  streamKeys,
+} from "../../../foundation/config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
 import { confirm, confirmOnTerminal } from "../confirm.ts";
@@ -9,6 +15,7 @@ import { counted } from "../output/counted.ts";
 import { payloadText } from "../output/payload-text.ts";
 import { type ItemTable, printItems } from "../output/print-items.ts";
 import { safeText, tableLines } from "../safe-text.ts";
+import { quantityOption } from "../quantity.ts";
 
 type Kind = "stream" | "queue";
 
@@ -242,9 +249,9 @@ function optionOf(name: string, key: Key, action: "create" | "update"): Option {
   if (name === "filter") return new Option(`${flag} <${name}>`, help).makeOptionMandatory(action === "create");
   if (key.type?.includes("string") === true) return new Option(`${flag} <key>`, help);
   const mayBeNone = key.type?.includes("null") === true;
-  return new Option(`${flag} <number>`, help).argParser((value) =>
-    mayBeNone && value === none ? none : parseCount(value),
-  );
+  const unit = quantityUnitOf(key, name);
+  const parse = unit === null ? parseCount : quantityOption(unit, 0);
+  return new Option(`${flag} <number>`, help).argParser((value) => (mayBeNone && value === none ? none : parse(value)));
 }
 
 async function deleteDestination(

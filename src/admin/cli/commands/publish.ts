@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError } from "commander";
 import type { MqttClient } from "mqtt";
 
-import { pause, systemClock, AkasaError } from "../../../foundation/base/mod.ts";
+import { pause, systemClock, AkasaError, parseQuantity } from "../../../foundation/base/mod.ts";
 import { isTopicName } from "../../../foundation/protocol/mod.ts";
 import { addClientOptions, type ClientOptions, propertiesOf } from "../client-options.ts";
 import { connectClient, connectionEnd, disconnect, keepReconnecting, unlessQuiet, unreachable } from "../client.ts";
@@ -58,9 +58,9 @@ function times(text: string): number {
 }
 
 function delay(text: string): number {
-  const seconds = Number(text);
+  const seconds = parseQuantity(text, "seconds") ?? Number(text);
   if (text.trim() !== "" && seconds >= 0 && seconds <= 1_000_000) return seconds;
-  throw new InvalidArgumentError("Expected a number of seconds.");
+  throw new InvalidArgumentError("Expected a number of seconds, or a duration such as 500ms.");
 }
 
 async function publish(options: PublishOptions): Promise<void> {

@@ -9,6 +9,7 @@ import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { namedCommand, parseCount } from "./destinations.ts";
+import { quantityOption } from "../quantity.ts";
 
 interface WorkOptions extends ClientOptions {
   readonly filter?: string;
@@ -30,7 +31,7 @@ export function addQueueWork(queues: Command): void {
     .argument("<command...>", "the program and its arguments, after --")
     .helpOption("--help", "show help")
     .option("--filter <filter>", "take only the jobs that match this topic filter")
-    .option("--timeout <seconds>", "kill a job after this time (default: no limit)", parseCount);
+    .option("--timeout <seconds>", "kill a job after this time (default: no limit)", quantityOption("seconds", 0));
   addConnectionOptions(work).addHelpText("after", more).action(workOn);
 }
 

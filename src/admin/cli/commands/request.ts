@@ -1,8 +1,9 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { addTenantOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
+import { quantityOption } from "../quantity.ts";
 
 interface RequestOptions extends ApiOptions {
   readonly client?: string;
@@ -40,15 +41,14 @@ export function addRequest(program: Command): void {
     .option("--ack", "wait for the client's acknowledgement instead of a reply")
     .option("--reply-topic <topic>", "topic of the reply; required for MQTT 3.1.1 devices")
     .option("--correlation-field <name>", "JSON field that the device copies into its reply")
-    .option("--timeout <seconds>", "how long to wait, at most 60 (default: 10)", seconds)
-    .option("--expiry <seconds>", "keep the unsent command for this long, also for an offline device", seconds)
+    .option("--timeout <seconds>", "how long to wait, at most 60 (default: 10)", quantityOption("seconds", 1))
+    .option(
+      "--expiry <seconds>",
+      "keep the unsent command for this long, also for an offline device",
+      quantityOption("seconds", 1),
+    )
     .addHelpText("after", examples);
   addTenantOptions(command).action(request);
-}
-
-function seconds(text: string): number {
-  if (/^[1-9]\d{0,9}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Expected a positive integer.");
 }
 
 async function request(topic: string, payload: string | undefined, options: RequestOptions): Promise<void> {

@@ -20,6 +20,7 @@ import { messageFormat } from "../output/message-format.ts";
 import { outputWritten } from "../output/standard-output.ts";
 import type { MessageHandler, ReceivedMessage } from "../received-messages.ts";
 import { CommandError } from "../report-error.ts";
+import { quantityOption } from "../quantity.ts";
 
 interface SubscribeOptions extends ClientOptions, ConfirmOptions {
   readonly topic?: readonly string[];
@@ -66,7 +67,7 @@ export function addSubscribe(program: Command): void {
     .option("-F, --format <format>", "output format, such as '%I %t %p'")
     .option("-N, --no-eol", "do not print a newline after each message")
     .option("-C, --count <number>", "exit after this many messages", positive)
-    .option("-W, --timeout <seconds>", "exit after this time, with code 27", positive)
+    .option("-W, --timeout <seconds>", "exit after this time, with code 27", quantityOption("seconds", 1))
     .option("-R, --fresh-only", "do not print retained messages")
     .option("--retained-only", "print only retained messages; exit at the first live message")
     .option("--remove-retained", "delete each retained message that is received")

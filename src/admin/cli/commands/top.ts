@@ -1,8 +1,9 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { formatSize } from "../../../foundation/base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, nameWithTenant } from "../api-connection.ts";
 import { tableLines } from "../safe-text.ts";
+import { quantityOption } from "../quantity.ts";
 
 interface TopOptions extends ApiOptions {
   readonly by: string;
@@ -21,14 +22,8 @@ export function addTop(program: Command): void {
         .choices(["messagesIn", "bytesIn", "messagesOut", "bytesOut", "dropped"])
         .default("messagesIn"),
     )
-    .option("--seconds <number>", "sampling duration", seconds, 5);
+    .option("--seconds <number>", "sampling duration", quantityOption("seconds", 1, 60), 5);
   addTenantOptions(command).action(showTop);
-}
-
-function seconds(text: string): number {
-  const number = Number(text);
-  if (Number.isInteger(number) && number >= 1 && number <= 60) return number;
-  throw new InvalidArgumentError("Expected 1 to 60 seconds.");
 }
 
 async function showTop(options: TopOptions): Promise<void> {
