@@ -38,6 +38,30 @@ export function Alerts({ alerts }: { alerts: readonly Alert[] }) {
   );
 }
 
+/** The problems that have ended. The list is open if data was lost or clients were not served. */
+export function RecentAlerts({ alerts = [] }: { alerts: readonly Alert[] | undefined }) {
+  if (alerts.length === 0) return null;
+  return (
+    <details open={alerts.some(({ severity }) => severity === "critical")}>
+      <summary>{texts().recentAlerts(alerts.length)}</summary>
+      <ul class="overview-recent">
+        {alerts.map((alert) => {
+          const { kind, subject, tenant, since, until = since, count } = alert;
+          return (
+            <li key={JSON.stringify([kind, subject, tenant, since])}>
+              <span class="quiet">
+                {dateTime(since)} – {clock(until)}
+              </span>{" "}
+              {texts().problem(alert)[0]} {subject !== "" && <Code isTruncated>{subject}</Code>}
+              {count !== undefined && ` × ${exact(count)}`}
+            </li>
+          );
+        })}
+      </ul>
+    </details>
+  );
+}
+
 function AlertItem({ alert }: { alert: Alert }) {
   const labels = texts();
   const { kind, subject, severity, since, count } = alert;

@@ -15,7 +15,7 @@ import { Problem } from "../../ui/problem.tsx";
 import { Tabs } from "../../ui/tabs.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { Explain } from "../clients/explain.tsx";
-import { Alerts } from "./alerts.tsx";
+import { Alerts, RecentAlerts } from "./alerts.tsx";
 import { Busiest } from "./busiest.tsx";
 import { DropsCard } from "./drops.tsx";
 import { FirstStart } from "./first-start.tsx";
@@ -63,6 +63,7 @@ export function OverviewPage() {
       />
       <div class="overview-status" role="status">
         {isReachable && problem === null && status !== null && <Alerts alerts={status.alerts} />}
+        <RecentAlerts alerts={status?.recentAlerts} />
         {mayAdminister() && !isLimitedToTenant() && <FirstStart />}
       </div>
       {isReachable && <Problem text={problem ?? metrics.problem ?? nodeProblem} />}

@@ -11,6 +11,7 @@ export interface LocalCommandDependencies {
   readonly broker: Broker;
   /** Null if the broker has no HTTP listener. */
   readonly admin: Admin | null;
+  readonly read: Admin["read"];
   readonly control: ConfigControl;
   readonly log: LogFeed;
 }
@@ -21,6 +22,7 @@ export interface LocalCommandDependencies {
  */
 export async function serveLocalCommands({
   admin,
+  read,
   ...services
 }: LocalCommandDependencies): Promise<{ stop(): Promise<void> }> {
   const { log: logger } = services;
@@ -28,10 +30,7 @@ export async function serveLocalCommands({
   let channel: Disposable | null = null;
   let own: Promise<LocalApi> | null = null;
   const startOwn = async (): Promise<LocalApi> =>
-    (await import("../http/mod.ts")).startLocalApi(
-      { ...services, logger, nodeId, version: packageVersion() },
-      admin?.read ?? null,
-    );
+    (await import("../http/mod.ts")).startLocalApi({ ...services, logger, nodeId, version: packageVersion() }, read);
   const accept = async (socket: Socket): Promise<void> => {
     const serve = admin?.serveLocal ?? (await (own ??= startOwn())).serveLocal;
     serve(socket);

@@ -2,6 +2,7 @@
 export { ConfigReload } from "./config-reload.ts";
 export { createLineLogger } from "./logging/line-logger.ts";
 export { openLog } from "./logging/open-log.ts";
+export { ProblemWatch } from "./problem-watch.ts";
 export { type ReadConfig, readConfigInThread, readConfigOf } from "./read-config.ts";
 export { type RequestSignal, serveSignals } from "./serve-signals.ts";
 export { ServiceManager } from "./service-manager.ts";

@@ -34,7 +34,7 @@ import { type Health, healthOf } from "./health.ts";
 import { type HttpHandshakes, openHandshakes } from "./handshakes.ts";
 import { createHttpApp, headerBytesMax, type HttpAppDependencies } from "./http-app.ts";
 import { listen } from "./listen.ts";
-import { BrokerReader, type Reading } from "../problems/mod.ts";
+import { BrokerReader } from "../problems/mod.ts";
 import { Metrics } from "../telemetry/mod.ts";
 import type { DashboardUsers } from "./auth/dashboard-users.ts";
 import { LocalCommands } from "./auth/local-commands.ts";
@@ -55,6 +55,8 @@ export interface AdminOptions {
   readonly logger?: Logger;
   /** Exposes the log through the API. Default: the log is not exposed. */
   readonly log?: LogFeed;
+  /** Receives the start and the end of each problem. Default: problems are not logged. */
+  readonly problemLog?: Logger;
   /** Lets the API read and change the configuration and the files that it references. Default: no access. */
   readonly control?: ConfigControl;
   /** Default: the system clock. */
@@ -92,7 +94,7 @@ interface OwnState {
 /** The running HTTP listener of a broker. */
 export interface Admin {
   /** Returns the metrics and problems that the listener reports. Null while a node joins its cluster. */
-  readonly read: (() => Promise<Reading>) | null;
+  readonly read: BrokerReader["read"] | null;
   /** `host:port`. If port 0 was configured, this is the port that the operating system assigned. */
   readonly address: string;
   readonly port: number;
@@ -131,7 +133,7 @@ export type LocalApi = Pick<Admin, "stop"> & { readonly serveLocal: NonNullable<
 
 /**
  * Starts the API for local commands only. Opens no listener.
- * @param read the {@link Admin.read} of the HTTP listener, if there is a listener
+ * @param read the reader that already tracks the broker's problems, if there is one
  */
 export async function startLocalApi(
   options: Omit<AdminOptions, "listener">,
@@ -189,13 +191,13 @@ function localCallers(logger: Logger, clock: Clock): CallerDependencies & { read
 }
 
 function brokerRoutes(options: AdminOptions, read: Admin["read"] = null): (own: OwnState) => Routes {
-  const { listener, broker, version, nodeId, log = null, control = null, clock = systemClock } = options;
+  const { listener, broker, version, nodeId, log = null, problemLog, control = null, clock = systemClock } = options;
   const build = { version, nodeId };
   const startedAt = clock.now();
   const uptime = (): number => (clock.now() - startedAt) / 1000;
   return (own) => {
     const faults = (): Fault[] => [...own.faults(), ...(control?.faults ?? [])];
-    const readNow = read ?? new BrokerReader({ broker, build, clock, listener: own.listener, faults }).read;
+    const readNow = read ?? new BrokerReader({ broker, build, clock, listener: own.listener, faults, problemLog }).read;
     const api = { broker, build, read: readNow, uptime, log, control, hasEmqxRoutes: listener.emqx_routes };
     const metrics = listener.prometheus ? new Metrics({ read: readNow, clock }) : null;
     const guardedMetrics = listener.metrics_require_key ? metrics : null;

@@ -5,6 +5,8 @@ import { faultsOf, type ProblemRows, when } from "./definition.ts";
 const lateMilliseconds = 100;
 /** Event loop delay is ignored during startup, when the broker is loading code. */
 const startSeconds = 120;
+const namedConflictsMax = 5;
+const subjectCharactersMax = 256;
 
 type Name =
   | "messagesDropped"
@@ -113,7 +115,12 @@ export const brokerProblems: ProblemRows<Name> = {
     remedy: "They disconnect each other. Give each device its own identifier; `akasa clients --conflicts` lists them.",
     message: (clientId) => `several devices use the client identifier ${clientId}`,
     alert: { forMinutes: 10 },
-    find: ({ statistics }) => when(statistics.clientIdConflicts > 0),
+    find: ({ statistics, conflicts = [] }) => {
+      // The oldest conflicts, so that the same clients are named in successive snapshots.
+      const named = conflicts.toSorted((one, other) => one.firstAt - other.firstAt).slice(0, namedConflictsMax);
+      if (named.length === 0) return when(statistics.clientIdConflicts > 0);
+      return named.map(({ clientId, tenant }) => ({ subject: clientId.slice(0, subjectCharactersMax), tenant }));
+    },
   },
   connectionsRefused: {
     severity: "warning",

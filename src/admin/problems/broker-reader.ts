@@ -1,6 +1,7 @@
 import { performance } from "node:perf_hooks";
-import type { Clock, Fault } from "../../foundation/base/mod.ts";
+import { type Clock, type Fault, type Logger, pause } from "../../foundation/base/mod.ts";
 import type { Broker, FlowStatus, ListenerStats } from "../../server/broker/mod.ts";
+import { logProblem } from "./problem-log.ts";
 import { findProblems } from "./table.ts";
 import { ProblemTracker } from "./tracker.ts";
 import type { Build, Reading, Snapshot } from "./snapshot.ts";
@@ -14,10 +15,12 @@ export interface BrokerReaderDependencies {
   readonly listener?: () => ListenerStats | null;
   /** Returns the faults outside the shards. */
   readonly faults?: () => readonly Fault[];
+  /** Receives the start and the end of each problem. Default: problems are not logged. */
+  readonly problemLog?: Logger | undefined;
 }
 
 /** A probe or a scrape waits this long for the flows of other nodes, and then uses their last known status. */
-const flowsMilliseconds = 250;
+const otherNodesMilliseconds = 250;
 
 /** Takes snapshots of a broker and its process, without pausing the broker, and tracks the problems in them. */
 export class BrokerReader {
@@ -25,6 +28,7 @@ export class BrokerReader {
   readonly #tracker = new ProblemTracker();
   #flows: readonly FlowStatus[] | null = null;
   #flowsRequest: Promise<void> | null = null;
+  #lastConflicts: NonNullable<Snapshot["conflicts"]> = [];
   #started = 0;
   #recorded = 0;
 
@@ -32,21 +36,31 @@ export class BrokerReader {
     this.#dependencies = dependencies;
   }
 
-  readonly read = async (): Promise<Reading> => {
+  /** @param source replaces `Broker.read`, for a caller that already has the statistics */
+  readonly read = async (source?: Broker["read"]): Promise<Reading> => {
+    const { broker, clock, problemLog } = this.#dependencies;
     const sequence = ++this.#started;
-    const [snapshot] = await Promise.all([this.#snapshot(), (this.#flowsRequest ??= this.#requestFlows())]);
+    const flows = broker.cluster === null ? null : (this.#flowsRequest ??= this.#requestFlows());
+    const [snapshot] = await Promise.all([this.#snapshot(source), flows]);
     // An overtaken snapshot would turn the counters back, and their growth would count twice.
     if (sequence > this.#recorded) {
       this.#recorded = sequence;
-      const time = this.#dependencies.clock.wallTime();
-      this.#tracker.record(time, findProblems({ ...snapshot, flows: this.#flows ?? snapshot.flows }, time));
+      const time = clock.wallTime();
+      const changes = this.#tracker.record(
+        time,
+        findProblems({ ...snapshot, flows: this.#flows ?? snapshot.flows }, time),
+      );
+      if (problemLog !== undefined && broker.state === "running")
+        for (const change of changes) logProblem(problemLog, change);
     }
-    return { ...snapshot, problems: this.#tracker.problems, warnings: this.#tracker.warnings };
+    const { problems, recent: recentProblems, warnings } = this.#tracker;
+    return { ...snapshot, problems, recentProblems, warnings };
   };
 
-  async #snapshot(): Promise<Snapshot> {
+  async #snapshot(source: Broker["read"] | undefined): Promise<Snapshot> {
     const { broker, build, listener, faults } = this.#dependencies;
-    const stats = await broker.read();
+    const stats = await (source?.() ?? broker.read());
+    const conflicts = stats.statistics.clientIdConflicts > 0 ? await this.#conflicts() : [];
     const { gauges } = stats;
     const plugins = broker.plugins?.host?.read(stats.hooks.counters);
     const own = listener?.() ?? null;
@@ -57,6 +71,7 @@ export class BrokerReader {
         listeners: own === null ? gauges.listeners : [...gauges.listeners, own],
         faults: [...(gauges.faults ?? []), ...(faults?.() ?? []), ...(plugins?.faults ?? [])],
       },
+      conflicts,
       pluginMetrics: plugins?.metrics ?? [],
       memory: process.memoryUsage(),
       cpu: process.cpuUsage(),
@@ -67,15 +82,23 @@ export class BrokerReader {
     };
   }
 
+  /** Does not wait long for other nodes: the problem is then reported with the last known clients. */
+  async #conflicts(): Promise<NonNullable<Snapshot["conflicts"]>> {
+    const { broker, clock } = this.#dependencies;
+    const result = await Promise.race([broker.call("clientConflicts", {}), pause(clock, otherNodesMilliseconds)]);
+    this.#lastConflicts = result?.items ?? this.#lastConflicts;
+    return this.#lastConflicts;
+  }
+
   /** The statistics have only this node's flows, but every node reports the problems of all flows. */
   #requestFlows(): Promise<void> {
     const { broker, clock } = this.#dependencies;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const deadline = broker.cluster === null ? null : clock.after(flowsMilliseconds, resolve);
+    const deadline = clock.after(otherNodesMilliseconds, resolve);
     const finish = (flows: readonly FlowStatus[] | null): void => {
       this.#flows = flows;
       this.#flowsRequest = null;
-      deadline?.cancel();
+      deadline.cancel();
       resolve();
     };
     broker.call("flows", null).then(finish, () => finish(null));

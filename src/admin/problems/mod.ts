@@ -5,4 +5,4 @@ export { certificateProblems, type CertificateSnapshot } from "./certificate-pro
 export { severities } from "./definition.ts";
 export type { Build, Reading } from "./snapshot.ts";
 export { problemMessage, type ProblemName, problemNames, problemTable } from "./table.ts";
-export { type CurrentProblem, ProblemTracker } from "./tracker.ts";
+export { type CurrentProblem, type EndedProblem, ProblemTracker } from "./tracker.ts";

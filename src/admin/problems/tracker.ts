@@ -13,6 +13,16 @@ export interface CurrentProblem {
   readonly count?: number;
 }
 
+/** A problem that has cleared. */
+export interface EndedProblem extends CurrentProblem {
+  /** When the end was detected; for a counted problem, its last occurrence. */
+  readonly until: number;
+}
+
+const recentMilliseconds = 86_400_000;
+/** The limit applies to each kind, so that frequent refusals do not evict a loss of messages. */
+const recentPerKindMax = 5;
+
 /** A counted problem lasts until its counter has not grown for this long. */
 const quietMilliseconds = 60_000;
 
@@ -20,8 +30,14 @@ const quietMilliseconds = 60_000;
 export class ProblemTracker {
   /** The last values of the counters. They are 0 when the broker starts. */
   #totals = new Map<string, number>();
-  #entries = new Map<string, { readonly problem: CurrentProblem; readonly lastAt: number }>();
+  #entries = new Map<string, Entry>();
   #warnings: readonly string[] = [];
+  #recent: readonly EndedProblem[] = [];
+
+  /** The problems that ended in the last 24 hours, newest first. */
+  get recent(): readonly EndedProblem[] {
+    return this.#recent;
+  }
 
   /** The problems as of the last snapshot, in the order of their findings. */
   get problems(): CurrentProblem[] {
@@ -33,8 +49,11 @@ export class ProblemTracker {
     return this.#warnings;
   }
 
-  /** @param time milliseconds since the Unix epoch */
-  record(time: number, findings: readonly NamedFinding[]): void {
+  /**
+   * Returns the problems that have ended since the last snapshot, followed by the problems that have started.
+   * @param time milliseconds since the Unix epoch
+   */
+  record(time: number, findings: readonly NamedFinding[]): (CurrentProblem | EndedProblem)[] {
     const [entries, totals] = [this.#entries, this.#totals];
     this.#entries = new Map();
     this.#totals = new Map();
@@ -57,5 +76,27 @@ export class ProblemTracker {
       if (warning !== undefined && this.#entries.has(key)) warnings.add(warning);
     }
     this.#warnings = [...warnings];
+    const ended = onlyIn(entries, this.#entries).map(({ problem, lastAt }) =>
+      Object.assign({ until: problem.count === undefined ? time : lastAt }, problem),
+    );
+    this.#remember(time, ended);
+    return [...ended, ...onlyIn(this.#entries, entries).map(({ problem }) => problem)];
   }
+
+  #remember(time: number, ended: readonly EndedProblem[]): void {
+    const all = [...ended, ...this.#recent].filter(({ until }) => time - until < recentMilliseconds);
+    this.#recent = [...Map.groupBy(all, ({ kind }) => kind).values()]
+      .flatMap((ofKind) => ofKind.slice(0, recentPerKindMax))
+      .toSorted((one, other) => other.until - one.until);
+  }
+}
+
+interface Entry {
+  readonly problem: CurrentProblem;
+  readonly lastAt: number;
+}
+
+/** A problem that has started again between two snapshots has the same key, but another start. */
+function onlyIn(entries: ReadonlyMap<string, Entry>, others: ReadonlyMap<string, Entry>): Entry[] {
+  return [...entries].flatMap(([key, entry]) => (others.get(key)?.problem.since === entry.problem.since ? [] : entry));
 }

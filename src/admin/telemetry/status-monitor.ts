@@ -1,5 +1,5 @@
 import type { Clock } from "../../foundation/base/mod.ts";
-import { type CurrentProblem, ProblemTracker, type Reading } from "../problems/mod.ts";
+import { type CurrentProblem, type EndedProblem, ProblemTracker, type Reading } from "../problems/mod.ts";
 import { type MetricValues, metricValues, sumOf } from "./metric-values.ts";
 import { tenantMetricValues } from "./metrics/tenant-metrics.ts";
 
@@ -13,6 +13,7 @@ export interface Status {
   readonly messagesInPerSecond: number;
   readonly messagesOutPerSecond: number;
   readonly alerts: readonly CurrentProblem[];
+  readonly recentAlerts: readonly EndedProblem[];
 }
 
 interface Counts {
@@ -20,6 +21,14 @@ interface Counts {
   readonly at: number;
   readonly published: number;
   readonly delivered: number;
+}
+
+interface TenantState {
+  readonly load: LoadTracker;
+  readonly losses: ProblemTracker;
+  deletions: number;
+  /** The next customer with a deleted tenant's name must not see the problems that started before this time. */
+  deletedAt: number;
 }
 
 const rateMilliseconds = 5000;
@@ -30,7 +39,8 @@ export class StatusMonitor {
   readonly #read: () => Promise<Reading>;
   readonly #broker = new LoadTracker();
   #problems: readonly CurrentProblem[] = [];
-  #tenants = new Map<string, { readonly load: LoadTracker; readonly losses: ProblemTracker }>();
+  #recent: readonly EndedProblem[] = [];
+  #tenants = new Map<string, TenantState>();
 
   constructor(clock: Clock, read: () => Promise<Reading>) {
     this.#clock = clock;
@@ -42,10 +52,18 @@ export class StatusMonitor {
     const reading = await this.#read();
     this.#broker.record(this.#clock, metricValues(reading));
     this.#problems = reading.problems;
+    this.#recent = reading.recentProblems ?? [];
     const before = this.#tenants;
     this.#tenants = new Map();
     for (const report of reading.tenants?.reports ?? []) {
-      const tenant = before.get(report.tenant) ?? { load: new LoadTracker(), losses: new ProblemTracker() };
+      const tenant = before.get(report.tenant) ?? {
+        load: new LoadTracker(),
+        losses: new ProblemTracker(),
+        deletions: 0,
+        deletedAt: 0,
+      };
+      if (tenant.deletions !== report.deletions) tenant.deletedAt = this.#clock.wallTime();
+      tenant.deletions = report.deletions;
       tenant.load.record(this.#clock, tenantMetricValues(report));
       tenant.losses.record(this.#clock.wallTime(), [{ kind: "messagesDropped", total: report.messagesLost }]);
       this.#tenants.set(report.tenant, tenant);
@@ -55,17 +73,20 @@ export class StatusMonitor {
 
   /** Returns the status of a tenant, or of the whole broker, as of the last snapshot. */
   status(tenant?: string): Status {
-    if (tenant === undefined) return { ...this.#broker.current, alerts: this.#problems };
-    const { load = new LoadTracker(), losses } = this.#tenants.get(tenant) ?? {};
+    if (tenant === undefined) return { ...this.#broker.current, alerts: this.#problems, recentAlerts: this.#recent };
+    const { load = new LoadTracker(), losses, deletedAt = Infinity } = this.#tenants.get(tenant) ?? {};
     const own = this.#problems.filter((problem) => problem.tenant === tenant);
-    return { ...load.current, alerts: [...(losses?.problems ?? []), ...own] };
+    const recentAlerts = [...(losses?.recent ?? []), ...this.#recent.filter((problem) => problem.tenant === tenant)]
+      .filter(({ since }) => since >= deletedAt)
+      .toSorted((one, other) => other.until - one.until);
+    return { ...load.current, alerts: [...(losses?.problems ?? []), ...own], recentAlerts };
   }
 }
 
 class LoadTracker {
   /** The oldest entry is the base of the rates. At most one entry per second is kept. */
   readonly #counts: Counts[] = [];
-  #load: Omit<Status, "alerts"> = {
+  #load: Omit<Status, "alerts" | "recentAlerts"> = {
     clients: 0,
     offlineSessions: 0,
     subscriptions: 0,
@@ -74,7 +95,7 @@ class LoadTracker {
     messagesOutPerSecond: 0,
   };
 
-  get current(): Omit<Status, "alerts"> {
+  get current(): Omit<Status, "alerts" | "recentAlerts"> {
     return this.#load;
   }
 

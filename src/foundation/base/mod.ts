@@ -26,8 +26,7 @@ export {
 } from "./error-summary.ts";
 export { type LogFields, type Logger, plainFields, silentLogger } from "./log.ts";
 export type { Loop } from "./loop.ts";
-export { LogBudget } from "./log-budget.ts";
-export { LogFeed, type LogLine, withoutDetails } from "./log-feed.ts";
+export { LogFeed, type LogLine, shortenedFields, withoutDetails } from "./log-feed.ts";
 export { configuredValuesMax, defaultValuesMax, exceedsValues, mayExceedValues, measureJson } from "./json-size.ts";
 export { memoryAvailable, memoryFraction } from "./memory-available.ts";
 export { editDistance, isMisspelling, nearest } from "./nearest.ts";

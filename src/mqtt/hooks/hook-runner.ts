@@ -9,6 +9,7 @@ import {
   withSummary,
 } from "../../foundation/base/mod.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
+import { DropLog } from "./drop-log.ts";
 import { builtIn } from "./event-data.ts";
 import { brokerInTenant, type HookBroker } from "./hook-broker.ts";
 import { hookPoint } from "./hook-calls.ts";
@@ -154,8 +155,10 @@ export class HookRunner {
   /** The rules, if only message checks decide on a PUBLISH. Other hooks expect one message of a client at a time. */
   #batchRules: readonly CountingHooks[] = [];
   #observing = 0;
+  readonly dropLog: DropLog;
 
   constructor(services: HookDependencies) {
+    this.dropLog = new DropLog(services.logger, services.clock);
     this.#services = services;
   }
 

@@ -27,6 +27,7 @@ export function dropMessage(
   if (tenant !== null) tenant.messagesDropped++;
   if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost++;
   if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
+  if (clientId !== null) hooks.dropLog.note(dropReasonNames[reason] as string, clientId, publication.topic.name);
   const { logger, dropped } = hooks;
   if (logger.debugEnabled !== false) {
     logger.debug("message dropped", { reason: dropReasonNames[reason], clientId, topic: publication.topic.name });
@@ -81,6 +82,7 @@ export function countUnread(
   countDropped(statistics, reason, clientId, count);
   const { dropped } = hooks;
   const name = dropReasonNames[reason] as string;
+  if (reason !== DropReason.damaged) hooks.dropLog.note(name, clientId);
   if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
 }
 

@@ -94,6 +94,7 @@ async function startShards(
     clock: systemClock,
     listeners: sharedPorts,
     certificates,
+    onStatistics: services.onStatistics,
   });
   await certificates.start(null);
   logger.info("shards started", { shards: count });
@@ -114,7 +115,7 @@ export function checkOwnHooks(config: Config, { hooks = [], plugins = [] }: Brok
 async function startNode(
   config: ClusterNodeConfig,
   shardCount: number,
-  { logger, onLeft, onJoining }: BrokerServices & { readonly logger: Logger },
+  { logger, onLeft, onJoining, onStatistics }: BrokerServices & { readonly logger: Logger },
 ): Promise<Broker> {
   const clock = systemClock;
   const { ThreadedBroker } = await import("../threads/mod.ts");
@@ -146,6 +147,7 @@ async function startNode(
         open,
         peers: node,
         filesOf,
+        onStatistics,
         certificates,
       });
       host.loaders.add(() => broker.reload());

@@ -14,7 +14,7 @@ import type { BrokerState, Lifetime } from "./lifetime.ts";
 import type { ListenerSet } from "./listener-set.ts";
 import type { OpenListener } from "./open-listeners.ts";
 import type { StreamsLoader } from "./open-streams.ts";
-import { countQueued, noneQueued } from "./queued-totals.ts";
+import { countQueued, noneQueued, type QueuedTotals } from "./queued-totals.ts";
 import { readShard, type ShardDependencies } from "./read-shard.ts";
 import type { Logger } from "../../foundation/base/mod.ts";
 import { NodePlugins } from "../plugins/mod.ts";
@@ -108,15 +108,19 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly stats: Broker["stats"] = () => this.read();
 
   readonly read: Broker["read"] = async () => {
+    const { sessions, actions } = this.#dependencies.sources.shard;
+    return this.readWith(await countQueued(sessions.queues(), (step) => actions.steps.time("read", step)));
+  };
+
+  async readWith(queued: QueuedTotals): ReturnType<Broker["read"]> {
     const { sources } = this.#dependencies;
-    const { sessions, actions } = sources.shard;
-    const queued = await countQueued(sessions.queues(), (step) => actions.steps.time("read", step));
+    const { actions } = sources.shard;
     const destinations = await actions.readDestinations();
     const certificates = await this.#dependencies.certificates?.read();
     const own = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
     const stats = certificates === undefined ? own : { ...own, certificates };
     return destinations === null ? stats : { ...stats, destinations };
-  };
+  }
 
   readonly readCounters: OneShard["readCounters"] = () =>
     Promise.resolve(readShard(this.#dependencies.sources, noneQueued));

@@ -101,6 +101,8 @@ export interface BrokerServices {
    * Joining continues when the promise resolves.
    */
   readonly onJoining?: (status: () => ClusterStatus) => Promise<void>;
+  /** @internal Called whenever statistics are read for `$SYS`. `read` reuses that work. */
+  readonly onStatistics?: ((read: Broker["read"]) => void) | undefined;
 }
 
 /** Additional dependencies of one shard. */
@@ -350,6 +352,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const sources = { shard, journal, hooks, counters, listeners, transport, clock };
   const read = async (): Promise<SystemStats> => {
     const queued = await countQueued(shard.sessions.queues());
+    services.onStatistics?.(() => running.readWith(queued));
     return { statistics: shard.statistics, ...gaugesOf(sources), queued };
   };
   // With several shards, the supervisor publishes the totals.
@@ -371,7 +374,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
   };
   const parts = { actions, lifetime, sources, listeners, listenerSet, choice, hooks, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
-  return new RunningShard({ ...parts, logger, certificates, applyConfig, reloadFiles, attachWebSocket });
+  const running = new RunningShard({ ...parts, logger, certificates, applyConfig, reloadFiles, attachWebSocket });
+  return running;
 }
 
 async function warnOfConfig(config: Config, hooks: HookRunner, logger: Logger): Promise<void> {

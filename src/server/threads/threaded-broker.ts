@@ -16,7 +16,9 @@ import {
   type BanChange,
   type Broker,
   type BrokerListener,
+  type BrokerServices,
   type BrokerState,
+  type BrokerStats,
   BrokerMethods,
   type CertificateService,
   type ClusterAddresses,
@@ -41,6 +43,7 @@ import { type HostDependencies, NodePlugins } from "../plugins/mod.ts";
 
 /** Options of a {@link ThreadedBroker}. */
 export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
+  readonly onStatistics?: BrokerServices["onStatistics"];
   readonly certificates?: CertificateService;
   /** Creates {@link Broker.clusterFiles}. Omitted outside a cluster. */
   readonly filesOf?: (broker: Pick<Broker, "call">) => ClusterFiles;
@@ -72,7 +75,7 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
       return started[accepted++ % started.length]?.call("acceptPort", ...args) ?? Promise.reject(new ShardGone());
     };
     this.plugins = new NodePlugins({ broker: this, clock, logger: options.logger, accept });
-    const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats() };
+    const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats(options) };
     const systemTopics = openSystemTopics(config, { actions: { publish, call: this.call }, clock, read });
     this.#lifetime = new Lifetime(async () => {
       systemTopics?.stop();
@@ -139,7 +142,11 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   }
 
   async read(): Promise<EmbeddedStats> {
-    const [own, certificates] = await Promise.all([this.#threads.read(), this.#certificates?.read()]);
+    return this.#withCertificates(await this.#threads.read());
+  }
+
+  async #withCertificates(own: BrokerStats): Promise<EmbeddedStats> {
+    const certificates = await this.#certificates?.read();
     return { ...withDeprecatedAliases(own), ...(certificates === undefined ? {} : { certificates }) };
   }
 
@@ -210,9 +217,10 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     return this.stop();
   }
 
-  async #systemStats(): Promise<SystemStats | null> {
+  async #systemStats({ onStatistics }: ThreadedOptions): Promise<SystemStats | null> {
     if (this.#peers?.isCoordinator === false) return null;
     const own = await this.#threads.read();
+    onStatistics?.(() => this.#withCertificates(own));
     const { statistics, gauges, queued } = sumStats([own, ...((await this.#peers?.readCounters()) ?? [])]);
     return { statistics, ...gauges, queued };
   }

@@ -22,6 +22,7 @@ import { asConfigError } from "../config-error.ts";
 import {
   ConfigReload,
   openLog,
+  ProblemWatch,
   type ReadConfig,
   readConfigInThread,
   serveJoiningStatus,
@@ -29,6 +30,7 @@ import {
   serveSignals,
   ServiceManager,
 } from "../../daemon/mod.ts";
+import { BrokerReader } from "../../problems/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
 import { orNoFolder } from "../or-no-folder.ts";
@@ -91,8 +93,9 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const onLeft = (): void => left.resolve("left its cluster");
   const running: Broker[] = [];
   const onBroker = (broker: Broker): void => void running.push(broker);
+  const watch = new ProblemWatch(systemClock);
   const started = await Promise.race([
-    orNoFolder(config.data_dir, () => startAll(loaded, { logger, options, reloadOf, onLeft, onBroker })),
+    orNoFolder(config.data_dir, () => startAll(loaded, { logger, options, reloadOf, onLeft, onBroker, watch })),
     stop,
   ]);
   if (typeof started === "string") {
@@ -102,8 +105,10 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
     await log.close();
     process.exit(ExitCode.success);
   }
-  const { broker, admin, reload } = started;
-  const localCommands = await serveLocalCommands({ broker, admin, control: reload, log: logger });
+  const { broker, admin, reload, read } = started;
+  // The metric history of the API takes snapshots already.
+  if ((admin?.serveLocal ?? null) === null) watch.start(read);
+  const localCommands = await serveLocalCommands({ broker, admin, read, control: reload, log: logger });
   for (const { name, address } of broker.listeners) logger.info("listening", { listener: name, address });
   if (admin !== null) logger.info("listening", { listener: "http", address: admin.address });
   const logLoginLink = (): void => {
@@ -121,6 +126,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   await manager?.ready();
   const signal = await Promise.race([stop, left.promise]);
   logger.info("stopping", { signal });
+  watch.stop();
   await manager?.stopping();
   if (broker.cluster !== null) await broker.changeDrain({ kind: "shutdown" });
   const deadline = systemClock.now() + config.shutdown_timeout_seconds * 1000;
@@ -137,12 +143,15 @@ interface Started {
   readonly broker: Broker;
   readonly admin: Admin | null;
   readonly reload: ConfigReload;
+  /** The one reader that tracks and logs the problems. */
+  readonly read: BrokerReader["read"];
 }
 
 interface StartDependencies {
   readonly logger: LogFeed;
   readonly options: StartOptions;
   readonly reloadOf: (broker: Broker, onReload: () => Promise<void>) => ConfigReload;
+  readonly watch: ProblemWatch;
   readonly onLeft: () => void;
   /** Called when the broker accepts clients, before the HTTP listener starts. */
   readonly onBroker: (broker: Broker) => void;
@@ -150,7 +159,7 @@ interface StartDependencies {
 
 async function startAll(
   loaded: LoadedConfig,
-  { logger, options, reloadOf, onLeft, onBroker }: StartDependencies,
+  { logger, options, reloadOf, onLeft, onBroker, watch }: StartDependencies,
 ): Promise<Started> {
   const { config } = loaded;
   // A node that is evicted during startup joins again, and then reports through another function.
@@ -166,13 +175,17 @@ async function startAll(
       logger,
       onLeft,
       onJoining,
+      onStatistics: watch.onStatistics,
     });
     onBroker(broker);
     let admin: Admin | null = null;
     const reload = reloadOf(broker, async () => admin?.reload());
-    const services = { broker, logger, log: logger, control: reload, replaces: joining.admin };
+    const services = { broker, logger, log: logger, problemLog: logger, control: reload, replaces: joining.admin };
     admin = await startAdmin(loaded, services, options);
-    return { broker, admin, reload };
+    const build = { nodeId: config.node_id, version: packageVersion() };
+    const read =
+      admin?.read ?? new BrokerReader({ ...services, build, clock: systemClock, faults: () => reload.faults }).read;
+    return { broker, admin, reload, read };
   } finally {
     await joining.admin?.stop();
     await joining.commands?.stop();
@@ -202,6 +215,7 @@ interface AdminServices {
   readonly broker: Broker;
   readonly logger: LogFeed;
   readonly log: LogFeed;
+  readonly problemLog: Logger;
   readonly control: ConfigControl;
   readonly replaces: Admin | null;
 }
@@ -270,15 +284,13 @@ function serviceManager(broker: Broker, logger: Logger): ServiceManager | null {
 /** Starts the OTLP exporters that are configured. */
 async function startTelemetry(
   { config }: LoadedConfig,
-  { broker, admin, reload }: Started,
+  { broker, read }: Started,
   logger: Logger,
 ): Promise<{ stop(): void }> {
   const { otlp_url: url, otlp_traces_url: tracesUrl, otlp_interval_seconds: intervalSeconds, node_id: nodeId } = config;
   if (url === null && tracesUrl === null) return { stop: () => {} };
-  const { BrokerReader } = await import("../../problems/mod.ts");
   const { Telemetry, TraceExport } = await import("../../telemetry/mod.ts");
   const options = { broker, build: { nodeId, version: packageVersion() }, headers: config.otlp_headers ?? {}, logger };
-  const read = admin?.read ?? new BrokerReader({ ...options, clock: systemClock, faults: () => reload.faults }).read;
   const metrics = url === null ? null : new Telemetry({ ...options, read, url, intervalSeconds });
   const traces = tracesUrl === null ? null : new TraceExport({ ...options, url: tracesUrl });
   return {

@@ -60,7 +60,7 @@ function nodeRows({ listeners, ...values }: ApiSchemas["Node"]): Row[] {
   ];
 }
 
-function statusRows({ alerts, ...load }: Status): Row[] {
+function statusRows({ alerts, recentAlerts = [], ...load }: Status): Row[] {
   return [
     ["clients", `${load.clients} connected, ${load.offlineSessions} offline`],
     ["subscriptions", String(load.subscriptions)],
@@ -68,6 +68,8 @@ function statusRows({ alerts, ...load }: Status): Row[] {
     ["queued", formatSize(load.queuedBytes)],
     ["problems", alerts.length === 0 ? "none" : String(alerts.length)],
     ...[...Map.groupBy(alerts, ({ kind }) => kind).values()].flatMap(problemRows),
+    ["recent", recentAlerts.length === 0 ? "" : `${recentAlerts.length} ended in the last 24 h`],
+    ...recentAlerts.map((alert): Row => ["  ended", alertText(alert)]),
   ];
 }
 
@@ -76,7 +78,10 @@ function problemRows(alerts: Status["alerts"]): Row[] {
   return [...alerts.map((alert): Row => [`  ${alert.severity}`, alertText(alert)]), ["", alerts[0]?.remedy ?? ""]];
 }
 
-function alertText({ message, since, count, tenant }: ApiSchemas["Alert"]): string {
-  const duration = formatDuration(Math.max(1, (systemClock.wallTime() - Date.parse(since)) / 1000));
-  return `${nameWithTenant(message, tenant)} (${count === undefined ? `for ${duration}` : `${count} in ${duration}`})`;
+function alertText({ message, since, until, count, tenant }: ApiSchemas["Alert"]): string {
+  const now = systemClock.wallTime();
+  const end = until === undefined ? now : Date.parse(until);
+  const ago = until === undefined ? "" : `, ${formatDuration(Math.max(1, (now - end) / 1000))} ago`;
+  const duration = formatDuration(Math.max(1, (end - Date.parse(since)) / 1000));
+  return `${nameWithTenant(message, tenant)} (${count === undefined ? `for ${duration}` : `${count} in ${duration}`}${ago})`;
 }

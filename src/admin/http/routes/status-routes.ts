@@ -14,6 +14,7 @@ const AlertSchema = Type.Object(
     }),
     tenant: tenantField,
     since: Type.String({ description: "When the problem was first detected, at most ten seconds after it began." }),
+    until: Type.Optional(Type.String({ description: "When the problem ended. Only in recentAlerts." })),
     count: Type.Optional(Type.Integer({ description: "Dropped messages, refused connections, errors or takeovers." })),
     message: Type.String({ description: "The problem in English." }),
     summary: Type.String({ description: "The kind of problem as an English sentence, without the subject." }),
@@ -33,6 +34,11 @@ const Status = Type.Object(
     messagesInPerSecond: rate,
     messagesOutPerSecond: rate,
     alerts: Type.Array(Type.Ref("Alert"), { description: "Most severe first. Empty if the broker is healthy." }),
+    recentAlerts: Type.Optional(
+      Type.Array(Type.Ref("Alert"), {
+        description: "The problems that ended in the last 24 hours, newest first: up to five of each kind.",
+      }),
+    ),
   },
   { $id: "Status" },
 );
@@ -56,14 +62,17 @@ export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor, br
     },
     async ({ owner }) => {
       await monitor.sample();
-      const { alerts, ...load } = monitor.status(owner?.tenant);
+      const { alerts, recentAlerts, ...load } = monitor.status(owner?.tenant);
       const conflicts = await conflictAlerts(broker, owner?.tenant);
-      // The table only detects that there are conflicts. This route may also name the clients.
+      // The table names only a few conflicts of all tenants, and does not count their takeovers.
       const others = alerts.filter(({ kind }) => kind !== "clientIdConflict");
       const sorted = [...others, ...conflicts].toSorted(
         (one, other) => problemNames.indexOf(one.kind) - problemNames.indexOf(other.kind),
       );
-      return { ...load, alerts: sorted.map(shownAlert) };
+      const ended = recentAlerts.map((alert) =>
+        Object.assign(shownAlert(alert), { until: new Date(alert.until).toISOString() }),
+      );
+      return { ...load, alerts: sorted.map(shownAlert), ...(ended.length > 0 && { recentAlerts: ended }) };
     },
   );
 }
