@@ -22,6 +22,7 @@ import {
   createConfig,
   type HttpListenerConfig,
   isLocal,
+  type KnownListeners,
   parseListenerAddress,
 } from "../../foundation/config/mod.ts";
 import { addApi, addJoiningApi, type CallerDependencies } from "./api.ts";
@@ -256,7 +257,8 @@ function joiningNode(
 }
 
 async function serve(
-  options: Pick<AdminOptions, "listener" | "acme" | "logger" | "clock" | "offersLink" | "replaces" | "control">,
+  options: Pick<AdminOptions, "listener" | "acme" | "logger" | "clock" | "offersLink" | "replaces" | "control"> &
+    Partial<Pick<AdminOptions, "broker">>,
   routesOf: (own: OwnState) => Routes,
 ): Promise<Admin> {
   const { listener, offersLink = false, clock = systemClock, replaces = null } = options;
@@ -325,7 +327,10 @@ async function serve(
   };
   let stopping: Promise<void> | null = null;
   try {
-    handshakes = await openHandshakes(app.server, listener, { clock, logger, acme: options.acme ?? null });
+    const { control, broker } = options;
+    const listeners = (): KnownListeners | null =>
+      control === undefined ? null : { configured: control.current.listeners, open: broker?.listeners ?? [] };
+    handshakes = await openHandshakes(app.server, listener, { clock, logger, acme: options.acme ?? null, listeners });
     await replaces?.stop();
     const { address, port, local: isLocalOnly } = await listen(app.server, listener);
     const isOpen = !isLocalOnly && listener.tls?.fail_if_no_peer_cert !== true;

@@ -43,3 +43,18 @@ test("an observer is notified of every denial", () => {
   for (let index = 0; index < 100; index++) denials.report("client refused", () => denial);
   assert.equal(count, 100);
 });
+
+it("a burst of connects is rate-limited and counted, and hides no refusal", () => {
+  const lines: unknown[] = [];
+  let now = 0;
+  const denials = new Denials(
+    { ...silentLogger, info: (message, fields) => lines.push(fields?.["count"] ?? message) },
+    () => now,
+  );
+  for (let index = 0; index < 1000; index++)
+    denials.logConnection("client connected", { logsConnections: true }, () => ({}));
+  denials.report("client refused", () => denial);
+  now = 1000;
+  denials.flush();
+  assert.deepEqual(lines.slice(199), ["client connected", "client refused", 800]);
+});

@@ -92,3 +92,5 @@ export { WatchedFile, type WatchedFileOptions, type WatchedFileDependencies } fr
 export { AkasaError, type AkasaErrorCode } from "./akasa-error.ts";
 export { afterDeadline, DeadlineGuard } from "./standstill.ts";
 export { type ClaimedNames, type Denial, Denials } from "./denials.ts";
+export { type ExplainProtocol, type WireProtocol, wireProtocolOf } from "./wire-protocol.ts";
+export { writeFailure } from "./write-failure.ts";

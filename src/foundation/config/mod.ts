@@ -126,3 +126,4 @@ export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.t
 export { keyPaths, schemaProblems } from "./validate.ts";
 export { withPathsRelativeTo } from "./relative-paths.ts";
 export { modelFileProblem, modelFormatOf, savedModelProblem } from "./model-file.ts";
+export { type KnownListeners, protocolExplainer } from "./wrong-protocol.ts";

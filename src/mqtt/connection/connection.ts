@@ -226,7 +226,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.leftover?.onInput(end - start);
     const unstoredBefore = this.context.unstoredBytes;
     try {
-      if (this.connectBytes === 0) recognizeProtocol(this, bytes[start] as number);
+      if (this.connectBytes === 0) recognizeProtocol(this, bytes, start, end);
       if (this.context.hookBudget.isSpent && this.#mayPublish(bytes[start] as number)) this.rest();
       if (this.#buffersInput) {
         if (this.#watchesLogin && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);

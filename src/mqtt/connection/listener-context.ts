@@ -1,6 +1,6 @@
 import type { ConnectionLimiter } from "../admission/mod.ts";
 import type { Authenticator, Recheck } from "../../security/authentication/mod.ts";
-import type { Peer } from "../../foundation/base/mod.ts";
+import type { ExplainProtocol, Peer } from "../../foundation/base/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 
 /** The client identifiers that a listener accepts. */
@@ -24,6 +24,7 @@ export interface ListenerContext {
   /** Returns the tenant in a client's certificate, or null if there is none. Absent: certificates have no tenant. */
   readonly certificateTenant?: (peer: Peer) => string | null;
   readonly authenticator: Authenticator;
+  readonly explainProtocol?: ExplainProtocol;
   /** Returns the listener's current context, which is a new object after a reload has reopened the listener. */
   readonly latest?: () => ListenerContext | undefined;
   /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */

@@ -1,5 +1,5 @@
 import { createServer } from "node:net";
-import type { Clock, Denials, Logger, Peer } from "../../foundation/base/mod.ts";
+import type { Clock, Denials, Logger, Peer, ExplainProtocol } from "../../foundation/base/mod.ts";
 import {
   type Accept,
   type Channel,
@@ -46,6 +46,7 @@ export interface ListenerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly denials: Denials;
+  readonly explainProtocol?: ExplainProtocol | undefined;
 }
 
 /** Additional options of an MQTT listener. */

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { type Clock, runImmediately } from "../../foundation/base/mod.ts";
+import { type Clock, runImmediately, wireProtocolOf } from "../../foundation/base/mod.ts";
 import type { Channel, NewTlsServer, TlsServerHandle, Turn } from "../transport/mod.ts";
 import { certified, readCertificate } from "./certificate.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
@@ -49,6 +49,7 @@ export class NativeTls {
     }
     // A reload does not affect a running handshake.
     const material = this.#material;
+    let isFirstInput = true;
     return new TlsChannel({
       carrier,
       server: this.#server,
@@ -56,6 +57,11 @@ export class NativeTls {
       turn: this.#options.turn,
       records: this.#options,
       onHandshake: {
+        received(bytes, start, end) {
+          const wrong = isFirstInput ? handshake.explainProtocol?.(wireProtocolOf(bytes, start, end), "tls") : null;
+          isFirstInput = false;
+          if (typeof wrong === "string") handshake.refuse("tls", wrong);
+        },
         secured: (channel) => this.#secured(channel, carrier, handshake, material),
         // A TLS 1.3 client sends data before it sees the alert, so closing immediately would cause a TCP reset.
         failed: (stage, reason) =>

@@ -1,4 +1,11 @@
-import { afterDeadline, type Clock, type Denials, networkOf, type Timer } from "../../foundation/base/mod.ts";
+import {
+  afterDeadline,
+  type Clock,
+  type Denials,
+  networkOf,
+  type Timer,
+  type ExplainProtocol,
+} from "../../foundation/base/mod.ts";
 import type { HandshakeCounters, HandshakeFailure } from "./handshake-counters.ts";
 
 /** Options of {@link PendingHandshakes}. */
@@ -7,6 +14,7 @@ export interface HandshakeOptions {
   readonly name: string;
   readonly clock: Clock;
   readonly denials: Denials;
+  readonly explainProtocol?: ExplainProtocol | undefined;
   readonly counters: HandshakeCounters;
   /** Timeout for all handshakes that precede MQTT. */
   readonly timeoutMilliseconds: number;
@@ -24,6 +32,7 @@ const evictableMilliseconds = 10_000;
 
 /** A connection whose handshakes are in progress. */
 export interface PendingHandshake {
+  readonly explainProtocol?: ExplainProtocol | undefined;
   /** Ends the handshake, after success or a disconnect by the client. Idempotent. */
   over(): void;
   /** Applies the per-address limit to the client's real address. Returns false if it rejects the connection. */
@@ -90,7 +99,8 @@ export class PendingHandshakes {
       refuse("too_many", `${max} handshakes from this address are already pending`);
       return false;
     };
-    const handshake = { over, refuse, dismiss, comesFrom, close, startedAt: clock.now() };
+    const { explainProtocol } = this.#options;
+    const handshake = { explainProtocol, over, refuse, dismiss, comesFrom, close, startedAt: clock.now() };
     timer = afterDeadline(clock, timeoutMilliseconds, () =>
       refuse("timeout", `handshake not completed within ${timeoutMilliseconds} ms`),
     );

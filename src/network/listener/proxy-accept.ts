@@ -1,4 +1,4 @@
-import { errorDetail } from "../../foundation/base/mod.ts";
+import { errorDetail, wireProtocolOf } from "../../foundation/base/mod.ts";
 import type { Channel, ChannelOwner } from "../transport/mod.ts";
 import type { Admit } from "./final-stage.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
@@ -43,7 +43,8 @@ class HeaderOwner implements ChannelOwner {
       const { header } = this.#reader;
       if (header !== null) channel.setPeer(peerBehindProxy(channel.peer, header, settings));
     } catch (error) {
-      handshake.refuse("proxy_header", errorDetail(error));
+      const wrong = handshake.explainProtocol?.(wireProtocolOf(bytes, start, end), "proxy");
+      handshake.refuse("proxy_header", wrong ?? errorDetail(error));
       return;
     }
     if (next < 0) return;

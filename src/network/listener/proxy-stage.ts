@@ -1,4 +1,4 @@
-import { errorDetail, type Peer } from "../../foundation/base/mod.ts";
+import { errorDetail, type Peer, wireProtocolOf } from "../../foundation/base/mod.ts";
 import type { Stage } from "./incoming-connection.ts";
 import { ProxyHeaderReader } from "./proxy-header-reader.ts";
 import { isGone, mayProxy, peerBehindProxy, type ProxySettings } from "./proxy-peer.ts";
@@ -31,7 +31,10 @@ export function proxyStage(settings: ProxySettings, next: Stage): Stage {
         socket.pause();
         if (headerEnd < bytes.length) socket.unshift(bytes.subarray(headerEnd));
       } catch (error) {
-        handshake.refuse("proxy_header", errorDetail(error));
+        handshake.refuse(
+          "proxy_header",
+          handshake.explainProtocol?.(wireProtocolOf(bytes), "proxy") ?? errorDetail(error),
+        );
         return;
       }
       next({ ...connection, peer: client });

@@ -57,6 +57,8 @@ export interface HandshakeOwner {
   secured(channel: TlsChannel): void;
   /** @param stage what failed: TLS itself, or the client's certificate, for which an alert has been sent */
   failed(stage: "tls" | "certificate", reason: string): void;
+  /** Sees the input of the handshake before OpenSSL does. */
+  received?(bytes: Buffer, start: number, end: number): void;
   /** The client disconnected during the handshake. */
   left(): void;
 }
@@ -175,6 +177,7 @@ export class TlsChannel extends Channel implements ChannelOwner {
 
   /** Receives encrypted bytes from the carrier. */
   onBytes(bytes: Buffer, start: number, end: number): void {
+    this.#handshake?.received?.(bytes, start, end);
     if (this.#handshake !== null && (this.#early !== null || this.#turn.isLong)) this.#postpone(bytes, start, end);
     else this.#decrypt(bytes, start, end);
   }

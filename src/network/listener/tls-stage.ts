@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { X509Certificate } from "node:crypto";
 import { createServer, type SecureContext, type Server, type TLSSocket } from "node:tls";
-import type { Clock } from "../../foundation/base/mod.ts";
+import { type Clock, wireProtocolOf } from "../../foundation/base/mod.ts";
 import { acmeProtocol, alpnCallbackFor } from "./alpn-challenge.ts";
 import { certified, type IdentityPart, readCertificate } from "./certificate.ts";
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
@@ -83,8 +83,17 @@ export class TlsStage {
   }
 
   readonly enter: Stage = (connection) => {
-    this.#materials.set(connection, this.#material);
-    this.#incoming.run(connection, () => this.#server.emit("connection", connection.socket));
+    const { socket, handshake } = connection;
+    const ended = (): void => void socket.destroy();
+    // OpenSSL reports most other protocols as "wrong version number", and node:tls does not show their bytes.
+    const inspect = (bytes: Buffer): void => {
+      const wrong = handshake.explainProtocol?.(wireProtocolOf(bytes), "tls") ?? null;
+      if (wrong !== null) return handshake.refuse("tls", wrong);
+      socket.off("end", ended).pause().unshift(bytes);
+      this.#materials.set(connection, this.#material);
+      this.#incoming.run(connection, () => this.#server.emit("connection", socket));
+    };
+    socket.once("data", inspect).once("end", ended).resume();
   };
 
   #resumeBySessionId(): void {

@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
+import { type WireProtocol, wireProtocolOf } from "../../foundation/base/mod.ts";
 import type { FrameLimits } from "./frame-reader.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
 import { chooseProtocol, refusalOf, refusalText, type UpgradeRefusal, type WebSocketRules } from "./upgrade-request.ts";
@@ -78,23 +79,29 @@ export class WebSocketUpgrades {
   #rejectOtherRequests(): void {
     this.#server.on("request", ({ socket }) => {
       const candidate = this.#candidates.get(socket);
-      if (candidate !== undefined) refuse(candidate, { status: 426, message: "this is a WebSocket for MQTT" });
+      if (candidate !== undefined) refuse(candidate, { status: 426, message: "this is a WebSocket for MQTT" }, "http");
     });
-    this.#server.on("clientError", (error: NodeJS.ErrnoException, stream) => {
+    this.#server.on("clientError", (error: NodeJS.ErrnoException & { rawPacket?: Buffer }, stream) => {
+      const sent = error.rawPacket === undefined ? null : wireProtocolOf(error.rawPacket);
       const candidate = this.#candidates.get(stream);
       if (error.code === "ECONNRESET") candidate?.handshake.over();
-      else if (candidate !== undefined) refuse(candidate, { status: 400, message: "expected HTTP/1.1" });
+      else if (candidate !== undefined) refuse(candidate, { status: 400, message: "expected HTTP/1.1" }, sent);
       stream.destroy();
     });
   }
 }
 
-function refuse({ stream, handshake }: UpgradeCandidate, refusal: UpgradeRefusal): void {
+function refuse(
+  { stream, handshake }: UpgradeCandidate,
+  refusal: UpgradeRefusal,
+  sent: WireProtocol | null = null,
+): void {
   // Thousands of requests may be pipelined after the first. Handling them all would block other clients.
   if (stream.writableEnded) {
     stream.destroy();
     return;
   }
+  const reason = handshake.explainProtocol?.(sent, "websocket") ?? refusal.message;
   // Send the response first, because refusing the handshake closes the connection immediately.
-  stream.end(refusalText(refusal), () => handshake.refuse("upgrade", refusal.message));
+  stream.end(refusalText(refusal), () => handshake.refuse("upgrade", reason));
 }

@@ -6,6 +6,7 @@ import {
   type ClientListener,
   clientListeners,
   type Config,
+  protocolExplainer,
   tlsConfigOf,
 } from "../../foundation/config/mod.ts";
 import {
@@ -256,8 +257,13 @@ export class ListenerSet {
     const gate = this.#gateOf(client, config);
     let opened: OpenListener | null = null;
     let lineage = "";
+    const explainProtocol = protocolExplainer(client.kind, () => ({
+      configured: (this.#config ?? config).listeners,
+      open: this.open.map((other) => ({ name: other.name, port: other.listener.port })),
+    }));
     const context: ListenerContext = {
       name,
+      explainProtocol,
       latest: () => this.#latest.get(lineage),
       // The peer is created lazily, and only TLS needs it.
       ...(client.kind === "mqtts" || client.kind === "wss"
@@ -278,6 +284,7 @@ export class ListenerSet {
       denials: shard.context.denials,
       accept: (channel) => shard.accept(channel, context),
       gate,
+      explainProtocol,
       onTlsChange: () => shard.context.rechecks?.sourceChanged(),
       reserveConnectBytes: (more, all) => reserveConnectBytes(shard.context, more, all),
     });

@@ -1,4 +1,11 @@
-import { assert, type Clock, type Denials, type Logger, type Peer } from "../../foundation/base/mod.ts";
+import {
+  assert,
+  type Clock,
+  type Denials,
+  type Logger,
+  type Peer,
+  type ExplainProtocol,
+} from "../../foundation/base/mod.ts";
 import {
   type AcmeFiles,
   addressMatcher,
@@ -42,6 +49,7 @@ export interface ListenerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly denials: Denials;
+  readonly explainProtocol?: ExplainProtocol | undefined;
 }
 
 /** An open listener of the broker. */
@@ -170,6 +178,7 @@ function listenerOptions({ name, settings }: ClientListener, dependencies: Liste
     timeoutMilliseconds: settings.handshake_timeout_seconds * 1000,
     pendingMax: settings.max_handshakes,
     pendingOf,
+    explainProtocol: dependencies.explainProtocol,
     counters: gate.counters,
     clock,
     logger,
