@@ -1,7 +1,7 @@
 /** The broker as a service: log output, signals, configuration reload and systemd notification. */
 export { ConfigReload } from "./config-reload.ts";
 export { createLineLogger } from "./logging/line-logger.ts";
-export { openLog } from "./logging/open-log.ts";
+export { checkLog, openLog } from "./logging/open-log.ts";
 export { ProblemWatch } from "./problem-watch.ts";
 export { type ReadConfig, readConfigInThread, readConfigOf } from "./read-config.ts";
 export { type RequestSignal, serveSignals } from "./serve-signals.ts";

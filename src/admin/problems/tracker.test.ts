@@ -41,3 +41,17 @@ it("queues of the same name in two tenants are two problems", () => {
     ["acme", "zeta"],
   );
 });
+
+it("a loss is reported at its start and its end, and stays recent for a day despite frequent other problems", () => {
+  const tracker = new ProblemTracker();
+  const loss = { ...drops, total: 4464 };
+  const ended = { ...drops, since: start, until: start + 10_000, count: 4464 };
+  assert.deepEqual(tracker.record(start, [{ ...drops, total: 2 }]), [{ ...drops, since: start, count: 2 }]);
+  assert.deepEqual(tracker.record(start + 10_000, [loss]), []);
+  assert.deepEqual(tracker.record(start + 80_000, [loss]), [ended]);
+  for (let total = 1; total < 100; total++)
+    tracker.record(start + total * 100_000, [loss, { kind: "connectionsRefused", total }]);
+  assert.deepEqual(tracker.recent.slice(5), [ended]);
+  tracker.record(start + 2 * 86_400_000, [loss]);
+  assert.deepEqual(tracker.recent, []);
+});

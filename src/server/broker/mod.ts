@@ -37,3 +37,4 @@ export type { FlowChange, FlowStatus, FlowReport, FlowState, QueueChange } from 
 export type { RecoveryReport } from "../cluster/mod.ts";
 export { type CertificateStats, type CertificateUse, certificateUses } from "../shard/mod.ts";
 export { BrokerCertificates } from "./broker-certificates.ts";
+export { machineChecks } from "./check-machine.ts";

@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import { closeSync, openSync, readSync } from "node:fs";
 import { createServer, type ListenOptions, type Server } from "node:net";
-import { cannotListen, isError } from "../../foundation/base/mod.ts";
+import { AkasaError, cannotListen, isError } from "../../foundation/base/mod.ts";
 import { boundAddresses, clientListeners, type Config, parseListenerAddress } from "../../foundation/config/mod.ts";
+import { checkSocketPath } from "./check-socket-path.ts";
 
 /** Chunk size for reading the kernel's socket table. */
 const chunkBytes = 16 * 1024;
@@ -28,6 +29,7 @@ export async function checkAddresses(config: Config): Promise<void> {
   try {
     for (const { settings } of clientListeners(config.listeners)) {
       const address = parseListenerAddress(settings.addr);
+      if (address?.kind === "unix") checkSocketEarly(address.path, config);
       if (address === null || address.kind !== "tcp" || address.port === 0 || settings.reuse_port) continue;
       if (!mayBeTaken(address.port)) continue;
       for (const bound of boundAddresses(address, settings.interface)) {
@@ -40,6 +42,15 @@ export async function checkAddresses(config: Config): Promise<void> {
     }
   } finally {
     await Promise.all(held.map(closed));
+  }
+}
+
+function checkSocketEarly(path: string, config: Config): void {
+  try {
+    checkSocketPath(path, config);
+  } catch (error) {
+    // The check does not see the capabilities of the process, so the bind decides on permissions.
+    if (!(error instanceof AkasaError) || error.code !== "permission_denied") throw error;
   }
 }
 

@@ -32,7 +32,14 @@ export { StoreView } from "./folder/store-view.ts";
 export type { ViewReader, ViewVisitor } from "./folder/view-reader.ts";
 export { openSqlite } from "./engine/sqlite.ts";
 export type { JournalDatabase } from "./writer/journal-database.ts";
-export { entriesWithoutStore, formatFile, isDataFolder, prepareDataFolder, storeFolder } from "./folder/data-folder.ts";
+export {
+  checkDataFolder,
+  entriesWithoutStore,
+  formatFile,
+  isDataFolder,
+  prepareDataFolder,
+  storeFolder,
+} from "./folder/data-folder.ts";
 export { DiskStore, type DiskStoreOptions } from "./folder/disk-store.ts";
 export { holdsStore, markCorrupt, openReplica, StoreReplacement } from "./folder/replica-folder.ts";
 export { CorruptSnapshot, endsSnapshot, verifiedEntries } from "./writer/snapshot-entries.ts";

@@ -3,13 +3,16 @@ import { devNull } from "node:os";
 import { resolve } from "node:path";
 import type { Command } from "commander";
 
-import { formatDuration } from "../../../foundation/base/mod.ts";
-import { type Config, hasManagedFiles, managedFolder } from "../../../foundation/config/mod.ts";
+import { AkasaError, formatDuration } from "../../../foundation/base/mod.ts";
+import { type Config, hasManagedFiles, installed, managedFolder } from "../../../foundation/config/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
-import { createLineLogger } from "../../daemon/mod.ts";
+import { checkLog, createLineLogger } from "../../daemon/mod.ts";
 import { CommandError } from "../report-error.ts";
 import { warningLine } from "../output/warning-line.ts";
+
+/** `RuntimeDirectory` in the systemd unit. */
+const serviceRuntimeDirectory = "/run/akasa";
 
 /** `akasa check-config` */
 export function addCheckConfig(program: Command): void {
@@ -28,7 +31,7 @@ async function checkConfig(file: string, options: { readonly asRoot?: boolean })
   for (const warning of warnings) process.stdout.write(`warning: ${warningLine(warning)}\n`);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId: config.node_id });
   // Loaded on demand, so that `akasa --help` does not load the broker.
-  const { problemsInFiles } = await import("../../../server/broker/mod.ts");
+  const { machineChecks, problemsInFiles } = await import("../../../server/broker/mod.ts");
   const inFiles = await problemsInFiles(config, logger, ({ authenticator, users, slowUsers, seconds, advice }) => {
     const time = formatDuration(seconds);
     const counts = `users: ${users}, with slow hashes: ${slowUsers}`;
@@ -40,6 +43,15 @@ async function checkConfig(file: string, options: { readonly asRoot?: boolean })
   if (listener !== null) {
     const { problemsInAccounts } = await import("../../http/mod.ts");
     problems.push(...(await problemsInAccounts(listener, logger)));
+  }
+  const runtimeDirectory = resolve(file) === installed.file ? serviceRuntimeDirectory : null;
+  for (const check of [() => checkLog(config), ...machineChecks(config, logger, runtimeDirectory)]) {
+    try {
+      await check();
+    } catch (error) {
+      if (!(error instanceof AkasaError)) throw error;
+      problems.push(error);
+    }
   }
   if (problems.length > 0) throw new CommandError(ExitCode.config, problems.map(({ message }) => message).join("\n"));
   const { hiddenRuleWarnings } = await import("../hidden-rule-warnings.ts");

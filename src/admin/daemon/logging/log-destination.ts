@@ -1,3 +1,5 @@
+import { AkasaError, systemReason } from "../../../foundation/base/mod.ts";
+
 /** A log destination other than standard output. */
 export interface LogDestination {
   /** @param line includes the trailing newline */
@@ -14,4 +16,9 @@ export interface LogTrouble {
   readonly onFailure: (reason: string) => void;
   /** Called after recovery with the number of dropped lines. */
   readonly onLeftOut: (lines: number) => void;
+}
+
+/** The error for a log file that cannot be opened. */
+export function unwritableLog(path: string, cause: unknown): AkasaError {
+  return new AkasaError("file_unwritable", `log_to: ${path} cannot be written (${systemReason(cause)})`, { cause });
 }

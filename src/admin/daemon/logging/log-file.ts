@@ -2,8 +2,8 @@
 
 import { writeSync } from "node:fs";
 import { type FileHandle, open, rename } from "node:fs/promises";
-import { type Clock, systemReason, type Timer, AkasaError } from "../../../foundation/base/mod.ts";
-import type { LogDestination, LogTrouble } from "./log-destination.ts";
+import { type Clock, systemReason, type Timer } from "../../../foundation/base/mod.ts";
+import { type LogDestination, type LogTrouble, unwritableLog } from "./log-destination.ts";
 
 /** Options of a {@link LogFile}. */
 export interface LogFileOptions extends LogTrouble {
@@ -62,8 +62,7 @@ export class LogFile implements LogDestination {
       const file = await open(path, "a", mode);
       return new LogFile(options, file, (await file.stat()).size);
     } catch (error) {
-      const message = `log_to: ${path} cannot be written (${systemReason(error)})`;
-      throw new AkasaError("file_unwritable", message, { cause: error });
+      throw unwritableLog(path, error);
     }
   }
 

@@ -1,11 +1,19 @@
-import { asErrorOutput, systemClock } from "../../../foundation/base/mod.ts";
+import { asErrorOutput, systemClock, writeFailure } from "../../../foundation/base/mod.ts";
 import type { Config } from "../../../foundation/config/mod.ts";
-import type { LogDestination, LogTrouble } from "./log-destination.ts";
+import { type LogDestination, type LogTrouble, unwritableLog } from "./log-destination.ts";
 import { createLineLogger, type LevelledLogger } from "./line-logger.ts";
 
 /** The broker's log at its configured destination. */
 export interface OpenLog extends Omit<LogDestination, "write"> {
   readonly logger: LevelledLogger;
+}
+
+const syslogAddress = /^syslog(:|$)/;
+
+/** Checks that {@link openLog} would succeed, without creating the file. @throws AkasaError `file_unwritable` */
+export function checkLog({ log_to: address }: Config): void {
+  const failure = address === "stdout" || syslogAddress.test(address) ? null : writeFailure(address, "file");
+  if (failure !== null) throw unwritableLog(address, failure);
 }
 
 /** @throws AkasaError `file_unwritable` */
@@ -19,7 +27,7 @@ export async function openLog(config: Config): Promise<OpenLog> {
     onFailure: (reason) => void process.stderr.write(asErrorOutput(`akasa: the log cannot be written to ${reason}\n`)),
     onLeftOut: (lines) => logger.warn("log lines dropped because the log could not be written", { lines }),
   };
-  const isSyslog = /^syslog(:|$)/.test(address);
+  const isSyslog = syslogAddress.test(address);
   const destination = isSyslog
     ? await openSyslog({ address, format }, callbacks)
     : await openFile({ path: address, bytesMax: config.max_log_file_bytes }, callbacks);

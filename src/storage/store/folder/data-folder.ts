@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, lstatSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import {
@@ -49,6 +49,18 @@ export const corruptFolder = "corrupt";
  * Akasa's or its FORMAT file is invalid
  */
 export async function prepareDataFolder(path: string): Promise<number | null> {
+  const version = await checkDataFolder(path);
+  try {
+    // Stored messages are private to the broker's user.
+    if (version === null) await makeFolder(path);
+  } catch (error) {
+    throw unwritable(path, error);
+  }
+  return version;
+}
+
+/** Like {@link prepareDataFolder}, but creates nothing. */
+export async function checkDataFolder(path: string): Promise<number | null> {
   const version = await readVersion(path);
   if (version !== null) {
     if (version > formatVersion) {
@@ -61,8 +73,8 @@ export async function prepareDataFolder(path: string): Promise<number | null> {
     return version;
   }
   try {
-    // Stored messages are private to the broker's user.
-    await makeFolder(path);
+    // Reading a link to a missing directory must fail.
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return null;
     const files = withoutSystemEntries(await readdir(path));
     // A store that was never written is accepted: the process exited before it could write the FORMAT file.
     const own = new Set([storeFolder, levelFolder, newFormatFile, ...entriesWithoutStore]);
