@@ -69,6 +69,7 @@ scenario("the Helm chart restarts no pod for scaling, and leaves time for the dr
     );
   assert.equal(podOf(3), podOf(4));
   assert.match(podOf(3, { drain_timeout_seconds: 100 }), /"terminationGracePeriodSeconds":110/);
+  assert.match(podOf(3, { drain_timeout_seconds: "1m40s" }), /"terminationGracePeriodSeconds":110/);
   return Promise.resolve();
 });
 

@@ -63,11 +63,21 @@
 {{- toYaml $config | sha256sum }}
 {{- end }}
 
+{{- /* Converts a number of seconds, or a duration such as 1m30s, to seconds. */}}
+{{- define "akasa.seconds" -}}
+{{- $factors := dict "" 1 "ms" 0.001 "s" 1 "m" 60 "min" 60 "h" 3600 "d" 86400 }}
+{{- $sum := 0.0 }}
+{{- range regexFindAll "[0-9.]+ *[a-z]*" (toString .) -1 }}
+{{- $sum = addf $sum (mulf (regexFind "[0-9.]+" .) (get $factors (regexFind "[a-z]+" .))) }}
+{{- end }}
+{{- int (ceil $sum) }}
+{{- end }}
+
 {{- /* The drain, the shutdown, and six seconds for etcd and the last commit. */}}
 {{- define "akasa.graceSeconds" -}}
 {{- $config := include "akasa.config" . | fromYaml }}
 {{- $env := .Values.env | default dict }}
 {{- $drain := dig "AKASA_CLUSTER_DRAIN_TIMEOUT_SECONDS" (dig "cluster" "drain_timeout_seconds" 20 $config) $env }}
 {{- $shutdown := dig "AKASA_SHUTDOWN_TIMEOUT_SECONDS" (dig "shutdown_timeout_seconds" 4 $config) $env }}
-{{- max 30 (add (include "akasa.isCluster" . | empty | ternary 0 (int $drain)) (int $shutdown) 6) }}
+{{- max 30 (add (include "akasa.isCluster" . | empty | ternary 0 (include "akasa.seconds" $drain)) (include "akasa.seconds" $shutdown) 6) }}
 {{- end }}
