@@ -67,6 +67,9 @@ export class ApiError extends Error {
   }
 }
 
+/** True if the broker has dashboard users, so that the login form first asks for a password. */
+export const hasLogins = signal(false);
+
 type ErrorBody = Partial<ApiSchemas["Problem"]>;
 
 /** Marks a request as coming from this page, for the broker's CSRF check. */
@@ -96,6 +99,7 @@ export async function call<Result>(
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   if (method !== "GET" && !path.endsWith("/try") && !path.startsWith("topics/")) noteUnapplied(response);
+  if (response.headers.has("akasa-login")) hasLogins.value = response.headers.get("akasa-login") === "password";
   if (response.status === 204) return undefined as Result;
   const result = (await response
     .text()
@@ -198,7 +202,6 @@ export async function begin(): Promise<void> {
       () => null,
       (error: unknown) => (error instanceof Error ? error.message : String(error)),
     );
-    if (account.value) return;
   }
   await findAccount().catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.status >= 500) {

@@ -1,7 +1,7 @@
 import { CloudOff } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { linkProblem, logIn } from "../api/client.ts";
+import { hasLogins, linkProblem, logIn } from "../api/client.ts";
 import { type Failure, failureOf } from "../api/request.ts";
 import icon from "../icon.svg";
 import { Button } from "../ui/button.tsx";
@@ -50,7 +50,7 @@ export function Unreachable() {
 export function LogIn() {
   const labels = texts();
   const form = useRef<HTMLFormElement>(null);
-  const [hasPassword, setHasPassword] = useState(false);
+  const [hasPassword, setHasPassword] = useState(hasLogins.peek());
   const [isBusy, setBusy] = useState(false);
   const [refusal, setRefusal] = useState<Failure | null>(null);
   useLayoutEffect(() => {
@@ -86,6 +86,13 @@ export function LogIn() {
             {hasPassword ? labels.withKey : labels.withPassword}
           </Button>
         </div>
+        {hasPassword && (
+          <div class="entrance-help">
+            <p>
+              {labels.passwordHelp} <Code>akasa dashboard</Code>
+            </p>
+          </div>
+        )}
         {!hasPassword && (
           <div class="entrance-help">
             <p>

@@ -90,6 +90,9 @@ export function dashboardBrowser(): DashboardBrowser {
 
 /** Logs in with an API key, and waits until the login form is gone. */
 export async function logIn(page: Page, key: string): Promise<void> {
+  await page.getByRole("button", { name: "Log in" }).waitFor();
+  const useKey = page.getByRole("button", { name: "Use an API key" });
+  if (await useKey.isVisible()) await useKey.click();
   await page.getByLabel("API key", { exact: true }).fill(key);
   await page.getByRole("button", { name: "Log in" }).click();
   await page.locator(".shell").waitFor();

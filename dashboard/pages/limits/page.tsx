@@ -20,12 +20,19 @@ import "./limits.css";
 import { pathOf, type RateLimits, rates } from "./rate-limits.ts";
 import { texts } from "./texts.ts";
 
+interface ConfiguredRate {
+  readonly key: string;
+  readonly perSecond: number;
+}
+
+type RateList = Page<RateLimits> & { readonly configured?: readonly ConfiguredRate[] };
+
 const refreshMilliseconds = 3000;
 
 /** The Limits page: rate limits and their current throttling. */
 export function LimitsPage() {
   const labels = texts();
-  const { data, problem, refresh } = usePoll(() => call<Page<RateLimits>>("rates"), refreshMilliseconds);
+  const { data, problem, refresh } = usePoll(() => call<RateList>("rates"), refreshMilliseconds);
   const [form, setForm] = useState<{ readonly edited: RateLimits | null } | null>(null);
   const remove = async (limits: RateLimits): Promise<void> => {
     const name = nameOf(limits);
@@ -76,7 +83,7 @@ export function LimitsPage() {
     </Button>
   );
   const empty = (
-    <EmptyState icon={Gauge} title={labels.noRateLimits}>
+    <EmptyState icon={Gauge} title={data?.configured === undefined ? labels.noRateLimits : labels.noneThrottled}>
       {labels.noRateLimitsHelp}
     </EmptyState>
   );
@@ -89,10 +96,29 @@ export function LimitsPage() {
           <Table label={labels.limits} columns={columns} rows={data?.items ?? null} rowKey={pathOf} empty={empty} />
         </Card>
       )}
+      {data?.configured !== undefined && <ConfiguredRates rows={data.configured} />}
       {form !== null && (
         <LimitForm edited={form.edited} existing={data?.items ?? []} onSaved={refresh} onClose={() => setForm(null)} />
       )}
     </>
+  );
+}
+
+function ConfiguredRates({ rows }: { rows: readonly ConfiguredRate[] }) {
+  const labels = texts();
+  const columns: Column<ConfiguredRate>[] = [
+    { key: "key", title: labels.configured, kind: "name", cell: ({ key }) => <Code>{key}</Code> },
+    {
+      key: "limit",
+      title: labels.limit,
+      kind: "number",
+      cell: (row) => rateText(/bytes\w*$/.test(row.key) ? "bytesIn" : "messagesIn", row.perSecond),
+    },
+  ];
+  return (
+    <Card isFlush>
+      <Table label={labels.configured} columns={columns} rows={rows} rowKey={({ key }) => key} empty={null} />
+    </Card>
   );
 }
 

@@ -165,7 +165,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       offerListFiles(api);
       api.addSchema(ProblemSchema);
       addDocumentRoutes(api, app);
-      addSessionRoutes(api, access);
+      addSessionRoutes(api, access, dependencies.users);
       addNodeRoutes(api, broker, dependencies);
       addClusterRoutes(api, broker);
       addClientRoutes(api, broker);
@@ -207,7 +207,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addConfigRoutes(api, files);
       addTalkerRoutes(api, files);
       addBackupRoutes(api, files, logger, broker);
-      addRateRoutes(api, broker);
+      addRateRoutes(api, broker, dependencies.control);
       const monitor = new StatusMonitor(clock, read);
       const history = new MetricHistory(clock, () => monitor.sample());
       addStatusRoutes(api, monitor, broker);

@@ -1,3 +1,4 @@
+import { finishInSlices, type Steps } from "../../foundation/base/mod.ts";
 import { keyOf, noRates, type RateBuckets, type Rates, type RateScope } from "../../mqtt/admission/mod.ts";
 import { clientStatusOf } from "../../mqtt/connection/mod.ts";
 import { localName, tenantField } from "../../foundation/protocol/mod.ts";
@@ -36,10 +37,11 @@ export function setRates({ context }: OperationShard, { scope, name, tenant, rat
 const clientKeyPrefix = keyOf("client", "");
 
 /**
- * Returns the overrides and the user, group and listener limits in use on this shard. The latter are capped at 1000,
- * because a million users may each have a limit.
+ * Returns the overrides, the throttled clients, and the user, group and listener limits in use on this shard. Only the
+ * overrides are not capped at 1000, because a million users may each have a limit.
  */
-export function listRates({ context }: OperationShard): readonly RatesReport[] {
+export async function listRates({ context }: OperationShard): Promise<readonly RatesReport[]> {
+  const throttled = await finishInSlices(throttledClients(context), 1024);
   const { rates: book } = context.dependencies.admission;
   const { now } = context.turn;
   const found = new Map<string, RatesReport>();
@@ -61,7 +63,26 @@ export function listRates({ context }: OperationShard): readonly RatesReport[] {
     const limits = Object.values(buckets.rates).some((rate) => rate > 0);
     if (limits && !found.has(key)) report(key, buckets.rates, false, heldBy(buckets));
   }
+  for (const clientId of throttled) {
+    const [key, status] = [keyOf("client", clientId), clientStatusOf(context, clientId)];
+    if (status !== null && !found.has(key))
+      report(key, status.limits.rates, false, Math.max(1, Math.ceil(status.heldBackMilliseconds)));
+  }
   return [...found.values()];
+}
+
+const throttledMax = 1000;
+
+/** Finds the throttled clients that have a limit of their own, from the configuration or from their login. */
+function* throttledClients({ connections }: OperationShard["context"]): Steps<string[]> {
+  const found: string[] = [];
+  for (const { clientId, limits, rateLimiter, outRates } of connections) {
+    const isThrottled = rateLimiter?.isThrottled === true || outRates?.isThrottled === true;
+    if (isThrottled && Object.values(limits.rates).some((rate) => rate > 0)) found.push(clientId);
+    if (found.length === throttledMax) break;
+    yield;
+  }
+  return found;
 }
 
 /** Merges the shards' reports, keeping the longest delay of each limit. */

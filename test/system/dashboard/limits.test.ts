@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import mqtt from "mqtt";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { scenario } from "../scenario.ts";
+import { freePorts, UserFolder } from "../user-folder.ts";
 
 const browser = dashboardBrowser();
 
@@ -34,4 +36,26 @@ scenario("an operator limits a client, sees the throttling, and edits and remove
   await confirmDialog(page, "Remove");
   await page.getByText("No rate limits.").waitFor();
   await client.ping();
+});
+
+scenario("the Limits page shows a configured limit, and the client that it throttles", async () => {
+  using folder = new UserFolder();
+  await using broker = await folder.start([], [...freePorts, "AKASA_MAX_MESSAGES_PER_SECOND=1"]);
+  await using dashboard = await browser.open(await broker.link());
+  const { page } = dashboard;
+  await goTo(page, "Limits");
+  await page.getByText("max_messages_per_second").waitFor();
+  await page.getByText("No client is throttled now.").waitFor();
+  await RawClient.connected(broker, 5, { clientId: "bystander" });
+  const flooder = await mqtt.connectAsync({
+    host: broker.host,
+    port: broker.port,
+    clientId: "flooder",
+    reconnectPeriod: 0,
+  });
+  flooder.on("error", () => flooder.end(true));
+  for (let count = 0; count < 100; count++) flooder.publish("flood", "");
+  await page.getByRole("row", { name: /flooder.*Throttled/ }).waitFor();
+  assert.equal(await page.getByText("bystander").count(), 0);
+  await flooder.endAsync(true);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { startTestAdmin } from "../../kit/admin-under-test.ts";
-import { dashboardBrowser, goTo } from "../../kit/dashboard-page.ts";
+import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { loginOf, tenantFiles } from "../../kit/tenants-under-test.ts";
 import { scenario } from "../scenario.ts";
@@ -15,7 +15,7 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   await own.subscribe("valves/#");
   await using dashboard = await browser.open(admin.url);
   const { page } = dashboard;
-  await page.getByRole("button", { name: "Use a user name" }).click();
+  // The broker has dashboard users, so the form first asks for a password.
   await page.getByLabel("User", { exact: true }).fill("ann");
   await page.getByLabel("Password").fill("secret");
   await page.getByRole("button", { name: "Log in" }).click();
@@ -29,8 +29,7 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   assert.deepEqual(await dashboard.faults(), []);
 
   await page.getByRole("button", { name: "Log out" }).click();
-  await page.getByLabel("API key").fill(keys.all);
-  await page.getByRole("button", { name: "Log in" }).click();
+  await logIn(page, keys.all);
   await page.getByRole("link", { name: "pump (acme)" }).click();
   await page.getByText("valves/#").waitFor();
   await page.getByLabel("Tenant", { exact: true }).selectOption("zeta");
@@ -51,8 +50,7 @@ scenario("an administrator suspends, resumes and deletes a tenant", async () => 
   const client = await RawClient.connected(admin, 5, loginOf("acme"));
   await using dashboard = await browser.open(admin.url);
   const { page } = dashboard;
-  await page.getByLabel("API key").fill(keys.all);
-  await page.getByRole("button", { name: "Log in" }).click();
+  await logIn(page, keys.all);
   await goTo(page, "Tenants");
   const confirm = (name: string) => page.locator("dialog").getByRole("button", { name, exact: true }).click();
   await page.getByRole("button", { name: "Suspend acme" }).click();

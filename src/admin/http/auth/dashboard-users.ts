@@ -115,6 +115,10 @@ export class DashboardUsers {
     return roles.some((role) => this.#file.markOf(`${name}:${role}`) !== null);
   }
 
+  get isEmpty(): boolean {
+    return this.#file.isEmpty;
+  }
+
   /** Returns false once the user is removed, or the password or role has changed. */
   knows(proof: string): boolean {
     const [userName = "", fingerprint = ""] = proof.split("\n");

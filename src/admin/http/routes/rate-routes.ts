@@ -2,6 +2,8 @@ import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import { noRates, rateScopes } from "../../../mqtt/admission/mod.ts";
 import type { Broker } from "../../../server/broker/mod.ts";
+import { dotted, isMapping } from "../../../foundation/config/mod.ts";
+import type { ConfigControl } from "../config-control.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { tenantField } from "../schemas/schema-types.ts";
 import { tenantNamePattern } from "../../../foundation/base/mod.ts";
@@ -31,6 +33,19 @@ const RateLimits = Type.Object(
   { $id: "RateLimits" },
 );
 
+const configuredMax = 1000;
+const configuredRates = Type.Array(Type.Object({ key: Type.String(), perSecond: Type.Integer() }), {
+  description: `The rate limits in this node's configuration, also unused ones; at most ${configuredMax}. Absent if none.`,
+});
+
+/** Finds the keys that limit messages, bytes or connects per second, at any depth. */
+function ratesIn(value: unknown, path: readonly string[]): Static<typeof configuredRates> {
+  if (isMapping(value) || Array.isArray(value))
+    return Object.entries(value).flatMap(([name, inner]) => ratesIn(inner, [...path, name]));
+  const isRate = /(?:messages|bytes|connects)(?:_out)?_per_second$/.test(path.at(-1) ?? "");
+  return isRate && typeof value === "number" && value > 0 ? [{ key: dotted(path), perSecond: value }] : [];
+}
+
 const newRates = Type.Object(rates, { additionalProperties: false });
 const targetQuery = Type.Object({
   tenant: Type.Optional(
@@ -40,7 +55,7 @@ const targetQuery = Type.Object({
 const targetParameters = Type.Object({ scope, name: Type.String({ description: "URL-encoded." }) });
 
 /** Registers the /rates routes. */
-export function addRateRoutes(api: FastifyInstance, broker: Broker): void {
+export function addRateRoutes(api: FastifyInstance, broker: Broker, control: ConfigControl | null): void {
   api.addSchema(RateLimits);
   api.get(
     "/rates",
@@ -49,14 +64,22 @@ export function addRateRoutes(api: FastifyInstance, broker: Broker): void {
       schema: {
         summary: "List rate limits and their current throttling",
         description:
-          "Client limits are listed only if they were set through the API. Configured user, group and listener limits " +
-          "are listed while in use, up to 1000 of each per shard.",
-        response: { 200: Type.Object({ items: Type.Array(Type.Ref("RateLimits")) }) },
+          "Client limits are listed if they were set through the API, or while they throttle. Configured user, group " +
+          "and listener limits are listed while in use, up to 1000 of each per shard.",
+        response: {
+          200: Type.Object({ items: Type.Array(Type.Ref("RateLimits")), configured: Type.Optional(configuredRates) }),
+        },
       },
     },
     async () => {
       const items = await broker.call("rates", null);
-      return { items: items.map(({ rates: values, ...report }) => ({ ...report, ...values })) };
+      // The options of modules are not the broker's limits, and the users can be many.
+      const settings = { ...control?.current, hooks: null, plugins: null, scram_users: null };
+      const configured = ratesIn(settings, []).slice(0, configuredMax);
+      return {
+        items: items.map(({ rates: values, ...report }) => ({ ...report, ...values })),
+        ...(configured.length > 0 && { configured }),
+      };
     },
   );
   api.put<{

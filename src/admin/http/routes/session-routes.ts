@@ -1,6 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import type { ApiAccess } from "../auth/api-access.ts";
+import type { DashboardUsers } from "../auth/dashboard-users.ts";
 import { localOwner } from "../auth/local-commands.ts";
 import { roles } from "../auth/role.ts";
 import type { ConfigControl } from "../config-control.ts";
@@ -31,7 +32,7 @@ const logIn = Type.Union([
  * Registers the /session routes. A browser exchanges an API key, a one-time login token, or a user name and password
  * for a session cookie.
  */
-export function addSessionRoutes(api: FastifyInstance, access: ApiAccess): void {
+export function addSessionRoutes(api: FastifyInstance, access: ApiAccess, users: DashboardUsers | null): void {
   api.addSchema(Account);
   api.post<{ Body: Static<typeof logIn> }>(
     "/session",
@@ -66,11 +67,15 @@ export function addSessionRoutes(api: FastifyInstance, access: ApiAccess): void 
       schema: {
         summary: "Get the current account, if authenticated",
         description:
-          "Returns 204 instead of 401 to an unauthenticated caller, so that a page can check whether to show a login form.",
+          "Returns 204 instead of 401 to an unauthenticated caller, so that a page can check whether to show a login form. " +
+          "The header akasa-login is password if the broker has dashboard users, and otherwise key.",
         response: { 200: Type.Ref("Account"), 204: Type.Null() },
       },
     },
-    async (request, reply) => access.ownerIfKnown(request) ?? reply.code(204).send(),
+    async (request, reply) => {
+      void reply.header("akasa-login", users?.isEmpty === false ? "password" : "key");
+      return access.ownerIfKnown(request) ?? reply.code(204).send();
+    },
   );
   api.delete(
     "/session",
