@@ -867,6 +867,7 @@ export interface ApiSchemas {
     readonly subject: string;
     readonly tenant?: string;
     readonly since: string;
+    readonly until?: string;
     readonly count?: number;
     readonly message: string;
     readonly summary: string;
@@ -880,6 +881,7 @@ export interface ApiSchemas {
     readonly messagesInPerSecond: number;
     readonly messagesOutPerSecond: number;
     readonly alerts: readonly ApiSchemas["Alert"][];
+    readonly recentAlerts?: readonly ApiSchemas["Alert"][];
   };
   readonly Plugin: {
     readonly name: string;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Clock, replaceFile, systemClock } from "../../../src/foundation/base/mod.ts";
+import { type Clock, LogFeed, replaceFile, silentLogger, systemClock } from "../../../src/foundation/base/mod.ts";
 import { type Broker, startBroker } from "../../../src/server/broker/mod.ts";
 import { loadConfig } from "../../../src/foundation/config/mod.ts";
 import { ConfigReload, readConfigOf } from "../../../src/admin/daemon/mod.ts";
@@ -16,6 +16,7 @@ type Stats = Awaited<ReturnType<Broker["read"]>>;
 export class ProblemSite implements Target, AsyncDisposable {
   readonly host = "127.0.0.1";
   readonly folder: string = temporaryFolder("problems");
+  readonly problemLog: LogFeed = new LogFeed(silentLogger);
   readonly resources: AsyncDisposableStack = new AsyncDisposableStack();
   port = 0;
   url = "";
@@ -53,6 +54,7 @@ export class ProblemSite implements Target, AsyncDisposable {
     const control = new ConfigReload({ broker, source, load, started, setLevel: () => {} });
     const listener = config.listeners.http ?? assert.fail("no HTTP listener");
     const admin = await startAdmin({
+      problemLog: this.problemLog,
       listener,
       broker: this.#withInjections(broker),
       nodeId: "a",

@@ -1,4 +1,4 @@
-// Causes each problem, and follows it through the status, /health, the metrics and the alerting rules.
+// Causes each problem, and follows it through the log, the status, /health, the metrics and the alerting rules.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,6 +25,10 @@ async function promtool(...words: string[]): Promise<void> {
   assert.equal(exitCode, 0, output + errors);
 }
 
+function isLogged({ problemLog }: ProblemSite, event: string, problem: ProblemName): boolean {
+  return problemLog.latest.some(({ message, fields }) => message === event && fields["problem"] === problem);
+}
+
 /** Waits until all reports agree on the problems, and returns the scrape. */
 function untilReported(
   site: ProblemSite,
@@ -47,6 +51,7 @@ function untilReported(
         [problem, reports],
         [problem, state === "present" ? [remedy, severity, 1] : [undefined, undefined, 0]],
       );
+      if (state === "present") assert.ok(isLogged(site, "problem started", problem), `${problem} is not logged`);
     }
     assert.equal((await fetch(`${site.url}/health/live`)).status, 204);
     if (site.broker.cluster === null) assert.equal(health.status, "ok");
