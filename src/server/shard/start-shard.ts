@@ -101,7 +101,7 @@ export interface BrokerServices {
    * Joining continues when the promise resolves.
    */
   readonly onJoining?: (status: () => ClusterStatus) => Promise<void>;
-  /** @internal Called whenever statistics are read for `$SYS`. `read` reuses that work. */
+  /** Called whenever the broker reads its statistics for `$SYS`. `read` returns them without repeating that work. */
   readonly onStatistics?: ((read: Broker["read"]) => void) | undefined;
 }
 
