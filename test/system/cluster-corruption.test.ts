@@ -267,7 +267,9 @@ describe("a node of three with a corrupt store", () => {
     }
     for (const node of [0, 1]) cluster.machines.run(node, "node");
     for (const node of [0, 1]) await cluster.reports(node, /^503 .*store is corrupt; waiting for a storage node/);
-    assert.doesNotMatch(cluster.logOf(0) + cluster.logOf(1), /salvaged|replaced/);
+    // The problem that an earlier step has left is logged up to ten seconds later.
+    const logs = (cluster.logOf(0) + cluster.logOf(1)).replaceAll(/problem started problem=storeReplaced .*/g, "");
+    assert.doesNotMatch(logs, /salvaged|replaced/);
     await cluster.start(2);
     await cluster.delivers(2, "all", queued);
     assert.match(nodes.map((node) => cluster.logOf(node)).join(), /salvaged this node's store lost=0 /);

@@ -1,10 +1,10 @@
 import type { Clock, Timer } from "../../foundation/base/mod.ts";
+import type { Config } from "../../foundation/config/mod.ts";
 import type { Broker } from "../../server/broker/mod.ts";
 
 type Sample = (source?: Broker["read"]) => Promise<unknown>;
 
-/** Longer than the default `sys_interval_seconds`, so that the timer normally never fires. */
-const fallbackMilliseconds = 12_000;
+const intervalSeconds = 10;
 
 /**
  * Takes the snapshots in which problems are found, for a broker that has no metric history to do so. It uses the
@@ -13,33 +13,34 @@ const fallbackMilliseconds = 12_000;
 export class ProblemWatch {
   readonly #clock: Clock;
   #sample: Sample | null = null;
-  #fallback: Timer | null = null;
+  #timer: Timer | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  start(sample: Sample): void {
+  start(sample: Sample, { sys_interval_seconds: seconds, cluster }: Config): void {
     this.#sample = sample;
-    this.#scheduleFallback();
+    // In a cluster, only one node publishes `$SYS`.
+    if (seconds === 0 || seconds > intervalSeconds || cluster !== null) this.#schedule();
   }
 
   stop(): void {
     this.#sample = null;
-    this.#fallback?.cancel();
+    this.#timer?.cancel();
   }
 
   /** See `BrokerServices.onStatistics`. */
   readonly onStatistics = (source?: Broker["read"]): void => {
-    if (this.#sample === null) return;
-    this.#scheduleFallback();
-    this.#sample(source).catch(() => {
+    this.#sample?.(source).catch(() => {
       // A shard has crashed or is stopping, and has logged that. The next snapshot covers the gap.
     });
   };
 
-  #scheduleFallback(): void {
-    this.#fallback?.cancel();
-    this.#fallback = this.#clock.after(fallbackMilliseconds, () => this.onStatistics());
+  #schedule(): void {
+    this.#timer = this.#clock.after(intervalSeconds * 1000, () => {
+      this.#schedule();
+      this.onStatistics();
+    });
   }
 }

@@ -44,7 +44,7 @@ test("an observer is notified of every denial", () => {
   assert.equal(count, 100);
 });
 
-it("a burst of connects is rate-limited and counted, and hides no refusal", () => {
+test("a burst of connects is rate-limited and counted, and hides no refusal", () => {
   const lines: unknown[] = [];
   let now = 0;
   const denials = new Denials(

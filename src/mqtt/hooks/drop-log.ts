@@ -4,7 +4,7 @@ import { clientFields, localName } from "../../foundation/protocol/mod.ts";
 const windowMilliseconds = 60_000;
 const clientsMax = 20;
 
-/** Names the clients that lose messages: each client once a minute, and at most 20 clients. Repeats allocate nothing. */
+/** Names up to 20 clients that lose messages, each once a minute. A repeated loss allocates nothing. */
 export class DropLog {
   readonly #logger: Logger;
   readonly #clock: Clock;

@@ -1,4 +1,4 @@
-// Checks what a start needs from the machine. Nothing is bound, created, locked or migrated, so a broker may be running.
+// Checks what a start needs from the machine. A broker may be running, so nothing is bound, created or locked.
 
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";

@@ -46,16 +46,12 @@ scenario("the Limits page shows a configured limit, and the client that it throt
   await goTo(page, "Limits");
   await page.getByText("max_messages_per_second").waitFor();
   await page.getByText("No client is throttled now.").waitFor();
-  await RawClient.connected(broker, 5, { clientId: "bystander" });
-  const flooder = await mqtt.connectAsync({
-    host: broker.host,
-    port: broker.port,
-    clientId: "flooder",
-    reconnectPeriod: 0,
-  });
+  const target = { host: broker.host, port: broker.port, reconnectPeriod: 0 };
+  const bystander = await mqtt.connectAsync({ ...target, clientId: "bystander" });
+  const flooder = await mqtt.connectAsync({ ...target, clientId: "flooder" });
   flooder.on("error", () => flooder.end(true));
   for (let count = 0; count < 100; count++) flooder.publish("flood", "");
   await page.getByRole("row", { name: /flooder.*Throttled/ }).waitFor();
   assert.equal(await page.getByText("bystander").count(), 0);
-  await flooder.endAsync(true);
+  await Promise.all([flooder.endAsync(true), bystander.endAsync()]);
 });

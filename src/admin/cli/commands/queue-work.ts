@@ -8,7 +8,7 @@ import { addConnectionOptions, type ClientOptions, librarySettings } from "../cl
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
-import { namedCommand, parseCount } from "./destinations.ts";
+import { namedCommand } from "./destinations.ts";
 import { quantityOption } from "../quantity.ts";
 
 interface WorkOptions extends ClientOptions {

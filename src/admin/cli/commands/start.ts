@@ -107,7 +107,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   }
   const { broker, admin, reload, read } = started;
   // The metric history of the API takes snapshots already.
-  if ((admin?.serveLocal ?? null) === null) watch.start(read);
+  if ((admin?.serveLocal ?? null) === null) watch.start(read, config);
   const localCommands = await serveLocalCommands({ broker, admin, read, control: reload, log: logger });
   for (const { name, address } of broker.listeners) logger.info("listening", { listener: name, address });
   if (admin !== null) logger.info("listening", { listener: "http", address: admin.address });
