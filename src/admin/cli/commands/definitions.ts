@@ -1,7 +1,7 @@
 // The subcommands that create, show, change, delete and preview a flow, connection or rule through the HTTP API.
 import { parse } from "node:path";
 import type { Command } from "commander";
-import { nameInProxiedPath } from "../../../foundation/base/mod.ts";
+import { nameInProxiedPath, parseQuantity } from "../../../foundation/base/mod.ts";
 import { patchYaml } from "../../../foundation/config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
@@ -10,7 +10,6 @@ import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { addRuleFlags, printModel, uploadRuleFiles } from "./rule-create.ts";
-import { quantityOption } from "../quantity.ts";
 
 type Noun = "flow" | "connection" | "rule";
 
@@ -65,7 +64,12 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
     .command("preview")
     .description(`Run a ${noun} on live messages, without saving it or writing anything.`)
     .argument("<file>", "the definition")
-    .option("--seconds <number>", "how long to wait for a message", quantityOption("seconds", 0), 10);
+    .option(
+      "--seconds <number>",
+      "how long to wait for a message",
+      (text) => parseQuantity(text, "seconds") ?? Number(text),
+      10,
+    );
   addApiOptions(preview).action((file: string, options: ApiOptions & { readonly seconds: number }) =>
     printPreview(noun, file, options),
   );
