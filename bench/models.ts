@@ -10,7 +10,7 @@ import { connectAsync, type MqttClient } from "mqtt";
 import { freePort, stopChild, untilReady } from "./broker-process.ts";
 import { Bystander, latencyLine } from "./bystander/bystander.ts";
 
-const usage = `node bench/models.ts [--seconds 4] [--only REGEX]
+const usage = `node bench/models.ts [--messages 50000] [--only REGEX]
 
   Sends samples from 20 publishers through each model and setup, as fast as the results arrive. Prints the broker's CPU
   time per message, and the ping latency of a client that does not use the model. Linux only.
@@ -19,7 +19,7 @@ const usage = `node bench/models.ts [--seconds 4] [--only REGEX]
 const { values: options } = parseArgs({
   options: {
     help: { type: "boolean" },
-    seconds: { type: "string", default: "4" },
+    messages: { type: "string", default: "50000" },
     only: { type: "string", default: "" },
   },
 });
@@ -55,16 +55,16 @@ function setupsOf(model: string): Record<string, { readonly rule?: object; reado
   };
 }
 
-/** Publishes for some seconds, waits for all results, and returns their number. */
+/** Publishes one round of messages, waits for all results, and returns their number. */
 async function load(subscriber: MqttClient, publishers: readonly MqttClient[], payload: string): Promise<number> {
-  const seconds = Number(options.seconds);
+  const total = Number(options.messages);
   const counts = { sent: 0, received: 0 };
   subscriber.removeAllListeners("message").on("message", () => counts.received++);
   const begin = performance.now();
   const elapsed = (): number => (performance.now() - begin) / 1000;
-  while (elapsed() < seconds || counts.received < counts.sent) {
-    if (elapsed() > seconds + 60) throw new Error(`${counts.sent - counts.received} results are missing`);
-    const due = elapsed() < seconds ? counts.received + inFlightMax : 0;
+  while (counts.received < total) {
+    if (elapsed() > 300) throw new Error(`${counts.sent - counts.received} results are missing`);
+    const due = Math.min(total, counts.received + inFlightMax);
     for (; counts.sent < due; counts.sent++) {
       const index = counts.sent % publishers.length;
       publishers[index]?.publish(`in/${index}`, payload);

@@ -6,7 +6,7 @@ import { optionalLibrary } from "../../../foundation/outbound/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import { type MemoryLimit, limitMemory } from "./memory-limit.ts";
 import { type Signature, sizeOf, specText, type TensorSpec } from "./signature.ts";
-import { type Element, elementTypes, type InputTensor, joined, type ModelInput, valueOf } from "./tensors.ts";
+import { elementTypes, type InputTensor, joined, type ModelInput, valueOf } from "./tensors.ts";
 
 /** The values of a model's outputs for one message, in the order of the signature. */
 export type ModelOutput = readonly unknown[];
@@ -75,14 +75,13 @@ export class ModelSession {
       if (!isBatch && inputs.length > 1) throw new GuestTrap("input", `the output ${name} has no row per message`);
       const row = isBatch || (shape[0] === 1 && dims[0] === 1) ? dims.slice(1) : dims;
       for (const [index, output] of outputs.entries()) {
-        output.push(valueOf(data as ArrayLike<Element>, type, row, index * sizeOf(row)));
+        output.push(valueOf(data, type, row, index * sizeOf(row)));
       }
     }
     return outputs;
   }
 
   async #infer(feeds: InferenceSession.FeedsType): Promise<InferenceSession.ReturnType> {
-    this.#memory.isExceeded = false;
     try {
       return await this.#session.run(feeds, this.#outputNames, quiet);
     } catch (error) {
@@ -90,6 +89,8 @@ export class ModelSession {
       if (!errorDetail(error).includes("ERROR_CODE")) throw error;
       if (this.#memory.isExceeded) throw new GuestTrap("memory", "the model is out of memory");
       throw new GuestTrap("input", `the model rejects the input: ${causeOf(error)}`, "the model rejects the input");
+    } finally {
+      this.#memory.isExceeded = false;
     }
   }
 }

@@ -62,14 +62,14 @@ class ModelNames extends MessageNames {
   result: { readonly values: ModelOutput; readonly signature: Signature } | { readonly error: unknown } | null = null;
 
   get output(): unknown {
-    return this.#result.values[0];
+    return this.#known().values[0];
   }
 
   get outputs(): unknown {
-    return outputValuesOf(this.#result.values, this.#result.signature)["outputs"];
+    return outputValuesOf(this.#known().values, this.#known().signature)["outputs"];
   }
 
-  get #result(): { readonly values: ModelOutput; readonly signature: Signature } {
+  #known(): { readonly values: ModelOutput; readonly signature: Signature } {
     assert(this.result !== null, "an input cannot read an output");
     if ("error" in this.result) throw this.result.error;
     return this.result;
