@@ -77,7 +77,7 @@ export function TextField({ label, schema, value, onChange, problems, isRequired
   };
   return (
     <Field label={label} help={isStored ? texts().storedSecret : helpOf(schema)} error={messageOf(problems)}>
-      {text.includes("\n") ? (
+      {text.includes("\n") || schema.format === "multiline" ? (
         <textarea class="mono" rows={4} spellcheck={false} value={text} onInput={change} />
       ) : (
         <input

@@ -307,6 +307,22 @@ groups:
         annotations:
           summary: The server certificate from the local CA is due for renewal, but cannot be renewed.
           description: If the CA's key is offline, run `akasa ca renew --ca-key FILE`. Otherwise the log has the reason.
+      - alert: AkasaDeviceCertificatesExpiring
+        expr: akasa_problems{problem="deviceCertificatesExpiring"} > 0
+        labels:
+          severity: warning
+          problem: deviceCertificatesExpiring
+        annotations:
+          summary: Device certificates expire within 30 days or have expired.
+          description: "`akasa ca list --expiring` lists them. Run `akasa ca renew --expiring` and install the new certificates, or remove the users."
+      - alert: AkasaDeviceCrlOutdated
+        expr: akasa_problems{problem="deviceCrlOutdated"} > 0
+        labels:
+          severity: warning
+          problem: deviceCrlOutdated
+        annotations:
+          summary: The CRL of the device CA cannot be updated, so a proxy may accept revoked devices.
+          description: The log has the reason. If the CA's key is offline, run `akasa ca crl --ca-key FILE`, or delete `crl.pem` if no proxy uses it.
       - alert: AkasaAcmeOrderFailed
         expr: akasa_problems{problem="acmeOrderFailed"} > 0
         labels:

@@ -99,6 +99,11 @@ napi_value derOf(napi_env env, const X509* certificate) {
   return result;
 }
 
+napi_value rejected(napi_env env, napi_callback_info info) {
+  const Call call(env, info);
+  return derOf(env, call.binding == nullptr ? nullptr : call.binding->server->rejected());
+}
+
 // The CAs above the client's certificate, in DER.
 napi_value chainOf(napi_env env, const SSL* ssl) {
   napi_value result = nullptr;
@@ -200,7 +205,7 @@ void exportTls(napi_env env, napi_value exports) {
   if (!TlsServer::available()) return;
   const napi_property_descriptor methods[] = {
       method("add", add), method("remove", remove), method("end", end), method("describe", describe),
-      method("reason", reason),
+      method("reason", reason), method("rejected", rejected),
   };
   napi_value type = nullptr;
   napi_define_class(env, "TlsServer", NAPI_AUTO_LENGTH, construct, nullptr, sizeof methods / sizeof *methods, methods,

@@ -87,14 +87,19 @@ void completeChain(SSL_CTX* context) {
   ERR_clear_error();
 }
 
+}  // namespace
+
 // OpenSSL sends an alert for an invalid certificate itself. Clear the errors from verification, which would otherwise
 // be attributed to this session's next step or to a node:tls session.
-int takeValid(int valid, X509_STORE_CTX*) {
+int TlsServer::takeValid(int valid, X509_STORE_CTX* store) {
   ERR_clear_error();
+  X509* leaf = X509_STORE_CTX_get0_cert(store);
+  if (valid == 0 && leaf != nullptr && X509_up_ref(leaf) == 1) {
+    const auto* ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx()));
+    static_cast<TlsServer*>(BIO_get_data(SSL_get_rbio(ssl)))->rejected_.reset(leaf);
+  }
   return valid;
 }
-
-}  // namespace
 
 bool TlsServer::available() {
   // Use dlsym rather than a call, so that the addon still loads if the functions are missing or from another library.
@@ -315,6 +320,7 @@ int32_t TlsServer::explainError(SSL* ssl) {
 }
 
 TlsOutcome TlsServer::shakeHands(Session* session) {
+  rejected_.reset();
   const int answer = SSL_do_handshake(session->ssl);
   if (answer != 1) return finish(explain(session->ssl, answer));
   session->secured = true;

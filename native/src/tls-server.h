@@ -88,6 +88,8 @@ class TlsServer {
 
   // Why the last call failed.
   const std::string& reason() const { return reason_; }
+  // The client certificate that failed verification in the last handshake step, or null. OpenSSL does not keep it.
+  const X509* rejected() const { return rejected_.get(); }
   // The OpenSSL connection of a session, for reading the results of its handshake.
   SSL* handshake(int session) const { return sessions_[static_cast<size_t>(session)].ssl; }
 
@@ -101,6 +103,7 @@ class TlsServer {
   };
 
   static int chooseCertificate(SSL* ssl, int*, void* server);
+  static int takeValid(int valid, X509_STORE_CTX* store);
   static void countSteps(const SSL* ssl, int where, int);
   static int keepSession(SSL* ssl, SSL_SESSION* session);
   static SSL_SESSION* resumeSession(SSL* ssl, const unsigned char* id, int length, int* copy);
@@ -124,6 +127,7 @@ class TlsServer {
   // The name of the ticket keys, so that a session ID is valid exactly where a ticket would be.
   std::string cacheScope_;
   std::string reason_;
+  std::unique_ptr<X509, void (*)(X509*)> rejected_{nullptr, [](X509* certificate) { X509_free(certificate); }};
   // State of the current call.
   const uint8_t* input_ = nullptr;
   size_t inputLeft_ = 0;

@@ -21,7 +21,7 @@ const shardedTests = [
   "{mosquitto-bridge,mosquitto-clients,paho,large-messages,frozen-subscriber}",
   "{delayed-messages,retained-replay,retained-source,disk-full,disk-use,archive-commands}",
   // Listeners, credentials and limits, of which each shard has a copy.
-  "{listeners,listener-options,listener-psk,proxy-protocol,websocket,tls-certificates,tls-reload}",
+  "{listeners,listener-options,listener-psk,proxy-protocol,websocket,tls-certificates,tls-devices,tls-reload}",
   "{tcp-acknowledgements,transport-fallback}",
   "{access-after-restart,access-rules,authenticators,connect-restrictions,device-secrets,go-auth-http,tokens}",
   "{abuse,hostile-*,login-storm,secrets,secrets-authentication,tenants}",
@@ -96,7 +96,7 @@ async function variantJobs({ report, namePattern }: PartContext): Promise<Job[]>
     ...repeat({ listener: "websocket" }),
     ...repeat({ shards: "2" }, systemFiles(shardedTests)),
     ...(await otherTransports(report)).flatMap((transport) =>
-      repeat({ transport }, systemFiles(["tls-{certificates,reload}"])),
+      repeat({ transport }, systemFiles(["tls-{certificates,devices,reload}"])),
     ),
   ];
 }

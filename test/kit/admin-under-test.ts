@@ -37,6 +37,8 @@ export interface TestAdmin extends Target, AsyncDisposable {
 
 /** What a test may choose besides the configuration. */
 export interface TestAdminOptions {
+  /** Listeners beside `mqtt` and `http`. */
+  readonly moreListeners?: ConfigOverrides["listeners"];
   readonly manualClock?: boolean;
   /** Told what the HTTP listener logs. */
   readonly logger?: Logger;
@@ -45,9 +47,13 @@ export interface TestAdminOptions {
 /** Starts a broker in this process and its HTTP listener, both on free loopback ports. */
 export async function startTestAdmin(
   overrides: ConfigOverrides = {},
-  { manualClock = false, logger = silentLogger }: TestAdminOptions = {},
+  { manualClock = false, logger = silentLogger, moreListeners }: TestAdminOptions = {},
 ): Promise<TestAdmin> {
-  const listeners = { mqtt: { addr: "127.0.0.1:0" }, http: { addr: "127.0.0.1:0", ...overrides.listeners?.http } };
+  const listeners = {
+    mqtt: { addr: "127.0.0.1:0" },
+    http: { addr: "127.0.0.1:0", ...overrides.listeners?.http },
+    ...moreListeners,
+  };
   const folder = dataFolderFor(overrides);
   // Shard threads cannot share a manual clock.
   const shards = manualClock ? 1 : shardsUnderTest();

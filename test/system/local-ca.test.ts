@@ -1,6 +1,5 @@
 // The local CAs, as an operator uses them, with mosquitto_pub, MQTT.js and openssl as the devices.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "../../src/foundation/base/mod.ts";
@@ -9,67 +8,16 @@ import { mutualTlsKeysOf } from "../../src/foundation/config/mod.ts";
 import { sendHttpRequest } from "../../src/foundation/async/mod.ts";
 import { needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";
-import { freePorts, mosquittoPub } from "../kit/mod.ts";
-import { onLoopback } from "./acme-init.ts";
+import { freePorts } from "../kit/mod.ts";
+import { Site } from "./ca-site.ts";
 import { eventually } from "./cluster-processes.ts";
-import { MqttJs } from "./mqttjs-client.ts";
 import { nextCertificate, presentedCertificate } from "./presented-certificate.ts";
 import { scenario } from "./scenario.ts";
-import { UserFolder } from "./user-folder.ts";
 
 const host = "127.0.0.1";
 const within = { within: 300_000 };
-const init = ["init", ...onLoopback, "--mqtts-port", "0", "--mutual-tls"];
 const start = ["--config", "akasa.yaml"];
 const [serverCa, deviceCa] = ["akasa-data/managed/tls", "akasa-data/managed/device-ca"];
-
-const template = new UserFolder();
-let initialized: Promise<string> | undefined;
-
-class Site extends UserFolder {
-  /** Copies the result of one `akasa init`, whose RSA keys are slow to generate. */
-  async init(): Promise<void> {
-    await (initialized ??= template.akasa(...init));
-    cpSync(template.path, this.path, { recursive: true });
-  }
-
-  at(file: string): string {
-    return join(this.path, file);
-  }
-
-  read(file: string): string {
-    return readFileSync(this.at(file), "utf8");
-  }
-
-  openssl(line: string): string {
-    const { stdout, stderr } = spawnSync("openssl", line.split(" "), { cwd: this.path, encoding: "utf8", input: "" });
-    return stdout + stderr;
-  }
-
-  device(port: number, name: string): Promise<MqttJs> {
-    const own = { cert: this.read(`devices/${name}.crt`), key: this.read(`devices/${name}.key`) };
-    return MqttJs.connected({ host, port }, 5, { protocol: "mqtts", ca: this.read("akasa-ca.crt"), ...own });
-  }
-
-  async publishes(port: number, base: string): Promise<boolean> {
-    const files = [
-      "--cafile",
-      this.at("akasa-ca.crt"),
-      "--cert",
-      this.at(`${base}.crt`),
-      "--key",
-      this.at(`${base}.key`),
-    ];
-    const argv = [...`-h ${host} -p ${port} -t t -q 1 -m ${base}`.split(" "), ...files];
-    return (await mosquittoPub(argv).finished).exitCode === 0;
-  }
-
-  async refuses(problem: RegExp, ...argv: readonly string[]): Promise<void> {
-    const { exitCode, errors } = await this.spawn(argv).finished;
-    assert.match(errors, problem);
-    assert.notEqual(exitCode, 0);
-  }
-}
 
 scenario(
   "three commands lead to mutual TLS for a thousand devices, and a revocation disconnects only its device",
@@ -261,6 +209,64 @@ scenario(
     } finally {
       await Promise.all(programs.map((program) => program.stop()));
     }
+  },
+  within,
+);
+
+scenario(
+  "a restore warns about revocations, and devices that are newer than the backup can be revoked",
+  async () => {
+    using site = new Site();
+    await site.init();
+    const passwords = ["--path", "akasa-data/managed/passwords"];
+    await site.akasa("users", "add", "newer", "--generate", ...passwords);
+    await site.akasa("ca", "issue", "renewed");
+    {
+      await using _broker = await site.start(start, []);
+      await site.akasa("backup", "--complete", "akasa.backup");
+    }
+    await site.akasa("ca", "renew", "renewed");
+    await site.akasa("ca", "issue", "newer", "kept");
+    assert.match(
+      (await site.spawn(["restore", "akasa.backup", "new"]).finished).errors,
+      /undoes all revocations after/,
+    );
+    const revoke = ["ca", "revoke", "--data-dir", "new/akasa-data"];
+    const { errors } = await site.spawn([...revoke, "newer"]).finished;
+    assert.match(errors, /removed the password of newer\n.*newer is revoked, but no listed certificate matches/);
+    await using broker = await site.start(["--config", "new/akasa.yaml"], []);
+    const port = await broker.portOf("mqtts");
+    await using renewed = await site.device(port, "renewed");
+    await Promise.all([renewed.closed(), site.akasa(...revoke, "renewed")]);
+    for (const name of ["newer", "renewed", "kept"])
+      assert.equal(await site.publishes(port, `devices/${name}`), name === "kept");
+  },
+  within,
+);
+
+scenario(
+  "a fleet that approaches its expiry is reported, and is renewed with its keys, but without its revoked devices",
+  async () => {
+    using site = new Site();
+    await site.init();
+    await site.akasa("ca", "issue", "m-", "--count", "3", "--days", "5");
+    await using broker = await site.start(start, []);
+    await broker.program.line(/device certificates are due for renewal count=3/);
+    await eventually(async () => assert.match(await site.akasa("status", "--json"), /deviceCertificatesExpiring/));
+    await site.akasa("users", "remove", "m-3");
+    const key = site.read("devices/m-1.key");
+    assert.match(await site.akasa("ca", "issue", "m-", "--count", "4"), /Wrote 3 certificates.*2 renewals/);
+    assert.equal(site.read("devices/m-1.key"), key);
+    assert.match(site.openssl("x509 -in devices/m-1.crt -checkend 9000000"), /will not expire/);
+    assert.equal(await site.publishes(await broker.portOf("mqtts"), "devices/m-1"), true);
+    assert.deepEqual((await site.akasa("users", "list")).match(/^m-\d(?= +certificate until)/gm), [
+      "m-1",
+      "m-2",
+      "m-4",
+    ]);
+    await eventually(async () =>
+      assert.doesNotMatch(await site.akasa("status", "--json"), /deviceCertificatesExpiring/),
+    );
   },
   within,
 );

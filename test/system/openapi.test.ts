@@ -105,6 +105,10 @@ async function tryAll<Request>(
 
 /** What cannot be done at this broker, whatever the request: it says why. */
 const impossible = [
+  // There is no device CA. See user-register.test.ts.
+  "GET /ca/crl",
+  "POST /users/{userName}/certificates",
+  "POST /certificates/revoke",
   "POST /session",
   "GET /cluster",
   "GET /cluster/drain",

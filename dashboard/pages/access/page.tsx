@@ -37,13 +37,14 @@ export function AccessPage() {
   );
 }
 
-function Tab({ name, capabilities: { authenticators, access, bans } }: { name: TabName; capabilities: Capabilities }) {
+function Tab({ name, capabilities }: { name: TabName; capabilities: Capabilities }) {
+  const { authenticators, otherUsers, access, bans } = capabilities;
   const labels = texts();
   if (name === "bans") return <BansTab canAdd={bans} />;
   if (name === "rules") {
     if (access) return <RulesTab />;
     return <NotConfigured title={labels.noRuleFile} feature="access" />;
   }
-  if (authenticators.length > 0) return <UsersTab authenticators={authenticators} />;
+  if (authenticators.length > 0 || otherUsers) return <UsersTab authenticators={authenticators} />;
   return <NotConfigured title={labels.noUserFile} feature="users" />;
 }

@@ -1,8 +1,9 @@
-import { KeyRound, Plus, Trash2, Users } from "lucide-preact";
+import { FileBadge, KeyRound, Plus, Trash2, Users } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { ApiError, call, nameInPath, putIf } from "../../api/client.ts";
 import { useList } from "../../api/list.ts";
+import { usePoll } from "../../api/poll.ts";
 import { queryParameter, setQuery } from "../../app/router.ts";
 import { RequestDialog } from "../../forms/request-dialog.tsx";
 import type { Values } from "../../forms/schema-form.tsx";
@@ -19,6 +20,13 @@ import { SecretDialog } from "../../ui/secret-dialog.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform, toast } from "../../ui/toast.tsx";
+import {
+  AuthoritiesDialog,
+  CertificateBadge,
+  CertificatesDialog,
+  IssueDialog,
+  RevokeUnlisted,
+} from "./certificates.tsx";
 import { texts } from "./texts.ts";
 import { AnonymousAccess, PublishHint } from "./user-notices.tsx";
 
@@ -26,14 +34,18 @@ type User = ApiSchemas["User"];
 
 /** The open dialog. A `user` of null is a new user. */
 type OpenDialog =
-  | { readonly kind: "form"; readonly user: User | null }
+  | { readonly kind: "form" | "issue"; readonly user: User | null }
+  | { readonly kind: "certificates"; readonly user: User }
+  | { readonly kind: "authorities" }
   | { readonly kind: "secret"; readonly userName: string; readonly secret: string };
 
-/** The users of the password files. */
+/** The users, with their secrets and certificates. */
 export function UsersTab({ authenticators }: { authenticators: readonly string[] }) {
   const [labels, common] = [texts(), commonTexts()];
   const authenticator = authenticators.find((name) => name === queryParameter("authenticator")) ?? authenticators[0];
-  const query = `authenticator=${encodeURIComponent(authenticator ?? "")}`;
+  const query = authenticator === undefined ? "" : `authenticator=${encodeURIComponent(authenticator)}`;
+  const { data: ca } = usePoll(() => call<ApiSchemas["Authorities"]>("ca"), null);
+  const hasDeviceCa = typeof ca?.deviceCa === "string";
   const search = useDebounced(queryParameter("q"));
   const list = useList<User>();
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
@@ -46,52 +58,26 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
     setQuery({ new: null }, { replace: true });
     setDialog({ kind: "form", user: null });
   }, []);
-  const remove = async ({ userName, tenant }: User): Promise<void> => {
-    const question = { title: labels.reallyDeleteUser(userName), message: labels.removalEffect };
-    if (!(await confirm({ ...question, action: common.delete }))) return;
-    const ofTenant = tenant === undefined ? "" : `&tenant=${tenant}`;
-    await perform(call(`users/${nameInPath(userName)}?${query}${ofTenant}`, "DELETE"), labels.userDeleted(userName));
+  const remove = async (user: User): Promise<void> => {
+    if (!(await removeUser(user))) return;
     setAdded(null);
     load();
   };
   const saved = (user: User, next: OpenDialog | null): void => {
-    if (dialog?.kind === "form" && dialog.user === null) setAdded(user);
+    if (dialog !== null && "user" in dialog && dialog.user === null) setAdded(user);
     setDialog(next);
     load();
   };
-  const actionsOf = (user: User) => (
-    <>
-      <Button
-        size="small"
-        icon={KeyRound}
-        label={labels.changeUser(user.userName)}
-        onClick={() => setDialog({ kind: "form", user })}
-      />
-      <Button
-        variant="danger"
-        size="small"
-        icon={Trash2}
-        label={labels.deleteUser(user.userName)}
-        onClick={() => remove(user)}
-      />
-    </>
-  );
-  const columns: Column<User>[] = [
-    { key: "name", title: labels.userName, kind: "name", cell: ({ userName }) => <Code>{userName}</Code> },
-    {
-      key: "credential",
-      title: labels.credential,
-      isSecondary: true,
-      cell: (user) => <Badge>{user.generated ? labels.generated : labels.password}</Badge>,
-    },
-    ...(list.items?.some(({ tenant }) => tenant !== undefined)
-      ? [{ key: "tenant", title: labels.tenant, cell: ({ tenant }: User) => tenant }]
-      : []),
-    { key: "actions", title: common.actions, kind: "actions", cell: actionsOf },
-  ];
+  const close = (): void => setDialog(null);
+  const columns = columnsOf(list.items ?? [], {
+    hasDeviceCa,
+    hasFile: authenticator !== undefined,
+    open: setDialog,
+    remove,
+  });
   const empty = (
     <EmptyState icon={Users} title={search === "" ? labels.noUsers : labels.noMatch}>
-      {search === "" ? labels.noUsersHelp : undefined}
+      {search === "" ? labels.noUsersHelp : hasDeviceCa && <RevokeUnlisted userName={search.trim()} />}
     </EmptyState>
   );
   return (
@@ -118,7 +104,20 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
             </select>
           )}
           <span class="spacer" />
-          <Button variant="primary" icon={Plus} onClick={() => setDialog({ kind: "form", user: null })}>
+          {(ca?.serverCa ?? ca?.deviceCa) && (
+            <Button onClick={() => setDialog({ kind: "authorities" })}>{labels.certificates.authorities}</Button>
+          )}
+          {ca?.canIssue && (
+            <Button icon={FileBadge} onClick={() => setDialog({ kind: "issue", user: null })}>
+              {labels.certificates.issue}
+            </Button>
+          )}
+          <Button
+            variant="primary"
+            disabled={authenticator === undefined}
+            icon={Plus}
+            onClick={() => setDialog({ kind: "form", user: null })}
+          >
             {labels.addUser}
           </Button>
         </div>
@@ -137,14 +136,96 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
           </div>
         )}
       </Card>
-      {dialog?.kind === "form" && (
-        <UserDialog user={dialog.user} query={query} onSaved={saved} onClose={() => setDialog(null)} />
-      )}
+      {dialog?.kind === "form" && <UserDialog user={dialog.user} query={query} onSaved={saved} onClose={close} />}
       {dialog?.kind === "secret" && (
-        <SecretDialog title={labels.secretOf(dialog.userName)} secret={dialog.secret} onClose={() => setDialog(null)} />
+        <SecretDialog title={labels.secretOf(dialog.userName)} secret={dialog.secret} onClose={close} />
+      )}
+      {ca !== null && dialog?.kind === "authorities" && <AuthoritiesDialog ca={ca} onClose={close} />}
+      {ca !== null && dialog?.kind === "issue" && (
+        <IssueDialog user={dialog.user} ca={ca} onIssued={(userName) => saved({ userName }, dialog)} onClose={close} />
+      )}
+      {ca !== null && dialog?.kind === "certificates" && (
+        <CertificatesDialog
+          user={dialog.user}
+          ca={ca}
+          onIssue={() => setDialog({ ...dialog, kind: "issue" })}
+          onRevoked={() => saved(dialog.user, null)}
+          onClose={close}
+        />
       )}
     </>
   );
+}
+
+/** Returns false if the operator cancels. */
+async function removeUser({ userName, tenant, hasSecret }: User): Promise<boolean> {
+  const labels = texts();
+  const question = { title: labels.reallyDeleteUser(userName), message: labels.removalEffect };
+  if (!(await confirm({ ...question, action: commonTexts().delete }))) return false;
+  // Without a tenant, DELETE would fall back to a tenant's user of the same name.
+  const request =
+    hasSecret === false
+      ? call("certificates/revoke", "POST", { userNames: [userName] })
+      : call(`users/${nameInPath(userName)}${tenant === undefined ? "" : `?tenant=${tenant}`}`, "DELETE");
+  await perform(request, labels.userDeleted(userName));
+  return true;
+}
+
+interface RowActions {
+  readonly hasDeviceCa: boolean;
+  /** True if there is a password file. */
+  readonly hasFile: boolean;
+  readonly open: (dialog: OpenDialog) => void;
+  readonly remove: (user: User) => Promise<void>;
+}
+
+function columnsOf(users: readonly User[], { hasDeviceCa, hasFile, open, remove }: RowActions): Column<User>[] {
+  const labels = texts();
+  const secretOf = ({ declaredBy, generated }: User): string =>
+    declaredBy === undefined ? (generated ? labels.generated : labels.password) : labels.declaredBy(declaredBy);
+  const credentialsOf = (user: User) => (
+    <>
+      {user.hasSecret !== false && <Badge>{secretOf(user)}</Badge>} <CertificateBadge user={user} />
+    </>
+  );
+  // A certificate names no tenant, so a new certificate could let a tenant's device in outside its tenant.
+  const mayCertify = ({ tenant, certificates }: User): boolean =>
+    hasDeviceCa && (tenant === undefined || certificates !== undefined);
+  const actionsOf = (user: User) => (
+    <>
+      {mayCertify(user) && (
+        <Button
+          size="small"
+          icon={FileBadge}
+          label={labels.certificates.of(user.userName)}
+          onClick={() => open({ kind: "certificates", user })}
+        />
+      )}
+      <Button
+        size="small"
+        icon={KeyRound}
+        label={labels.changeUser(user.userName)}
+        disabled={!hasFile || user.declaredBy !== undefined}
+        onClick={() => open({ kind: "form", user })}
+      />
+      <Button
+        variant="danger"
+        size="small"
+        icon={Trash2}
+        label={labels.deleteUser(user.userName)}
+        disabled={user.declaredBy !== undefined}
+        onClick={() => remove(user)}
+      />
+    </>
+  );
+  return [
+    { key: "name", title: labels.userName, kind: "name", cell: ({ userName }) => <Code>{userName}</Code> },
+    { key: "credential", title: labels.credential, isSecondary: true, cell: credentialsOf },
+    ...(users.some(({ tenant }) => tenant !== undefined)
+      ? [{ key: "tenant", title: labels.tenant, cell: ({ tenant }: User) => tenant }]
+      : []),
+    { key: "actions", title: commonTexts().actions, kind: "actions", cell: actionsOf },
+  ];
 }
 
 interface UserDialogProps {
@@ -166,11 +247,11 @@ function UserDialog({ user, query, onSaved, onClose }: UserDialogProps) {
     const saved = tenant === undefined ? { userName } : { userName, tenant };
     try {
       if (password === undefined) {
-        const path = `users?${query}&overwrite=${user !== null}`;
+        const path = `users?${query}&overwrite=${user !== null && user.hasSecret !== false}`;
         const { items } = await call<{ items: { secret: string }[] }>(path, "POST", { users: [{ userName, tenant }] });
         return onSaved(saved, { kind: "secret", userName, secret: items[0]?.secret ?? "" });
       }
-      const condition = { [user === null ? "if-none-match" : "if-match"]: "*" };
+      const condition = { [user === null || user.hasSecret === false ? "if-none-match" : "if-match"]: "*" };
       await putIf(`users/${nameInPath(userName)}?${query}`, { password, tenant }, condition);
     } catch (error) {
       const exists = error instanceof ApiError && ["user-exists", "already-exists"].includes(error.kind);

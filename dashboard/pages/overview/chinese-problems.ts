@@ -58,6 +58,14 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "本地 CA 签发的服务器证书需要续期，但无法续期。",
     "若 CA 私钥离线保存，请运行 `akasa ca renew --ca-key FILE`。否则原因见日志。",
   ],
+  deviceCertificatesExpiring: [
+    "有设备证书已过期或将在 30 天内过期。",
+    "`akasa ca list --expiring` 可列出这些证书。请运行 `akasa ca renew --expiring` 并安装新证书，或删除相应用户。",
+  ],
+  deviceCrlOutdated: [
+    "设备 CA 的 CRL 无法更新，代理可能会接受已吊销的设备。",
+    "原因见日志。若 CA 私钥离线保存，请运行 `akasa ca crl --ca-key FILE`；若没有代理使用 `crl.pem`，可将其删除。",
+  ],
   acmeOrderFailed: [
     "上一次证书申请失败。",
     "原因见日志。请检查 DNS 记录以及 CA 能否访问 `acme.addr`。1024 以下的端口需要 CAP_NET_BIND_SERVICE。",

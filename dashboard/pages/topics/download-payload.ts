@@ -4,7 +4,7 @@ import { failureOf } from "../../api/request.ts";
 import { toast } from "../../ui/toast.tsx";
 import type { Message } from "./message-content.ts";
 import { bytesOf } from "./payload.ts";
-import { saveFile } from "./save-file.ts";
+import { saveFile } from "../../ui/save-file.ts";
 import { texts } from "./texts.ts";
 
 /** Saves the bytes that the explorer has. The name of the file shows if they are only the beginning. */

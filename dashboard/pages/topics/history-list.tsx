@@ -8,7 +8,7 @@ import { clock, exact, perSecond } from "../../ui/format.ts";
 import { fileNameOf, historyCsv, historyJson } from "./history-export.ts";
 import { containsText, type Gap, type Message } from "./message-content.ts";
 import { PayloadPreview } from "./payload-preview.tsx";
-import { saveFile } from "./save-file.ts";
+import { saveFile } from "../../ui/save-file.ts";
 import { texts } from "./texts.ts";
 import type { TopicHistory } from "./topic-recording.ts";
 

@@ -763,10 +763,32 @@ export interface ApiSchemas {
       readonly text: string;
     };
   };
+  readonly DeviceCertificate: {
+    readonly name: string;
+    readonly serial: string;
+    readonly expires: string;
+    readonly state: "valid" | "expired" | "revoked";
+  };
+  readonly IssuedCertificate: {
+    readonly name: string;
+    readonly serial: string;
+    readonly expires: string;
+    readonly state: "valid" | "expired" | "revoked";
+    readonly certificate: string;
+    readonly key: string | null;
+  };
+  readonly Authorities: {
+    readonly serverCa: string | null;
+    readonly deviceCa: string | null;
+    readonly canIssue: boolean;
+  };
   readonly User: {
     readonly userName: string;
     readonly generated?: boolean;
     readonly tenant?: string;
+    readonly hasSecret?: boolean;
+    readonly declaredBy?: string;
+    readonly certificates?: readonly ApiSchemas["DeviceCertificate"][];
   };
   readonly AnonymousAccess: {
     readonly allowed: boolean;
@@ -801,6 +823,7 @@ export interface ApiSchemas {
   };
   readonly Capabilities: {
     readonly authenticators: readonly string[];
+    readonly otherUsers?: boolean;
     readonly access: boolean;
     readonly bans: boolean;
     readonly apiKeys: boolean;
@@ -862,7 +885,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "queueFull" | "noLeader" | "nodePartitioned" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "queueFull" | "noLeader" | "nodePartitioned" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;
@@ -1040,6 +1063,7 @@ export interface ApiSchemas {
     readonly time: string;
     readonly action: "connect" | "publish" | "subscribe";
     readonly clientId: string | null;
+    readonly unverifiedName?: string;
     readonly tenant?: string;
     readonly address: string;
     readonly listener: string;

@@ -18,7 +18,20 @@ export { listAccounts } from "./files/account-changes.ts";
 export type { ApiSchemas } from "./api-types.ts";
 export type { ConfigChange, ConfigCheck, ConfigControl, ConfigRemark } from "./config-control.ts";
 export { fieldsOf, type RuleFields, ruleWordsProblem } from "./files/rule-edits.ts";
-export { parsePasswordList, parseUserList, secretsCsv, type UserListOptions } from "./files/user-csv.ts";
+export {
+  parsePasswordList,
+  parseTable,
+  parseUserList,
+  secretsCsv,
+  type UserListOptions,
+  type UserWithPassword,
+} from "./files/user-csv.ts";
 export type { Health } from "./health.ts";
 export { isRole, type Role, roles } from "./auth/role.ts";
 export type { BrokerOrigin } from "./routes/backup-routes.ts";
+export { changedFileOf } from "./files/cluster-changes.ts";
+export { fileChanges } from "./files/file-changes.ts";
+export { Problem } from "./problem.ts";
+export type { RegisteredUser } from "./register/register-files.ts";
+export { type RegisterSources, registerSourcesOf, sourcesBeside } from "./register/register-sources.ts";
+export { type Register, removeAccess, revokeAccess, type RevokedAccess } from "./register/remove-access.ts";

@@ -127,6 +127,10 @@ export const brokerProblems: ProblemRows<Name> = {
     summary: "Connections are being refused.",
     remedy: "`akasa clients --refused` lists the clients and the reasons.",
     alert: { forMinutes: 15 },
-    find: ({ statistics }) => [{ total: statistics.connectionsRefused }],
+    find: ({ statistics, gauges: { listeners } }) => [
+      {
+        total: listeners.reduce((sum, each) => sum + each.failedHandshakes.certificate, statistics.connectionsRefused),
+      },
+    ],
   },
 };

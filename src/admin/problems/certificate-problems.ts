@@ -25,6 +25,8 @@ type Name =
   | "certificateExpired"
   | "certificateExpiring"
   | "certificateRenewalFailed"
+  | "deviceCertificatesExpiring"
+  | "deviceCrlOutdated"
   | "acmeOrderFailed"
   | "acmeSyncFailed";
 
@@ -68,6 +70,26 @@ export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
     remedy: "If the CA's key is offline, run `akasa ca renew --ca-key FILE`. Otherwise the log has the reason.",
     find: ({ certificates }: CertificateSnapshot) =>
       when(certificates?.isRenewalFailing === true, { warning: "local CA: the renewal failed; see the log" }),
+  },
+  deviceCertificatesExpiring: {
+    severity: "warning",
+    summary: "Device certificates expire within 30 days or have expired.",
+    remedy:
+      "`akasa ca list --expiring` lists them. Run `akasa ca renew --expiring` and install the new certificates, " +
+      "or remove the users.",
+    find: ({ certificates }) =>
+      when((certificates?.devices?.due ?? 0) > 0, {
+        warning: `device CA: certificates that are due for renewal: ${certificates?.devices?.due}`,
+      }),
+  },
+  deviceCrlOutdated: {
+    severity: "warning",
+    summary: "The CRL of the device CA cannot be updated, so a proxy may accept revoked devices.",
+    remedy:
+      "The log has the reason. If the CA's key is offline, run `akasa ca crl --ca-key FILE`, " +
+      "or delete `crl.pem` if no proxy uses it.",
+    find: ({ certificates }) =>
+      when(certificates?.devices?.isCrlOutdated, { warning: "device CA: the CRL is outdated" }),
   },
   acmeOrderFailed: {
     severity: "warning",

@@ -8,6 +8,8 @@ export interface Denial {
   readonly action: "connect" | "publish" | "subscribe";
   /** Null if the client has not sent its id yet. */
   readonly clientId: string | null;
+  /** The name in a refused client certificate. Any client can put any name there. */
+  readonly unverifiedName?: string;
   /** The client's tenant, once it is known. */
   readonly tenant?: string;
   readonly address: string;

@@ -6,7 +6,7 @@ export const passwordKeys = {
     description: [
       "true: clients have to authenticate, with password_file, scram_users or one of authenticators. false:",
       "everyone may connect. Required with authenticators, and if an MQTT listener can be reached from other",
-      "machines. If it is not set, password_file or scram_users turns it on.",
+      "machines. If it is not set, password_file, users, users_file or scram_users turns it on.",
     ],
   },
   allow_anonymous: {
@@ -21,6 +21,21 @@ export const passwordKeys = {
       "File with users and password hashes, managed with `akasa insert-password` and `akasa remove-password`.",
       "Reloaded when it changes. A relative path starts at the working directory.",
     ],
+  },
+  users: {
+    type: ["string", "null"],
+    default: null,
+    secret: true,
+    description: [
+      "Users as NAME:PASSWORD, separated by commas or line breaks, usually from AKASA_AUTH_USERS. The passwords need no",
+      "hashing. For a password with a comma, use users_file.",
+    ],
+  },
+  users_file: {
+    type: ["string", "null"],
+    default: null,
+    description:
+      "File with one NAME:PASSWORD per line, such as a mounted secret. Reloaded when it changes; never written.",
   },
   recheck_seconds: {
     type: "integer",

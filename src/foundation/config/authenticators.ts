@@ -26,13 +26,19 @@ export type AuthenticatorKind = (typeof authenticatorKinds)[number];
 export interface NamedAuthenticator {
   readonly name: string;
   readonly path: readonly string[];
-  /** `auth`: the password file of the key `auth`. `original_scram`: `scram_users` and `sasl_mechanisms`. */
-  readonly from: "auth" | "original_scram" | AuthenticatorConfig;
+  /**
+   * `auth`: the password file of the key `auth`. `users` and `users_file`: these keys of `auth`. `original_scram`:
+   * `scram_users` and `sasl_mechanisms`.
+   */
+  readonly from: "auth" | "users" | "users_file" | "original_scram" | AuthenticatorConfig;
 }
 
 /** Returns all authenticators in evaluation order. */
 export function namedAuthenticators(config: Config): NamedAuthenticator[] {
   const found: NamedAuthenticator[] = [];
+  for (const name of ["users", "users_file"] as const) {
+    if (config.auth.enable && config.auth[name] !== null) found.push({ name, path: ["auth", name], from: name });
+  }
   if (config.auth.enable && config.auth.password_file !== null) {
     found.push({ name: "password_file", path: ["auth", "password_file"], from: "auth" });
   }
@@ -54,7 +60,8 @@ export function namedAuthenticators(config: Config): NamedAuthenticator[] {
 export function withImpliedAuthentication(config: Config, given: unknown): Config {
   const { auth, authenticators, sasl_mechanisms, scram_users } = config;
   const hasScramUsers = sasl_mechanisms.length > 0 && Object.keys(scram_users).length > 0;
-  const hasUsers = auth.password_file !== null || hasScramUsers || authenticators.length > 0;
+  const hasUsers =
+    (auth.password_file ?? auth.users ?? auth.users_file) !== null || hasScramUsers || authenticators.length > 0;
   if (!hasUsers || typeof valueAt(given, ["auth", "enable"]) === "boolean") return config;
   return { ...config, auth: { ...auth, enable: true } };
 }

@@ -16,7 +16,8 @@ const prefix = "AKASA_";
 const commandVariables: ReadonlySet<string> = new Set(["AKASA_API_URL", "AKASA_API_KEY", "AKASA_API_CAFILE"]);
 
 /** The keys whose value null removes a check. */
-const protectingKey = /(?:^|\.)(?:acl\.(?:file|default)|(?:password|crl|revoked|bans)_file|allowed_origins|tls)$/;
+const protectingKey =
+  /(?:^|\.)(?:acl\.(?:file|default)|(?:password|crl|revoked|bans)_file|auth\.users(?:_file)?|allowed_origins|tls)$/;
 
 /** The environment variable that sets a key: `listeners.mqtt.addr` is `AKASA_LISTENERS_MQTT_ADDR`. */
 export function variableOf(path: readonly string[]): string {

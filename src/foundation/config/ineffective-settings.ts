@@ -59,7 +59,9 @@ function ignored(path: readonly string[], reason: string): Problem {
 
 function userSourceProblems({ auth, scram_users, sasl_mechanisms }: Config): Problem[] {
   const problems: Problem[] = [];
-  if (!auth.enable && auth.password_file !== null) problems.push(ignored(["auth", "password_file"], everyoneConnects));
+  for (const key of ["password_file", "users", "users_file"] as const) {
+    if (!auth.enable && auth[key] !== null) problems.push(ignored(["auth", key], everyoneConnects));
+  }
   if (Object.keys(scram_users).length === 0) return problems;
   if (sasl_mechanisms.length === 0) problems.push(ignored(["scram_users"], "sasl_mechanisms is empty"));
   else if (!auth.enable) problems.push({ path: ["scram_users"], message: `a login is optional: ${everyoneConnects}` });

@@ -227,8 +227,8 @@ export const certificateKeys = {
     type: ["string", "null"],
     default: null,
     description: [
-      "File with the serial numbers of revoked client certificates of any CA, one per line in hexadecimal, as",
-      "`akasa ca revoke` writes it. Needs verify_peer.",
+      "File with the serial numbers of revoked client certificates of any CA, one per line in hexadecimal.",
+      "`akasa ca revoke` also writes lines that revoke a name. Needs verify_peer.",
     ],
   },
   tls_version_min: {

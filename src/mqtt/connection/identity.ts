@@ -10,8 +10,8 @@ import { permissionsOf } from "./principal.ts";
 export function setIdentity(connection: Connection, identity: AuthenticationResult): void {
   connection.identity = identity;
   connection.credentialExpiry?.cancel();
-  connection.credentialExpiry =
-    identity.expiresAt === undefined ? null : new CredentialExpiry(connection, identity.expiresAt);
+  const end = Math.min(identity.expiresAt ?? Infinity, connection.listener.tlsExpiry?.(connection.channel) ?? Infinity);
+  connection.credentialExpiry = end === Infinity ? null : new CredentialExpiry(connection, end);
 }
 
 /** Gives a connected client the groups, rules and limits of a new identity of the same user. */
@@ -27,7 +27,7 @@ export function renewIdentity(connection: Connection, identity: AuthenticationRe
 /** Maximum timer delay in milliseconds. The expiry is rechecked hourly because the wall clock may change. */
 const waitMax = 3_600_000;
 
-/** Closes a connection when its credentials, such as a token, expire. */
+/** Closes a connection when its credentials, such as a token or a certificate, expire. */
 export class CredentialExpiry implements WheelEntry {
   wheelNext: WheelEntry | null = null;
   wheelPrevious: WheelEntry | null = null;

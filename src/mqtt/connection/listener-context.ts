@@ -29,6 +29,8 @@ export interface ListenerContext {
   readonly latest?: () => ListenerContext | undefined;
   /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */
   readonly recheckTls?: (channel: { readonly peer: Peer }, tenant: string | undefined) => Recheck | undefined;
+  /** Returns when the client's certificate expires, in milliseconds since 1970. */
+  readonly tlsExpiry?: (channel: { readonly peer: Peer }) => number | undefined;
   /** Describes a certificate or pre-shared key as text, and checks such a text after a restart. */
   readonly tlsMarks?: () =>
     | { of(peer: Peer): string | null; isRevoked(mark: string, tenant: string | undefined): boolean }

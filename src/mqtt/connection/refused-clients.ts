@@ -6,7 +6,7 @@ export interface RefusedClient {
   readonly clientId: string | null;
   /** Absent if the client has no tenant, or was refused before its tenant was known. */
   readonly tenant?: string;
-  /** The user name in CONNECT, which may not be verified. */
+  /** The user name in CONNECT or the name in a refused certificate, which may not be verified. */
   readonly userName: string | null;
   /** The address of the last attempt. */
   readonly address: string;
@@ -46,9 +46,9 @@ export class RefusedClients {
   }
 
   add(denial: Denial, claimed: ClaimedNames | null): void {
-    const { tenant, address, listener, reasonCode, reason } = denial;
+    const { tenant, address, listener, reasonCode, reason, unverifiedName = null } = denial;
     // An assigned identifier differs on every attempt, and an invalid identifier is not part of the denial.
-    const { clientId = denial.clientId, userName = null } = claimed ?? {};
+    const { clientId = denial.clientId, userName = unverifiedName } = claimed ?? {};
     const refused = {
       clientId: clientId === null ? null : shortened(clientId),
       ...(tenant === undefined ? {} : { tenant }),
@@ -56,7 +56,7 @@ export class RefusedClients {
       address,
       listener,
       reasonCode,
-      reason: shortened(reason),
+      reason: shortened(unverifiedName === null ? reason : `${reason} (the name is unverified)`),
     };
     const key = refusalKeyOf(refused);
     const lastAt = Math.floor(this.#wallTime());

@@ -175,6 +175,8 @@ export interface DeniedRequest {
   readonly action: "connect" | "publish" | "subscribe";
   /** Null if the client has not sent its identifier yet. */
   readonly clientId: string | null;
+  /** The name in a refused client certificate. Any client can put any name there. */
+  readonly unverifiedName?: string;
   /** The client's tenant, if it has one. */
   readonly tenant?: string;
   readonly address: string;

@@ -8,8 +8,17 @@ export {
   readAuthority,
   readCertificateFile,
 } from "./authority-folder.ts";
-export { type DeviceRecord, deviceRecordsOf, recordIssued, recordRevoked } from "./device-records.ts";
+export { DeviceCheck } from "./device-check.ts";
+export { crlFileIn, currentCrl, updateCrl } from "./device-crl.ts";
+export {
+  type DeviceRecord,
+  DeviceRecords,
+  deviceRenewalDays,
+  recordIssued,
+  type Revocation,
+  type RevocationResult,
+} from "./device-records.ts";
 export { LocalRenewal } from "./local-renewal.ts";
 export { currentServerFolder, serverFiles, serverNamesOf } from "./server-folder.ts";
 export { loadSigning } from "./load-signing.ts";
-export type { ServerRenewal } from "./signing.ts";
+export type { IssuedCertificate, ServerRenewal } from "./signing.ts";

@@ -24,7 +24,10 @@ import {
   readCertificateFile,
   readKeyFile,
 } from "./authority-folder.ts";
+import type { DeviceRecord } from "./device-records.ts";
 import { serverFiles, serverNamesOf } from "./server-folder.ts";
+
+export { signCrl } from "./crl-signing.ts";
 
 const dayMilliseconds = 86_400_000;
 const authorityDays = 7305;
@@ -42,6 +45,8 @@ export interface Subject {
   /** Shortened to the CA's own lifetime. */
   readonly days: number;
   readonly now: number;
+  /** In hexadecimal. Default: random. */
+  readonly serial?: string | null;
 }
 
 /** Returns a new private key. */
@@ -147,12 +152,29 @@ export function signDevice(authority: Authority, subject: Subject): Promise<X509
   return sign(authority, subject, leafExtensions(subject.key, x509.ExtendedKeyUsage.clientAuth));
 }
 
+/** A certificate with its key as PEM. The key is null if it stays on the device. */
+export interface IssuedCertificate {
+  readonly record: DeviceRecord;
+  readonly certificate: string;
+  readonly key: string | null;
+}
+
+/** Like {@link signDevice}, but returns what is recorded and handed out. */
+export async function issueDevice(authority: Authority, subject: Subject): Promise<IssuedCertificate> {
+  const { name, key } = subject;
+  const signed = await signDevice(authority, subject);
+  const [serial, expires] = [signed.serialNumber.toLowerCase(), signed.validToDate.toISOString()];
+  const record = { name, serial, expires, state: "valid" } as const;
+  return { record, certificate: signed.toString(), key: key.type === "private" ? pemOf(key) : null };
+}
+
 /**
  * Returns the public key of a signing request in PEM or DER. The request's subject and extensions are ignored.
+ * @param file the path of the request, or with `given` its name in errors
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`
  */
-export async function keyOfRequest(file: string): Promise<KeyObject> {
-  const bytes = readFileBytes(file, { bytesMax: requestBytesMax });
+export async function keyOfRequest(file: string, given?: Buffer): Promise<KeyObject> {
+  const bytes = given ?? readFileBytes(file, { bytesMax: requestBytesMax });
   const refusal = (problem: string): AkasaError => new AkasaError("file_malformed", `${file}: ${problem}`);
   const [block, second] = decodeText(bytes).matchAll(/-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]+)-----END/g);
   if (second !== undefined) throw refusal("has several requests; expected one");
@@ -186,7 +208,7 @@ function leafExtensions({ asymmetricKeyType: type }: KeyObject, usage: x509.Exte
 /** @param authority null for a self-signed certificate */
 async function sign(
   authority: Authority | null,
-  { name, key, days, now }: Subject,
+  { name, key, days, now, serial }: Subject,
   extensions: readonly x509.Extension[],
 ): Promise<X509Certificate> {
   const issuer = authority && new x509.X509Certificate(new Uint8Array(authority.certificate.raw));
@@ -205,7 +227,7 @@ async function sign(
   const issuerKeyId = issuer?.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
   const certificate = await x509.X509CertificateGenerator.create({
     // The first digit makes every serial number positive and equally long.
-    serialNumber: `4${randomBytes(16).toString("hex").slice(1)}`,
+    serialNumber: serial ?? `4${randomBytes(16).toString("hex").slice(1)}`,
     subject,
     issuer: issuer?.subjectName ?? subject,
     // A device's clock may be behind.

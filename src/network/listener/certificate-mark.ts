@@ -2,6 +2,7 @@
 // kilobytes per client.
 
 import { hash, type X509Certificate } from "node:crypto";
+import { claimedNameOf } from "./certificate.ts";
 import { certificateFieldsOf, serialOf } from "./x509-fields.ts";
 
 /** A CA above a client certificate. */
@@ -16,6 +17,8 @@ export interface MarkedAuthority {
 /** A client certificate whose connection no longer exists. */
 export interface CertificateMark {
   readonly serial: string;
+  /** See {@link nameDigestOf}. Empty in the marks of earlier releases. */
+  readonly name: string;
   /** The issuer comes first. Empty if no CA was known. */
   readonly authorities: readonly MarkedAuthority[];
 }
@@ -23,6 +26,11 @@ export interface CertificateMark {
 /** Returns 132 bits of the SHA-256 digest. */
 export function shortDigestOf(data: string | Buffer): string {
   return hash("sha256", data, "base64url").slice(0, 22);
+}
+
+/** Identifies the name of a client certificate. */
+export function nameDigestOf(certificate: X509Certificate): string {
+  return shortDigestOf(claimedNameOf(certificate) ?? "");
 }
 
 /** Identifies a CA by its public key, which a renewed CA keeps. */
@@ -39,12 +47,12 @@ export function encodeAuthorities(path: readonly X509Certificate[]): string {
   return path.map(encode).join("");
 }
 
-/** Reads a serial number that is followed by the result of {@link encodeAuthorities}. */
+/** Reads a serial number that is followed by the result of {@link encodeAuthorities}, and by the name's digest. */
 export function decodeCertificateMark(text: string): CertificateMark {
   const [own = "", ...path] = text.split(" ");
   const authorities = path.flatMap((part) => {
     const [key = "", serial, name = ""] = part.split(".");
     return serial === undefined ? [] : [{ key, serial, name }];
   });
-  return { serial: own, authorities };
+  return { serial: own, name: path.find((part) => !part.includes(".")) ?? "", authorities };
 }

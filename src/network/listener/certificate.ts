@@ -18,6 +18,13 @@ export function readCertificate(certificate: X509Certificate, issuerTenants: rea
   };
 }
 
+/** Returns the name by which an operator knows a certificate. The certificate may be invalid, so never trust this. */
+export function claimedNameOf(certificate: X509Certificate): string | null {
+  const subject = ((certificate.subject as string | undefined) ?? "").slice(0, 1024).split("\n").toReversed().join(",");
+  const name = firstCommonNameIn(subject) ?? certificate.subjectAltName?.split(", ", 1)[0]?.replace(/^\w+:/, "");
+  return (name ?? subject).slice(0, 256).toWellFormed() || null;
+}
+
 /** Returns the user name from the certificate, or null if it lacks that part. */
 export function identityOf(certificate: PeerCertificate, part: IdentityPart): string | null {
   switch (part) {

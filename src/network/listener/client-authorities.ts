@@ -1,8 +1,15 @@
 // Checks client certificates after their handshake, and again when the CAs or CRLs are reloaded.
 
 import type { X509Certificate } from "node:crypto";
-import { type CertificateMark, encodeAuthorities, keyDigestOf, type MarkedAuthority } from "./certificate-mark.ts";
+import {
+  type CertificateMark,
+  encodeAuthorities,
+  keyDigestOf,
+  type MarkedAuthority,
+  nameDigestOf,
+} from "./certificate-mark.ts";
 import type { RevocationLists } from "./revocation-lists.ts";
+import { RevokedCertificates } from "./revoked-file.ts";
 import type { ListedCertificate } from "./tls-credential.ts";
 import { serialOf } from "./x509-fields.ts";
 
@@ -15,8 +22,8 @@ const learnedPathsMax = 1000;
 interface Checks {
   /** The CRLs also apply to intermediate CAs, and OpenSSL has them in the handshake. */
   readonly checksChain: boolean;
-  /** The serial numbers in `revoked_file`. */
-  readonly revoked?: ReadonlySet<string> | null;
+  /** The content of `revoked_file`. */
+  readonly revoked?: RevokedCertificates | null;
 }
 
 /** The CAs of `ca_file` with the CRLs of `crl_file`. Times are in milliseconds since 1970. */
@@ -24,7 +31,7 @@ export class ClientAuthorities {
   readonly #trusted: Path;
   readonly #lists: RevocationLists | null;
   readonly #checksChain: boolean;
-  readonly #revoked: ReadonlySet<string>;
+  readonly #revoked: RevokedCertificates;
   /** The paths of earlier handshakes, by the name of their first CA. A resumed TLS session has no chain. */
   readonly #paths = new Map<string, readonly Path[]>();
   #pathCount = 0;
@@ -36,7 +43,7 @@ export class ClientAuthorities {
     this.#trusted = trusted;
     this.#lists = lists;
     this.#checksChain = checksChain;
-    this.#revoked = revoked ?? new Set();
+    this.#revoked = revoked ?? new RevokedCertificates();
   }
 
   /**
@@ -45,12 +52,18 @@ export class ClientAuthorities {
    */
   describe(leaf: X509Certificate, sent: () => Path): ListedCertificate {
     const authorities = this.#pathOf(leaf, sent);
-    return { serial: serialOf(leaf), authorities, orphan: authorities.length === 0 ? leaf : null };
+    return {
+      serial: serialOf(leaf),
+      name: nameDigestOf(leaf),
+      authorities,
+      orphan: authorities.length === 0 ? leaf : null,
+    };
   }
 
   /** Returns why a certificate that has passed the handshake is refused, or null. */
   refusalOf(leaf: X509Certificate, sent: () => Path, now: number): string | null {
-    if (this.#revoked.has(serialOf(leaf))) return "CERT_REVOKED";
+    const issuer = (): string => issuerKeyOf(this.#pathOf(leaf, sent));
+    if (this.#revoked.has(serialOf(leaf), nameDigestOf(leaf), issuer)) return "CERT_REVOKED";
     if (this.#lists === null) return null;
     const listed = this.describe(leaf, sent);
     if (this.#revocationOf(listed, now) !== null) return "CERT_REVOKED";
@@ -59,21 +72,22 @@ export class ClientAuthorities {
 
   /** Returns why an accepted certificate is now revoked, or null. A missing or expired CRL revokes nothing. */
   problemOf(listed: ListedCertificate, now: number): string | null {
-    if (this.#revoked.has(listed.serial)) return "the certificate is revoked";
+    if (this.#revoked.has(listed.serial, listed.name, () => issuerKeyOf(listed.authorities)))
+      return "the certificate is revoked";
     const isTrusted = this.#trustedPaths.get(listed.authorities) ?? this.#isTrusted(listed.authorities);
     this.#trustedPaths.set(listed.authorities, isTrusted);
     return isTrusted ? this.#revocationOf(listed, now) : "the certificate's CA is no longer trusted";
   }
 
   /** Returns the text form of a {@link CertificateMark}. */
-  markOf({ serial, authorities }: ListedCertificate): string {
+  markOf({ serial, name, authorities }: ListedCertificate): string {
     const path = this.#encodedPaths.get(authorities) ?? encodeAuthorities(authorities);
     this.#encodedPaths.set(authorities, path);
-    return serial + path;
+    return `${serial}${path} ${name}`;
   }
 
   /** Like {@link problemOf}, for a certificate of which only a mark is left. */
-  revokesMark({ serial, authorities }: CertificateMark, now: number): boolean {
+  revokesMark({ serial, name, authorities }: CertificateMark, now: number): boolean {
     const byKey = (this.#trustedByKey ??= Map.groupBy(this.#trusted, keyDigestOf));
     const signerAt = (index: number): MarkedAuthority | undefined => authorities[index + 1] ?? authorities[index];
     const isListed = (number: string, signer: MarkedAuthority | undefined): boolean => {
@@ -81,7 +95,8 @@ export class ClientAuthorities {
       if (known === undefined) return this.#lists?.names(number, signer?.name ?? "") === true;
       return known.some((authority) => this.#lists?.revokes(number, authority, now) === true);
     };
-    if (this.#revoked.has(serial) || isListed(serial, authorities[0])) return true;
+    if (this.#revoked.has(serial, name, () => authorities[0]?.key ?? "") || isListed(serial, authorities[0]))
+      return true;
     if (authorities.length === 0 || byKey.size === 0) return false;
     if (!authorities.some((_, index) => byKey.has(signerAt(index)?.key ?? ""))) return true;
     return this.#checksChain && authorities.some((authority, index) => isListed(authority.serial, signerAt(index)));
@@ -126,6 +141,10 @@ export class ClientAuthorities {
     }
     return [...all];
   }
+}
+
+function issuerKeyOf([issuer]: Path): string {
+  return issuer === undefined ? "" : keyDigestOf(issuer);
 }
 
 function issuerOf(certificate: X509Certificate, candidates: Path): X509Certificate | undefined {

@@ -18,8 +18,10 @@ export {
   openClientListener,
   openFileMarks,
 } from "./open-listener.ts";
-export { parseRevokedText, readRevokedText, serialOfLine } from "./revoked-file.ts";
+export { parseRevokedText, readRevokedText, type RevokedCertificates, serialOfLine } from "./revoked-file.ts";
+export { keyDigestOf, shortDigestOf } from "./certificate-mark.ts";
+export { decodeRevocationList } from "./x509-fields.ts";
 export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
-export type { TlsMarks, TlsRecheck } from "./tls-credential.ts";
+export { tlsExpiry, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { type Clock, runImmediately, wireProtocolOf } from "../../foundation/base/mod.ts";
 import type { Channel, NewTlsServer, TlsServerHandle, Turn } from "../transport/mod.ts";
-import { certified, readCertificate } from "./certificate.ts";
+import { certified, claimedNameOf, readCertificate } from "./certificate.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
 import type { Admit } from "./final-stage.ts";
 import { type RecordOptions, TlsChannel, TlsBuffers } from "./tls-channel.ts";
@@ -48,11 +48,11 @@ export class NativeTls {
       return null;
     }
     // A reload does not affect a running handshake.
-    const material = this.#material;
+    const [material, server] = [this.#material, this.#server];
     let isFirstInput = true;
     return new TlsChannel({
       carrier,
-      server: this.#server,
+      server,
       memory: this.#memory,
       turn: this.#options.turn,
       records: this.#options,
@@ -65,7 +65,7 @@ export class NativeTls {
         secured: (channel) => this.#secured(channel, carrier, handshake, material),
         // A TLS 1.3 client sends data before it sees the alert, so closing immediately would cause a TCP reset.
         failed: (stage, reason) =>
-          stage === "tls" ? handshake.refuse(stage, reason) : handshake.dismiss(stage, reason),
+          stage === "tls" ? handshake.refuse(stage, reason) : handshake.dismiss(stage, reason, rejectedName(server)),
         left: () => handshake.over(),
         postpone: (channel) => this.#postpone(channel),
       },
@@ -94,7 +94,7 @@ export class NativeTls {
     const sent = (): X509Certificate[] => chain.map((der) => new X509Certificate(der));
     const problem = parsed && this.#material.revocationProblemOf(parsed, clock.wallTime(), sent);
     if (problem !== null) {
-      handshake.refuse("certificate", problem);
+      handshake.refuse("certificate", problem, parsed && claimedNameOf(parsed));
       channel.destroy();
       return;
     }
@@ -113,5 +113,15 @@ export class NativeTls {
   #serverOf(material: TlsMaterial): TlsServerHandle | null {
     if (material.certificates.length === 0) return null;
     return new this.#options.newServer(material.nativeSettings(this.#options.clients), this.#memory);
+  }
+}
+
+function rejectedName(server: TlsServerHandle): string | null {
+  const der = server.rejected?.() ?? null;
+  try {
+    return der && claimedNameOf(new X509Certificate(der));
+  } catch {
+    // The refusal of a malformed certificate is reported without a name.
+    return null;
   }
 }

@@ -38,9 +38,9 @@ export interface PendingHandshake {
   /** Applies the per-address limit to the client's real address. Returns false if it rejects the connection. */
   comesFrom(address: string): boolean;
   /** Closes the connection and counts the failure. Does nothing if the handshake has ended. */
-  refuse(reason: HandshakeFailure, detail: string): void;
+  refuse(reason: HandshakeFailure, detail: string, unverifiedName?: string | null): void;
   /** Like {@link refuse}, but leaves the client time to read the error. */
-  dismiss(reason: HandshakeFailure, detail: string): void;
+  dismiss(reason: HandshakeFailure, detail: string, unverifiedName?: string | null): void;
 }
 
 /**
@@ -78,16 +78,16 @@ export class PendingHandshakes {
       if (network !== null) this.#count(network, -1);
       counters.pending = this.#pending.size;
     };
-    const refuse = (reason: HandshakeFailure, detail: string): void => {
+    const refuse = (reason: HandshakeFailure, detail: string, unverifiedName?: string | null): void => {
       if (!this.#pending.has(handshake)) return;
       over();
-      this.#refused(reason, detail, address);
+      this.#refused(reason, detail, address, unverifiedName);
       close();
     };
-    const dismiss = (reason: HandshakeFailure, detail: string): void => {
+    const dismiss = (reason: HandshakeFailure, detail: string, unverifiedName?: string | null): void => {
       if (!this.#pending.has(handshake)) return;
       over();
-      this.#refused(reason, detail, address);
+      this.#refused(reason, detail, address, unverifiedName);
       end();
       clock.after(lingerMilliseconds, close);
     };
@@ -131,12 +131,13 @@ export class PendingHandshakes {
     return count;
   }
 
-  #refused(reason: HandshakeFailure, detail: string, address: () => string): void {
+  #refused(reason: HandshakeFailure, detail: string, address: () => string, unverifiedName?: string | null): void {
     const { counters, denials, name: listener } = this.#options;
     counters.failed[reason]++;
     denials.report("connection refused before MQTT", () => ({
       action: "connect",
       clientId: null,
+      ...(typeof unverifiedName === "string" ? { unverifiedName } : {}),
       address: address(),
       listener,
       reasonCode: null,

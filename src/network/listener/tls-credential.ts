@@ -7,6 +7,8 @@ import type { Peer, PeerTls } from "../../foundation/base/mod.ts";
 export interface ListedCertificate {
   /** See `serialOf`. */
   readonly serial: string;
+  /** See `nameDigestOf`. */
+  readonly name: string;
   /** The known CAs above the certificate, its issuer first. Clients of one CA share the array. */
   readonly authorities: readonly X509Certificate[];
   /** The certificate itself, if no CA is known because its session was resumed. */
@@ -18,6 +20,8 @@ interface CertificateCredential extends ListedCertificate {
   readonly kind: "certificate";
   /** The digest of the TLS files that accepted the certificate. */
   readonly acceptedBy: string;
+  /** In milliseconds since 1970. */
+  readonly expiresAt: number;
 }
 
 /** The credential that a client presented in its TLS handshake. */
@@ -50,6 +54,12 @@ export function withTlsCredential(peer: Peer, credential: TlsCredential | null):
 export function tlsCredentialOf({ tls }: Peer): TlsCredential | null {
   const extended: (PeerTls & { readonly [property]?: TlsCredential }) | null = tls;
   return extended?.[property] ?? null;
+}
+
+/** Returns when a client's certificate expires, in milliseconds since 1970; undefined without a certificate. */
+export function tlsExpiry({ peer }: { readonly peer: Peer }): number | undefined {
+  const credential = tlsCredentialOf(peer);
+  return credential?.kind === "certificate" ? credential.expiresAt : undefined;
 }
 
 /** Identifies a pre-shared key without keeping it. */

@@ -125,7 +125,9 @@ export class TlsMaterial {
    * @param sent returns the other certificates of the handshake
    */
   revocationProblemOf(leaf: X509Certificate, now: number, sent: () => readonly X509Certificate[]): string | null {
-    return this.#loaded.clientAuthorities.refusalOf(leaf, sent, now);
+    // OpenSSL does not check the certificate of a resumed session again.
+    const expiry = now > leaf.validToDate.getTime() ? "CERT_HAS_EXPIRED" : null;
+    return this.#loaded.clientAuthorities.refusalOf(leaf, sent, now) ?? expiry;
   }
 
   /**
@@ -133,7 +135,8 @@ export class TlsMaterial {
    * @param sent returns the other certificates of the handshake
    */
   credentialOf(leaf: X509Certificate, sent: () => readonly X509Certificate[]): TlsCredential {
-    return { kind: "certificate", ...this.#loaded.clientAuthorities.describe(leaf, sent), acceptedBy: this.digest };
+    const listed = this.#loaded.clientAuthorities.describe(leaf, sent);
+    return { kind: "certificate", ...listed, acceptedBy: this.digest, expiresAt: leaf.validToDate.getTime() };
   }
 
   /**

@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { createServer, type SecureContext, type Server, type TLSSocket } from "node:tls";
 import { type Clock, wireProtocolOf } from "../../foundation/base/mod.ts";
 import { acmeProtocol, alpnCallbackFor } from "./alpn-challenge.ts";
-import { certified, type IdentityPart, readCertificate } from "./certificate.ts";
+import { certified, claimedNameOf, type IdentityPart, readCertificate } from "./certificate.ts";
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
 import { digestOfKey, type TlsCredential, withTlsCredential } from "./tls-credential.ts";
 import type { TlsMaterial } from "./tls-material.ts";
@@ -149,14 +149,14 @@ export class TlsStage {
       return;
     }
     if (certificate !== undefined && !socket.authorized) {
-      connection.handshake.refuse("certificate", String(socket.authorizationError));
+      connection.handshake.refuse("certificate", String(socket.authorizationError), claimedNameOf(certificate));
       return;
     }
     const problem =
       certificate &&
       this.#material.revocationProblemOf(certificate, this.#clock.wallTime(), () => sentWith(certificate));
     if (typeof problem === "string") {
-      connection.handshake.refuse("certificate", problem);
+      connection.handshake.refuse("certificate", problem, certificate && claimedNameOf(certificate));
       return;
     }
     const tls = { version: socket.getProtocol(), serverName: textOrNull(socket.servername) };

@@ -103,6 +103,8 @@ export interface TlsServerHandle {
   end(session: number): void;
   /** Returns the reason why the last call failed. */
   reason(): string;
+  /** Returns the client certificate that the last handshake step refused, DER. Absent with an older addon. */
+  rejected?(): Buffer | null;
   describe(session: number): TlsDescription;
 }
 

@@ -35,7 +35,7 @@ export function importedHash(given: string): ImportedHash | null {
   const entry = parseStoredHash(bare, "base64");
   if (typeof entry === "string") return { wrong: entry };
   // Akasa's own format is preferred, because every release reads it.
-  const own = entry.hashing.kind === "bcrypt" ? "" : formatEntry(entry);
+  const own = entry.hashing.kind === "bcrypt" || entry.hashing.kind === "emqx" ? "" : formatEntry(entry);
   if ("entry" in parseEntry(own)) return { passwordHash: own };
   const parsed = parseFileEntry(importedPrefix + bare);
   return "wrong" in parsed ? parsed : { passwordHash: importedPrefix + bare };

@@ -31,6 +31,8 @@ export {
   type ReceiveGate,
 } from "./authorizer.ts";
 export { Credential, type Recheck } from "./credential.ts";
+export { declaredNames, type DeclaredUsers } from "./declared-users.ts";
+export { emqxDigestOf, formatEmqxHash } from "./emqx-hash.ts";
 export { importedHash } from "./imported-hash.ts";
 export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
@@ -61,7 +63,7 @@ export {
   wantedUsersProblem,
 } from "./password-file.ts";
 export { changeUserFile, type FileMode, type UserFile } from "./user-file.ts";
-export { userNameProblem } from "./password-line.ts";
+export { deviceNameProblem, userNameProblem } from "./password-line.ts";
 export { PasswordFileAuthenticator, type PasswordFileDependencies } from "./password-file-authenticator.ts";
 export { defaultHashing, hashPassword, hashPasswordInPool } from "./password-hash.ts";
 export type { ScramSource } from "./scram/authenticator.ts";
@@ -69,7 +71,7 @@ export { credentialOf, iterationsMin, newCredential, type ScramCredential } from
 export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";
 export { type ScramMechanism, scramMechanisms } from "./scram/mechanism.ts";
 export { prepared } from "./scram/prepare.ts";
-export { addUser, scramNameProblem, scramUserOfLine, type ScramUsers } from "./scram/text.ts";
+export { addUser, parseScramLine, scramNameProblem, scramUserOfLine, type ScramUsers } from "./scram/text.ts";
 export { AuthenticationCounters } from "./authentication-counters.ts";
 export type { WorkLimits } from "./bounded-work.ts";
 export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticator.ts";
@@ -77,5 +79,5 @@ export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, open
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
 export { type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
-export { userKey } from "./password-users.ts";
+export { splitUserKey, userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";

@@ -17,7 +17,11 @@ export type PasswordHashing =
     };
 
 /** An algorithm that Akasa can check. It writes no bcrypt hashes; their `salt` and `hash` are two parts of one text. */
-export type StoredHashing = PasswordHashing | { readonly kind: "bcrypt"; readonly cost: number };
+export type StoredHashing =
+  | PasswordHashing
+  | { readonly kind: "bcrypt"; readonly cost: number }
+  /** PBKDF2, or with 0 iterations one digest that has the salt before or after the password. */
+  | { readonly kind: "emqx"; readonly digest: string; readonly iterations: number };
 
 /** The digests a password file may name. */
 export type Digest = "sha256" | "sha512";
@@ -82,6 +86,8 @@ export function isWeakHash(hashing: StoredHashing): boolean {
   switch (hashing.kind) {
     case "bcrypt":
       return hashing.cost < recommendedBcryptCost;
+    case "emqx":
+      return hashing.iterations < recommendedIterations.sha256;
     case "digest":
       return true;
     case "generated":
@@ -102,7 +108,7 @@ export function formatEntry(entry: PasswordEntry): string {
 
 function formatHash({ hashing, salt, hash, imported }: PasswordEntry): string {
   if (imported !== undefined) return importedPrefix + imported;
-  assert(hashing.kind !== "bcrypt", "only new entries are formatted, and they use bcrypt only if they are imported");
+  assert(hashing.kind !== "bcrypt" && hashing.kind !== "emqx", "only imported entries use these hashes");
   return [...hashingFields(hashing), unpadded(salt), unpadded(hash)].join(",");
 }
 

@@ -19,6 +19,7 @@ import type { WorkLimits } from "./bounded-work.ts";
 import type { PasswordChecks } from "./checks/password-checks.ts";
 import type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
 import { Credential, markOfHash, type Recheck, rechecks, revoked } from "./credential.ts";
+import { declaredFileOptions, type DeclaredUsers, hashDeclaredUsers } from "./declared-users.ts";
 import { passwordFileOptions } from "./password-file.ts";
 import { PasswordSet } from "./password-set.ts";
 import { parsePasswords, type PasswordFormat } from "./password-text.ts";
@@ -41,6 +42,8 @@ export interface PasswordFileDependencies {
   /** Called after a reload has taken effect. */
   readonly onChange?: () => void;
 }
+
+type UserSource = Pick<WatchedFile<PasswordSet>, "content" | "reload" | "close">;
 
 const warning = "password file contains weak hashes; set these passwords again with a stronger hash";
 const skippedWarning = "password file: users whose names are not UTF-8 cannot log in; save the file as UTF-8";
@@ -75,31 +78,38 @@ function refusal(reason: string): Refused {
  * if the hash queue is full.
  */
 export class PasswordFileAuthenticator implements Authenticator {
-  readonly #file: WatchedFile<PasswordSet>;
+  readonly #file: UserSource;
   readonly #checks: PasswordChecks;
   #closed = false;
 
-  private constructor(file: WatchedFile<PasswordSet>, checks: PasswordChecks) {
+  private constructor(file: UserSource, checks: PasswordChecks) {
     this.#file = file;
     this.#checks = checks;
   }
 
   /**
-   * Reads the file.
+   * Reads a password file, or the users that the configuration declares.
    *
    * @throws AkasaError `file_missing`, `file_unreadable`, or `file_malformed` with the number of the bad line.
    */
-  static async open(path: string, services: PasswordFileDependencies): Promise<PasswordFileAuthenticator> {
+  static async open(
+    source: string | DeclaredUsers,
+    services: PasswordFileDependencies,
+  ): Promise<PasswordFileAuthenticator> {
     const { PasswordChecks } = await import("./checks/password-checks.ts");
     const { clock, limits, counters = new AuthenticationCounters() } = services;
     const checks = new PasswordChecks({ clock, limits, counters, verifiedMax: Infinity });
+    const isFile = typeof source === "string" || source.key === "users_file";
+    const path = typeof source === "string" ? source : isFile ? source.value : "auth.users";
+    const fileOptions = typeof source === "string" ? passwordFileOptions : declaredFileOptions;
     const guard = new TruncationGuard(path);
     const options = {
       path,
       name: "password file",
       read: async () => {
-        const text = guard.check(await loadTextBytes(path, passwordFileOptions));
-        const users = await finishInSlices(parsePasswords(text, path, services.format, services));
+        const text = isFile ? guard.check(await loadTextBytes(path, fileOptions)) : source.value;
+        const hashed = typeof source === "string" ? text : await finishInSlices(hashDeclaredUsers(source, text));
+        const users = await finishInSlices(parsePasswords(hashed, path, services.format, services));
         warnOfInvalidLines(services.logger, skippedWarning, path, users.skippedLines);
         await finishInSlices(checks.keepUsers((key) => users.get(...splitUserKey(key)) !== null));
         services.onRead?.(users.names());
@@ -113,7 +123,9 @@ export class PasswordFileAuthenticator implements Authenticator {
       fields: ({ users }: PasswordSet) => ({ users: users.size }),
       stays: "the previous users",
     };
-    const file: WatchedFile<PasswordSet> = await WatchedFile.open(options, services);
+    const file: UserSource = isFile
+      ? await WatchedFile.open(options, services)
+      : { content: await options.read(), reload: async () => {}, close: () => {} };
     const users = file.content.users.quicklyGuessed;
     if (users > 0) services.logger.warn(warning, { file: path, users });
     return new PasswordFileAuthenticator(file, checks);

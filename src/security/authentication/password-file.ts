@@ -271,18 +271,18 @@ export interface ListedUser extends WantedUser {
  * The users in a password file, sorted by name and tenant.
  *
  * @param page `after` skips the names up to and including this name, or the users up to this `userKey`; `search` is a
- * part of the name, in any case; `tenant` selects one tenant
+ * part of the name, in any case; `tenant` selects one tenant, and `userName` one name
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`.
  */
 export function listUsers(
   path: string,
-  page: { after?: string | null; limit?: number; search?: string; tenant?: string | undefined } = {},
+  page: { after?: string | null; limit?: number; search?: string; tenant?: string | undefined; userName?: string } = {},
 ): ListedUser[] {
   const search = page.search?.toLowerCase() ?? "";
   const { after = null, limit = Infinity } = page;
   const users = finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path));
   const [afterName, afterTenant] = splitUserKey(after ?? "");
-  const names = [...new Set(users.names())]
+  const names = [...new Set(page.userName === undefined ? users.names() : [page.userName])]
     .filter((name) => name >= afterName && name.toLowerCase().includes(search))
     .toSorted();
   const listed: ListedUser[] = [];

@@ -42,15 +42,28 @@ export function generateSecret(): { readonly secret: string; readonly entry: Pas
   return { secret, entry: newEntry(Buffer.from(secret), { kind: "generated" }) };
 }
 
-function newEntry(password: Uint8Array, hashing: PasswordHashing): PasswordEntry {
-  const salt = randomBytes(saltBytes);
+/** Returns an entry that is never stored. A slow hash would protect nothing, because the source has the password. */
+export function memoryEntry(password: Uint8Array, salt: Buffer): PasswordEntry {
+  return newEntry(password, { kind: "generated" }, salt);
+}
+
+function newEntry(
+  password: Uint8Array,
+  hashing: PasswordHashing,
+  salt: Buffer = randomBytes(saltBytes),
+): PasswordEntry {
   return { hashing, salt, hash: derive(password, hashing, { salt, length: hashBytes(hashing) }) };
 }
 
 /** True if the password matches the entry. Hashes synchronously and compares in constant time. */
 export function matchesNow(password: Uint8Array, { hashing, salt, hash }: PasswordEntry): boolean {
   assert(hashing.kind !== "bcrypt", "bcrypt hashes are checked by their library, in a hash thread");
-  return timingSafeEqual(derive(password, hashing, { salt, length: hash.length }), hash);
+  if (hashing.kind !== "emqx") return timingSafeEqual(derive(password, hashing, { salt, length: hash.length }), hash);
+  const { digest, iterations } = hashing;
+  if (iterations > 0) return timingSafeEqual(pbkdf2Sync(password, salt, iterations, hash.length, digest), hash);
+  // EMQX's user files do not say where the salt goes, and its dashboard and its configuration have different defaults.
+  const inputs = [Buffer.concat([salt, password]), Buffer.concat([password, salt])];
+  return inputs.map((input) => timingSafeEqual(createHash(digest).update(input).digest(), hash)).includes(true);
 }
 
 function derive(

@@ -1,4 +1,5 @@
 import { undecodable } from "../../foundation/base/mod.ts";
+import { parseEmqxHash } from "./emqx-hash.ts";
 import { isMosquittoLine, parseGoAuthHash, parseMosquittoHash } from "./mosquitto-line.ts";
 import { formatEntry, importedPrefix, type ParsedEntry, parseEntry, type PasswordEntry } from "./password-entry.ts";
 
@@ -28,7 +29,7 @@ export function parseFileEntry(text: string): ParsedEntry {
 }
 
 function parseImported(imported: string): ParsedEntry {
-  const entry = parseGoAuthHash(imported, "base64") ?? parseMosquittoHash(imported);
+  const entry = parseEmqxHash(imported) ?? parseGoAuthHash(imported, "base64") ?? parseMosquittoHash(imported);
   return typeof entry === "string" ? { wrong: entry } : { entry: { ...entry, imported } };
 }
 
@@ -48,4 +49,12 @@ export function userNameProblem(userName: string): string | null {
   if (userName.includes(undecodable) || !userName.isWellFormed()) return "a character of the user name is not UTF-8";
   // oxlint-disable-next-line no-control-regex -- matches control characters on purpose
   return /[\u0000-\u001f\u007f-\u009f]/.test(userName) ? "a user name must not contain control characters" : null;
+}
+
+/** RFC 5280 appendix A limits a common name to 64 characters, and small TLS libraries count bytes. */
+const nameBytesMax = 64;
+
+/** Returns why no device certificate can have this name, or null. */
+export function deviceNameProblem(name: string): string | null {
+  return Buffer.byteLength(name) > nameBytesMax ? `a name has at most ${nameBytesMax} bytes` : userNameProblem(name);
 }

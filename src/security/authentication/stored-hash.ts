@@ -1,6 +1,7 @@
-// Parses the password hashes in a database or an import: the formats of mosquitto-go-auth, of mosquitto and of Akasa.
+// Parses the password hashes in a database or an import: the formats of mosquitto-go-auth, mosquitto, EMQX and Akasa.
 
 import { nominalMilliseconds, type StoredHash } from "./checks/hash-cost.ts";
+import { parseEmqxHash } from "./emqx-hash.ts";
 import { parseGoAuthHash, parseMosquittoHash, type SaltEncoding } from "./mosquitto-line.ts";
 import { parseEntry } from "./password-entry.ts";
 
@@ -19,8 +20,8 @@ export function parseStoredHash(value: unknown, saltEncoding: SaltEncoding): Sto
 }
 
 function parseText(text: string, saltEncoding: SaltEncoding): StoredHash | string {
-  const goAuth = parseGoAuthHash(text, saltEncoding);
-  if (goAuth !== null) return goAuth;
+  const foreign = parseEmqxHash(text) ?? parseGoAuthHash(text, saltEncoding);
+  if (foreign !== null) return foreign;
   if (text.startsWith("$")) return parseMosquittoHash(text);
   const parsed = parseEntry(text);
   return "entry" in parsed ? parsed.entry : "expected a bcrypt, PBKDF2 or Argon2id hash";

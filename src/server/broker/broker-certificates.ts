@@ -1,7 +1,14 @@
+import { existsSync } from "node:fs";
 import type { AutomaticCertificate, AutomaticCertificateOptions } from "../../network/acme/mod.ts";
 import { type Clock, type Logger, unpredictableRandom } from "../../foundation/base/mod.ts";
-import type { LocalRenewal } from "../../network/ca/mod.ts";
-import { acmeFilesOf, type Config, listenerOnAcmePort, tlsListeners } from "../../foundation/config/mod.ts";
+import type { DeviceCheck, LocalRenewal } from "../../network/ca/mod.ts";
+import {
+  acmeFilesOf,
+  type Config,
+  deviceCaFolderOf,
+  listenerOnAcmePort,
+  tlsListeners,
+} from "../../foundation/config/mod.ts";
 import { type CertificateService, type CertificateStats, renewedConfig } from "../shard/mod.ts";
 import type { CertificateFiles, DatedFile } from "./certificate-files.ts";
 
@@ -19,6 +26,7 @@ export class BrokerCertificates implements CertificateService {
   #config: Config;
   #automatic: AutomaticCertificate | null = null;
   #renewal: Promise<LocalRenewal> | null = null;
+  #devices: Promise<DeviceCheck> | null = null;
   #isRunning = false;
   #files: Promise<CertificateFiles> | null = null;
   /** The files at startup. The node reports later renewals, because it may reject a changed file. */
@@ -36,6 +44,7 @@ export class BrokerCertificates implements CertificateService {
     this.#node = cluster;
     this.#isRunning = true;
     this.#startRenewal();
+    this.#startDeviceCheck();
     if (cluster !== null) this.#ofCluster = await (await this.#loadFiles()).ofCluster(this.#config);
     const { acme: config } = this.#config;
     const files = acmeFilesOf(this.#config);
@@ -58,7 +67,10 @@ export class BrokerCertificates implements CertificateService {
     const now = this.#services.clock.wallTime();
     const files = dated.map(({ expiresAt, ...file }) => ({ ...file, daysLeft: (expiresAt - now) / dayMilliseconds }));
     const failure = (await this.#renewal)?.isFailing === true ? { isRenewalFailing: true } : {};
-    return { acme: this.#automatic?.status ?? null, files, ...failure };
+    this.#startDeviceCheck();
+    const found = (await this.#devices)?.findings;
+    const devices = found && { devices: { due: found.due, isCrlOutdated: found.crlProblem !== null } };
+    return { acme: this.#automatic?.status ?? null, files, ...failure, ...devices };
   }
 
   apply(config: Config): void {
@@ -71,6 +83,14 @@ export class BrokerCertificates implements CertificateService {
     this.#isRunning = false;
     await this.#automatic?.close();
     await (await this.#renewal)?.close();
+    await (await this.#devices)?.close();
+  }
+
+  /** The device CA can be created while the broker runs. Behind a proxy, no listener refers to it. */
+  #startDeviceCheck(): void {
+    const folder = deviceCaFolderOf(this.#config.data_dir);
+    if (!this.#isRunning || this.#devices !== null || !existsSync(folder)) return;
+    this.#devices = import("../../network/ca/mod.ts").then((loaded) => new loaded.DeviceCheck(folder, this.#services));
   }
 
   #startRenewal(): void {

@@ -157,8 +157,8 @@ function accessFilesOf(config: Config): DocumentFile[] {
   const fileOf = (id: string, path: string | null | undefined, lines?: LineFormat): DocumentFile[] =>
     typeof path === "string" ? [{ id, path: resolve(path), ...(lines === undefined ? {} : { lines }) }] : [];
   const users = namedAuthenticators(config).flatMap(({ name, from }) => {
-    if (from === "original_scram") return [];
     if (from === "auth") return fileOf(`users/${name}`, config.auth.password_file, passwordLines);
+    if (typeof from === "string") return [];
     return [
       ...fileOf(`users/${name}`, from.password_file?.file, passwordLines),
       ...fileOf(`scram-users/${name}`, from.scram?.file, scramLines),

@@ -201,9 +201,10 @@ export class Authenticators {
 }
 
 function openOne(config: Config, { from }: NamedAuthenticator, services: Opening): Promise<Authenticator> {
-  if (from === "auth") {
-    assert(config.auth.password_file !== null, "the auth authenticator has a password file");
-    return PasswordFileAuthenticator.open(config.auth.password_file, { ...services, limits: services.passwordLimits });
+  if (from === "auth" || from === "users" || from === "users_file") {
+    const source = from === "auth" ? config.auth.password_file : { key: from, value: config.auth[from] ?? "" };
+    assert(source !== null, "the auth authenticator has a password file");
+    return PasswordFileAuthenticator.open(source, { ...services, limits: services.passwordLimits });
   }
   if (from === "original_scram") {
     const users = originalScramUsers(config, services.logger);

@@ -16,7 +16,7 @@ import {
   reserveConnectBytes,
 } from "../../mqtt/connection/mod.ts";
 import { MemoryListener, servePort, type Transport } from "../../network/transport/mod.ts";
-import { openFileMarks } from "../../network/listener/mod.ts";
+import { openFileMarks, tlsExpiry } from "../../network/listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
 import { attachListener, type ListenerDependencies, type OpenListener, openListener } from "./open-listeners.ts";
@@ -267,7 +267,11 @@ export class ListenerSet {
       latest: () => this.#latest.get(lineage),
       // The peer is created lazily, and only TLS needs it.
       ...(client.kind === "mqtts" || client.kind === "wss"
-        ? { recheckTls: ({ peer }, tenant) => opened?.recheckTls?.(peer, tenant), tlsMarks: () => opened?.tlsMarks }
+        ? {
+            recheckTls: ({ peer }, tenant) => opened?.recheckTls?.(peer, tenant),
+            tlsMarks: () => opened?.tlsMarks,
+            tlsExpiry,
+          }
         : {}),
       authenticator: authenticators.chain(client),
       get limits() {

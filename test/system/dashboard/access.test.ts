@@ -5,6 +5,7 @@ import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
+import { startDeviceSite } from "../device-site.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
@@ -131,3 +132,40 @@ scenario("what is typed while a text is being saved is not taken for saved", asy
   await page.getByText("Unsaved changes", { exact: true }).waitFor({ state: "detached" });
   assert.equal(readFileSync(file, "utf8"), "allow all two");
 });
+
+scenario(
+  "an admin issues, renews and revokes the certificate of a device",
+  async () => {
+    await using site = await startDeviceSite();
+    await using dashboard = await browser.open(site.admin.url);
+    const { page } = dashboard;
+    const download = async (name: string): Promise<string> => {
+      const [file] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name }).click()]);
+      return readFileSync(await file.path(), "utf8");
+    };
+    const install = async () => {
+      const pair = { certificate: await download("pump.crt"), key: await download("pump.key") };
+      const ca = await download("akasa-ca.crt");
+      await confirmDialog(page, "Done");
+      return site.connect(pair, { ca });
+    };
+    await logIn(page, site.keys.admin);
+    await goTo(page, "Access");
+    await page.getByRole("button", { name: "Issue certificate" }).click();
+    await page.getByLabel("User name").fill("pump");
+    await confirmDialog(page, "Issue certificate");
+    await using old = await install();
+    await page.getByRole("button", { name: "Certificates of pump" }).click();
+    await page.getByRole("button", { name: "Renew certificate" }).click();
+    await page.getByLabel("Lifetime in days").fill("90");
+    await confirmDialog(page, "Renew certificate");
+    await using renewed = await install();
+    await page.getByRole("button", { name: "Certificates of pump" }).click();
+    assert.deepEqual(await dashboard.faults(), []);
+    await page.getByRole("button", { name: "Revoke" }).first().click();
+    const question = page.getByRole("dialog", { name: "Revoke this certificate?" });
+    await Promise.all([old.closed(), question.getByRole("button", { name: "Revoke" }).click()]);
+    await renewed.client.publishAsync("t", "still connected", { qos: 1 });
+  },
+  { within: 120_000 },
+);

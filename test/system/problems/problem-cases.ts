@@ -278,6 +278,11 @@ const injectedStatistics: ProblemCase = async (site, see) => {
     ["flowMoving", { flows: [{ ...flow, state: "moving" }] }],
     ["acmeSyncFailed", { certificates: { acme, files: [] } }],
     ["certificateRenewalFailed", { certificates: { acme: null, files: [], isRenewalFailing: true } }],
+    [
+      "deviceCertificatesExpiring",
+      { certificates: { acme: null, files: [], devices: { due: 1, isCrlOutdated: false } } },
+    ],
+    ["deviceCrlOutdated", { certificates: { acme: null, files: [], devices: { due: 0, isCrlOutdated: true } } }],
     ["streamDrift", { destinations: { ...destinations, streams: [{ ...stream, driftingNodes: ["b"] }] } }],
     ["streamReaderSkips", { destinations: { ...destinations, streams: [{ ...stream, skipped: 1 }] } }],
   ] as const;

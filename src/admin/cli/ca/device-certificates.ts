@@ -1,119 +1,153 @@
-// The commands of `akasa ca` for device certificates.
+// The commands of `akasa ca` that issue, renew and list device certificates.
 
+import type { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { userNameProblem } from "../../../security/authentication/mod.ts";
+import { deviceNameProblem } from "../../../security/authentication/mod.ts";
 import { AkasaError, systemClock, systemReason } from "../../../foundation/base/mod.ts";
 import {
   type Authority,
   type DeviceRecord,
-  deviceRecordsOf,
+  DeviceRecords,
+  type IssuedCertificate,
   type KeyType,
   loadSigning,
   readAuthority,
+  readCertificateFile,
   recordIssued,
-  recordRevoked,
 } from "../../../network/ca/mod.ts";
 import { deviceCaFolderOf, deviceListsIn, mutualTlsKeysOf } from "../../../foundation/config/mod.ts";
-import { serialOfLine } from "../../../network/listener/mod.ts";
 import { asOwnerOf } from "../data-owner.ts";
 import { changeCredentials } from "../change-credentials.ts";
 import { digitsInUse, numberedNames } from "../numbered-names.ts";
+import { counted } from "../output/counted.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { type CaOptions, dataDirectoryOf } from "./ca-options.ts";
 
-interface IssueOptions extends CaOptions {
+/** The flags of `akasa ca issue` and `akasa ca renew`. */
+export interface IssueOptions extends CaOptions {
   readonly count?: number;
+  readonly expiring?: boolean;
+  readonly newKey?: boolean;
   readonly csr?: string;
   readonly keyType: KeyType;
   readonly days: number;
   readonly output: string;
 }
 
-/** A certificate with its key as PEM. The key is null if it stays on the device. */
-interface Issued {
-  readonly record: DeviceRecord;
-  readonly certificate: string;
-  readonly key: string | null;
-}
-
 const batchSize = 250;
-/** RFC 5280 appendix A limits a common name to 64 characters, and small TLS libraries count bytes. */
-const nameBytesMax = 64;
 
 /** `akasa ca issue` */
 export async function issueDevices(given: readonly string[], options: IssueOptions): Promise<void> {
-  const { csr, keyType, days, output, count } = options;
-  const directory = dataDirectoryOf(options);
-  const names = namesToIssue(given, recordsIn(directory), options);
-  const { keyOfRequest, newKey, pemOf, signDevice } = await loadSigning();
+  const { count, csr, days, output } = options;
+  if ((count ?? csr) !== undefined && given.length > 1)
+    throw new AkasaError("usage", "--count and --csr need exactly one name");
+  const records = recordsOf(options);
+  if (count === undefined) return issue({ added: [...new Set(given)], renewed: [] }, records, options);
+  const [prefix = ""] = given;
+  const fleet = numberedNames(prefix, count, digitsInUse(prefix, count, [...(records?.byName.keys() ?? [])]));
+  const added = fleet.filter((name) => records?.knows(name) !== true);
+  // Repeating a command with few --days must not renew the certificates that it has just issued.
+  const [due, limit] = [new Set(records?.dueNames()), systemClock.wallTime() + (days - 0.5) * 86_400_000];
+  const renewed = fleet.filter((name) => due.has(name) && (records?.expiryOf(name) ?? Infinity) < limit);
+  await issue({ added, renewed }, records, options);
+  const written = added.length + renewed.length;
+  const renewals = renewed.length === 0 ? "" : `, including ${counted(renewed.length, "renewal")}`;
+  if (options.json !== true)
+    process.stdout.write(
+      `Wrote ${written} certificates to ${output}${renewals}; ${count - written} were issued before.\n`,
+    );
+}
+
+/** `akasa ca renew`, with names or `--expiring` */
+export async function renewDevices(given: readonly string[], options: IssueOptions): Promise<void> {
+  const records = recordsOf(options);
+  const unknown = given.find((name) => (records?.expiryOf(name) ?? null) === null);
+  if (unknown !== undefined)
+    throw new AkasaError(
+      "usage",
+      `${safeText(unknown)} is revoked or not listed; akasa ca issue gives it a new certificate`,
+    );
+  const due = options.expiring === true ? (records?.dueNames() ?? []) : [];
+  const renewed = [...new Set([...given, ...due])];
+  if (renewed.length > 0) await issue({ added: [], renewed }, records, options);
+  if (options.expiring === true && options.json !== true)
+    process.stdout.write(`Renewed ${counted(renewed.length, "certificate")} in ${options.output}.\n`);
+}
+
+/** `akasa ca list` */
+export function listDevices(options: CaOptions & Pick<IssueOptions, "expiring">): void {
+  const records = recordsOf(options);
+  const due = new Set(records?.dueNames());
+  const isShown = ({ name, state }: DeviceRecord): boolean =>
+    options.expiring !== true || (due.has(name) && state !== "revoked");
+  printCertificates(records?.all.filter(isShown) ?? [], options);
+}
+
+async function issue(
+  { added, renewed }: Readonly<Record<"added" | "renewed", readonly string[]>>,
+  records: DeviceRecords | null,
+  options: IssueOptions,
+): Promise<void> {
+  const { csr, keyType, days, output } = options;
+  const [directory, names] = [dataDirectoryOf(options), [...added, ...renewed]];
+  const kept = options.newKey === true || records === null ? null : keysInUse(renewed, records, output);
+  for (const name of names) if (kept?.has(name) !== true) checkNew(name, options);
+  const { issueDevice, keyOfRequest, newKey } = await loadSigning();
   const requested = csr === undefined ? null : await keyOfRequest(csr);
   const authority = await deviceAuthority(directory, options);
-  const issue = async (name: string): Promise<Issued> => {
-    const key = requested ?? (await newKey(keyType));
-    const signed = await signDevice(authority, { name, key, days, now: systemClock.wallTime() });
-    const [serial, expires] = [signed.serialNumber.toLowerCase(), signed.validToDate.toISOString()];
-    const record = { name, serial, expires, state: "valid" } as const;
-    return { record, certificate: signed.toString(), key: requested === null ? pemOf(key) : null };
+  const sign = async (name: string): Promise<IssuedCertificate> => {
+    const old = kept?.get(name);
+    if (old?.verify(authority.certificate.publicKey) === false)
+      throw new AkasaError(
+        "usage",
+        `${basePathOf(name, output)}.crt is from another CA; move it away, or use --output`,
+      );
+    const key = requested ?? old?.publicKey ?? (await newKey(keyType));
+    return issueDevice(authority, {
+      name,
+      key,
+      days,
+      now: systemClock.wallTime(),
+      serial: records?.serialFor(name) ?? null,
+    });
   };
   for (let start = 0; start < names.length; start += batchSize) {
-    const batch = await Promise.all(names.slice(start, start + batchSize).map(issue));
+    const batch = await Promise.all(names.slice(start, start + batchSize).map(sign));
     await save(batch, directory, output);
     for (const { record, key } of batch) {
       const base = basePathOf(record.name, output);
       const files = { certFile: `${base}.crt`, ...(key === null ? {} : { keyFile: `${base}.key` }) };
       if (options.json === true) process.stdout.write(`${JSON.stringify({ ...record, ...files })}\n`);
-      else if (count === undefined) process.stdout.write(`Wrote ${Object.values(files).join(" and ")}.\n`);
+      else if ((options.count ?? options.expiring) === undefined)
+        process.stdout.write(`Wrote ${Object.values(files).join(" and ")}.\n`);
     }
   }
-  if (count !== undefined && options.json !== true)
-    process.stdout.write(
-      `Wrote ${names.length} certificates to ${output}; ${count - names.length} were issued before.\n`,
-    );
 }
 
-/** `akasa ca list` */
-export function listDevices(options: CaOptions): void {
-  print(recordsIn(dataDirectoryOf(options)), options);
-}
-
-/** `akasa ca revoke` */
-export async function revokeDevices(
-  given: readonly string[],
-  options: CaOptions & { readonly serial?: boolean },
-): Promise<void> {
-  const directory = dataDirectoryOf(options);
-  const field = options.serial === true ? "serial" : "name";
-  const known = Map.groupBy(recordsIn(directory), (record) => record[field]);
-  const records = [...new Set(given)].flatMap((text) => {
-    const found = known.get(field === "serial" ? (serialOfLine(text) ?? "") : text);
-    if (found === undefined)
-      throw new AkasaError("usage", `no certificate has the ${field} ${safeText(text)}; nothing was revoked`);
-    return found.map((record) => ({ ...record, state: "revoked" }) as const);
-  });
-  await changeList(directory, "revoked", (file) => recordRevoked(file, records, systemClock.wallTime()));
-  print(records, options);
-}
-
-function namesToIssue(given: readonly string[], records: readonly DeviceRecord[], options: IssueOptions): string[] {
-  const { count, csr, output } = options;
-  const [prefix = ""] = given;
-  if ((count ?? csr) !== undefined && given.length > 1)
-    throw new AkasaError("usage", "--count and --csr need exactly one name");
-  const known = new Set(records.map(({ name }) => name));
-  const names =
-    count === undefined
-      ? [...new Set(given)]
-      : numberedNames(prefix, count, digitsInUse(prefix, count, [...known])).filter((name) => !known.has(name));
+/** Finds the certificates in the output folder whose keys a renewal keeps. The key of a revoked one may be stolen. */
+function keysInUse(names: readonly string[], records: DeviceRecords, output: string): Map<string, X509Certificate> {
+  const found = new Map<string, X509Certificate>();
   for (const name of names) {
-    const isLong = Buffer.byteLength(name) > nameBytesMax;
-    const problem = isLong ? `a name has at most ${nameBytesMax} bytes` : userNameProblem(name);
-    if (problem !== null) throw new AkasaError("usage", `${safeText(name)}: ${problem}`);
-    const files = [".crt", ...(csr === undefined ? [".key"] : [])].map((end) => basePathOf(name, output) + end);
-    const taken = files.find((file) => existsSync(file));
-    if (taken !== undefined) throw new AkasaError("usage", `${taken} exists; move it away, or use --output`);
+    const file = `${basePathOf(name, output)}.crt`;
+    if (!existsSync(file)) continue;
+    const certificate = readCertificateFile(file);
+    const record = records.byName.get(name)?.find(({ serial }) => serial === certificate.serialNumber.toLowerCase());
+    if (record !== undefined && record.state !== "revoked") found.set(name, certificate);
   }
-  return names;
+  return found;
+}
+
+function checkNew(name: string, { csr, output }: IssueOptions): void {
+  const problem = deviceNameProblem(name);
+  if (problem !== null) throw new AkasaError("usage", `${safeText(name)}: ${problem}`);
+  const files = [".crt", ...(csr === undefined ? [".key"] : [])].map((end) => basePathOf(name, output) + end);
+  const taken = files.find((file) => existsSync(file));
+  if (taken !== undefined)
+    throw new AkasaError(
+      "usage",
+      `${taken} exists; move it away, or use --output. To keep a key, use akasa ca renew NAME`,
+    );
 }
 
 /** Reads the device CA, or creates it for the first certificate. */
@@ -130,8 +164,8 @@ async function deviceAuthority(directory: string, { caKey }: CaOptions): Promise
   return authority;
 }
 
-/** A certificate gets its file name only after it is recorded, so that every certificate in use can be revoked. */
-async function save(batch: readonly Issued[], directory: string, output: string): Promise<void> {
+/** A certificate gets its file name only after it is recorded, so that every certificate in use is listed. */
+async function save(batch: readonly IssuedCertificate[], directory: string, output: string): Promise<void> {
   using undo = new DisposableStack();
   const create = (path: string, text: string, mode: number): void => {
     writeFileSync(path, text, { flag: "wx", mode });
@@ -148,13 +182,10 @@ async function save(batch: readonly Issued[], directory: string, output: string)
     throw new AkasaError("file_unwritable", `${output}: cannot be written (${systemReason(cause)})`, { cause });
   }
   const records = batch.map(({ record }) => record);
-  await changeList(directory, "issued", (file) => recordIssued(file, records));
+  const { issued } = deviceListsIn(deviceCaFolderOf(directory));
+  await asOwnerOf(directory, () => changeCredentials(issued, (file) => recordIssued(file, records)));
   undo.move();
   for (const record of records) renameSync(stagedPathOf(record), `${basePathOf(record.name, output)}.crt`);
-}
-
-async function changeList(directory: string, list: "issued" | "revoked", edit: (file: string) => void): Promise<void> {
-  await asOwnerOf(directory, () => changeCredentials(deviceListsIn(deviceCaFolderOf(directory))[list], edit));
 }
 
 /** Percent-encodes the characters of a name that mean something in a path. */
@@ -163,12 +194,12 @@ function basePathOf(name: string, output: string): string {
   return join(output, name.replaceAll(/^\.|[%/\\:*?"<>|]/g, encode));
 }
 
-function recordsIn(directory: string): DeviceRecord[] {
-  const folder = deviceCaFolderOf(directory);
-  return existsSync(folder) ? deviceRecordsOf(folder, systemClock.wallTime()) : [];
+function recordsOf(options: CaOptions): DeviceRecords | null {
+  return DeviceRecords.read(deviceCaFolderOf(dataDirectoryOf(options)), systemClock.wallTime());
 }
 
-function print(records: readonly DeviceRecord[], { json }: CaOptions): void {
+/** Prints a table, or one line of JSON per certificate. */
+export function printCertificates(records: readonly DeviceRecord[], { json }: CaOptions): void {
   const rows = records.map(({ name, serial, expires, state }) => [name, serial, expires.slice(0, 10), state]);
   const lines =
     json === true

@@ -46,17 +46,16 @@ export function showAuthorities(options: CaOptions): void {
   process.stdout.write(`${options.json === true ? JSON.stringify({ names, certificates }) : lines.join("\n")}\n`);
 }
 
-/** `akasa ca add-name` */
-export function addNames(added: readonly string[], options: CaOptions): Promise<void> {
-  return renewCertificates(options, { change: (names) => [...names, ...added] });
-}
-
-/** `akasa ca remove-name` */
-export function removeNames(removed: readonly string[], options: CaOptions): Promise<void> {
+/** `akasa ca update` */
+export function updateNames(
+  options: CaOptions & Partial<Record<"addName" | "removeName", readonly string[]>>,
+): Promise<void> {
+  const { addName: added = [], removeName: removed = [] } = options;
+  if (added.length + removed.length === 0) throw new AkasaError("usage", "expected --add-name or --remove-name");
   const change = (names: readonly string[]): string[] => {
     const unknown = removed.find((name) => !names.includes(name));
     if (unknown !== undefined) throw new AkasaError("usage", `${unknown} is not among the names: ${names.join(" ")}`);
-    return names.filter((name) => !removed.includes(name));
+    return [...names.filter((name) => !removed.includes(name)), ...added];
   };
   return renewCertificates(options, { change });
 }

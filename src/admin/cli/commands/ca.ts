@@ -1,16 +1,20 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { keyTypes } from "../../../network/ca/mod.ts";
+import { AkasaError } from "../../../foundation/base/mod.ts";
+import { deviceRenewalDays, keyTypes } from "../../../network/ca/mod.ts";
 import type { CaOptions } from "../ca/ca-options.ts";
-import { issueDevices, listDevices, revokeDevices } from "../ca/device-certificates.ts";
-import { addNames, removeNames, renewCertificates, showAuthorities } from "../ca/server-certificates.ts";
+import { issueDevices, type IssueOptions, listDevices, renewDevices } from "../ca/device-certificates.ts";
+import { revokeDevices, writeCrl } from "../ca/revocations.ts";
+import { renewCertificates, showAuthorities, updateNames } from "../ca/server-certificates.ts";
 import { hostList } from "../init/init-options.ts";
+import { quantityOption } from "../quantity.ts";
 
 const more = `
 Examples:
-  akasa ca add-name 192.168.1.9             make the server certificate valid for another address
+  akasa ca update --add-name 192.168.1.9    make the server certificate valid for another address
   akasa ca issue pump-7                     write devices/pump-7.crt and devices/pump-7.key
   akasa ca issue meter- --count 1000        meter-0001 to meter-1000
   akasa ca issue pump-8 --csr pump.csr      certify a key that stays on the device
+  akasa ca renew --expiring                 renew the device certificates that expire within ${deviceRenewalDays} days
   akasa ca revoke pump-7                    refuse and disconnect the device, in a cluster on all nodes
 
 The commands work on the data directory, whether or not the broker runs. A running broker needs no restart.
@@ -24,37 +28,61 @@ export function addCa(program: Command): void {
     .addHelpText("after", more);
   const add = (name: string, description: string): Command =>
     ca
-      .command(name, { isDefault: name === "show" })
+      .command(name, { isDefault: name === "show", hidden: name.endsWith("-name") })
       .description(description)
       .option("--data-dir <folder>", "the broker's data directory")
       .option("--json", "print JSON");
   const addSigning = (name: string, description: string): Command =>
     add(name, description).option("--ca-key <file>", "the CA's key, if it is kept offline");
   add("show", "Show the CAs and the server certificate.").action(showAuthorities);
+  addSigning("update", "Change the names in the server certificate.")
+    .option("--add-name <names...>", "host names or IP addresses to add", hostList)
+    .option("--remove-name <names...>", "host names or IP addresses to remove", hostList)
+    .action(updateNames);
   addSigning("add-name", "Add names to the server certificate.")
     .argument("<names...>", "host names or IP addresses", hostList)
-    .action(addNames);
+    .action((addName: string[], options: CaOptions) => updateNames({ ...options, addName }));
   addSigning("remove-name", "Remove names from the server certificate.")
     .argument("<names...>", "host names or IP addresses", hostList)
-    .action(removeNames);
-  addSigning("renew", "Renew the server certificate now.")
-    .option("--new-key", "replace the server's keys, which locks out devices that pin a key")
-    .action((options: CaOptions & { readonly newKey?: boolean }) =>
-      renewCertificates(options, { replacesKeys: options.newKey === true }),
-    );
-  addSigning("issue", "Issue device certificates.")
+    .action((removeName: string[], options: CaOptions) => updateNames({ ...options, removeName }));
+  addDeviceOptions(addSigning("issue", "Issue device certificates."))
     .argument("<names...>", "the user names of the devices; with --count, their common prefix")
-    .option("--count <number>", "number the devices, and skip those that ever had a certificate", upTo(100_000))
+    .option("--count <number>", "number the devices; renews expiring certificates, and skips the others", upTo(100_000))
     .addOption(new Option("--csr <file>", "take the key from a signing request").conflicts(["count", "keyType"]))
-    .addOption(new Option("--key-type <type>", "the type of the new keys").choices(keyTypes).default("ecdsa"))
-    .option("--days <number>", "the lifetime, which ends with the CA's at the latest", upTo(7305), 3650)
-    .option("-o, --output <folder>", "where to write the files", "devices")
     .action(issueDevices);
-  add("list", "List the device certificates.").action(listDevices);
-  add("revoke", "Revoke all certificates of devices, and disconnect the devices.")
-    .argument("<names...>", "as shown by akasa ca list")
-    .option("--serial", "the arguments are the serial numbers of single certificates")
+  const expiring = `the devices whose last certificate has expired, or expires within ${deviceRenewalDays} days`;
+  addDeviceOptions(addSigning("renew", "Renew device certificates or, without names, the server certificate."))
+    .argument("[names...]", "devices; a device keeps its key if its certificate is in the output folder")
+    .option("--expiring", `renew ${expiring}`)
+    .option("--new-key", "replace the keys; for the server, this locks out devices that pin a key")
+    .action(renew);
+  add("list", "List the device certificates.").option("--expiring", `only ${expiring}`).action(listDevices);
+  add("revoke", "Revoke all certificates and passwords of devices, and disconnect the devices.")
+    .argument("<names...>", "user names, even if akasa ca list does not show them")
+    .option("--serial", "the arguments are the serial numbers of single certificates; passwords stay")
     .action(revokeDevices);
+  addSigning("crl", "Print the revocation list, for a proxy that terminates TLS.")
+    .addOption(new Option("-o, --output <file>", "write it to this file").conflicts("json"))
+    .action(writeCrl);
+}
+
+function addDeviceOptions(command: Command): Command {
+  return command
+    .addOption(new Option("--key-type <type>", "the type of the devices' new keys").choices(keyTypes).default("ecdsa"))
+    .option(
+      "--days <number>",
+      "the lifetime, which ends with the CA's at the latest",
+      quantityOption("days", 1, 7305),
+      3650,
+    )
+    .option("-o, --output <folder>", "where to write the devices' files", "devices");
+}
+
+function renew(names: readonly string[], options: IssueOptions, command: Command): Promise<void> {
+  if (names.length > 0 || options.expiring === true) return renewDevices(names, options);
+  if (["keyType", "days", "output"].some((name) => command.getOptionValueSource(name) === "cli"))
+    throw new AkasaError("usage", "--key-type, --days and --output are for devices; name them, or add --expiring");
+  return renewCertificates(options, { replacesKeys: options.newKey === true });
 }
 
 function upTo(max: number): (text: string) => number {

@@ -15,26 +15,25 @@ import {
   putUser,
   type ListedUser,
   listUsers,
-  removeUser,
   type UserAddition,
   userKey,
   type WantedUser,
   wantedUsersProblem,
 } from "../../../security/authentication/mod.ts";
-import { decodeText, nameInProxiedPath } from "../../../foundation/base/mod.ts";
+import { decodeText, nameInProxiedPath, readFileBytes } from "../../../foundation/base/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "../api-connection.ts";
 import { askPassword } from "../ask-password.ts";
+import { printCertificates } from "../ca/device-certificates.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { confirmOnTerminal } from "../confirm.ts";
 import { counted } from "../output/counted.ts";
 import { ExitCode } from "../exit-code.ts";
 import { addHashOptions, hashingOf, type HashOptions } from "../hash-options.ts";
-import type { ApiSchemas, UserListOptions } from "../../http/mod.ts";
+import type { ApiSchemas, RegisteredUser, UserListOptions } from "../../http/mod.ts";
 import { digitsInUse, numberedNames } from "../numbered-names.ts";
 import { printNewUserHints } from "../output/new-user-hints.ts";
 import { printItems } from "../output/print-items.ts";
 import { Progress } from "../output/progress.ts";
-import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -62,8 +61,9 @@ Examples:
   akasa users add meter- --count 12000 --generate --skip-existing > more.csv
                                                            add the missing users, and keep all other secrets
   akasa users import passwords.csv                         add users with the passwords that they already have
+  akasa users import emqx-export.tar.gz                    add the users of EMQX
   akasa users add ann                                      prompt for a person's password
-  akasa users add ann --overwrite                          change a password
+  akasa users update ann                                   change a password
   akasa users anonymous deny                               end anonymous access
   akasa users list --path passwords
 
@@ -73,6 +73,7 @@ ${clusterHelp}
 `;
 
 const countMax = 1_000_000;
+const inputBytesMax = 64 * 1024 * 1024;
 
 /** The limit of the API. It is checked first, because hashing takes long. */
 const importedMax = 100_000;
@@ -92,6 +93,15 @@ export function addUsers(program: Command): void {
       .description("List the users.")
       .option("--tenant <name>", "only the users of this tenant"),
   ).action(list);
+  const ofOne = (name: string, description: string): Command =>
+    addFileOptions(
+      users
+        .command(name)
+        .description(description)
+        .argument("<name>", "the user")
+        .option("--tenant <name>", "the tenant of the user, if several tenants have this name"),
+    );
+  ofOne("show", "Show a user and its certificates.").action(show);
   const add = users
     .command("add")
     .description("Add users with generated secrets, or one user with a password.")
@@ -100,25 +110,29 @@ export function addUsers(program: Command): void {
     .option("--from <file>", "read the names from a list or CSV file; - is standard input")
     .option("--count <number>", "create this many numbered users", userCount)
     .option("--csv", "print CSV, which is the default for several users");
-  addAdditionOptions(add).action((names: string[], options: AddOptions) =>
-    options.generate === true ? generate(names, options) : addWithPassword(names, options),
-  );
+  addAdditionOptions(add).action(addSecrets);
+  ofOne("update", "Change the password of a user.")
+    .option("--generate", "generate a secret instead of prompting for a password")
+    .action(async (userName: string, options: AddOptions) => {
+      await findUser(userName, options);
+      await addSecrets([userName], { ...options, overwrite: true });
+    });
   const imported = users
     .command("import")
-    .description("Add users with their existing passwords or hashes from a CSV file.")
-    .argument("<file>", "CSV with the header user_name,password and optionally tenant; - is standard input");
+    .description("Add users with their existing passwords or hashes, from CSV or from EMQX.")
+    .argument("<file>", "CSV with the header user_name,password[,tenant], or an export of EMQX; - is standard input")
+    .option("--emqx-hash <hash>", "plain or pbkdf2,DIGEST,ITERATIONS, if EMQX used that and the file does not say so");
   addAdditionOptions(addHashOptions(imported)).action(importPasswords);
-  const remove = users
-    .command("remove")
-    .description("Remove a user, and disconnect its clients.")
-    .argument("<name>", "the user")
-    .option("--tenant <name>", "the tenant of the user, if several tenants have this name");
-  addFileOptions(remove).action(removeOne);
+  ofOne("remove", "Remove a user with its secrets and certificates, and disconnect its clients.").action(removeOne);
   const anonymous = users
     .command("anonymous")
     .description("Show, allow or end anonymous access to a running broker.")
     .addArgument(new Argument("[decision]", "default: show the current state").choices(["allow", "deny"]));
   addApiOptions(anonymous).action(changeAnonymous);
+}
+
+function addSecrets(names: readonly string[], options: AddOptions): Promise<void> {
+  return options.generate === true ? generate(names, options) : addWithPassword(names, options);
 }
 
 async function changeAnonymous(decision: "allow" | "deny" | undefined, options: ApiOptions): Promise<void> {
@@ -182,47 +196,95 @@ function withoutTenant(options: AddOptions): FileOptions {
 }
 
 async function list(options: FileOptions): Promise<void> {
-  const { path, authenticator, json } = options;
-  const items =
-    path === undefined ? listItems<ListedUser>(options, "/users", { authenticator }) : usersIn(path, options.tenant);
-  const rowOf = ({ userName, generated, tenant = "" }: ListedUser): string[] => [
-    safeText(userName),
-    generated === true ? "generated" : "password",
-    tenant,
-  ];
-  await printItems(items, { json, head: ["USER", "CREDENTIAL", "TENANT"], rowOf });
+  const { path, authenticator, tenant } = options;
+  const users =
+    path === undefined
+      ? listItems<RegisteredUser>(options, "/users", { authenticator })
+      : await usersIn(path, { tenant });
+  await printUsers(users, options);
 }
 
-async function* usersIn(path: string, tenant?: string): AsyncGenerator<ListedUser> {
-  yield* listUsers(path, { tenant });
+async function show(userName: string, options: FileOptions): Promise<void> {
+  const user = await findUser(userName, options);
+  await printUsers([user], options);
+  if (options.json === true || user.certificates === undefined) return;
+  process.stdout.write("\n");
+  printCertificates(user.certificates, options);
 }
 
-/** The users that exist, in all tenants. @param prefix selects the first thousand users whose names continue it */
+function printUsers(
+  users: AsyncIterable<RegisteredUser> | Iterable<RegisteredUser>,
+  { json }: FileOptions,
+): Promise<void> {
+  const rowOf = (user: RegisteredUser): string[] => [safeText(user.userName), credentialsOf(user), user.tenant ?? ""];
+  return printItems(users, { json, head: ["USER", "CREDENTIAL", "TENANT"], rowOf });
+}
+
+function credentialsOf({ generated, hasSecret, declaredBy, certificates = [] }: RegisteredUser): string {
+  const secret =
+    declaredBy === undefined ? (generated === true ? "generated" : "password") : `password in ${declaredBy}`;
+  const current = certificates.filter(({ state }) => state !== "revoked");
+  const last = current.toSorted((one, other) => Date.parse(one.expires) - Date.parse(other.expires)).slice(-1);
+  return [
+    ...(hasSecret === false ? [] : [secret]),
+    ...last.map(({ state, expires }) => `certificate ${state === "valid" ? "until" : state} ${expires.slice(0, 10)}`),
+  ].join(", ");
+}
+
+async function findUser(userName: string, options: FileOptions): Promise<RegisteredUser> {
+  const { path, tenant } = options;
+  if (path === undefined)
+    return (await (
+      await callApi(options, apiPath(`/users/${nameInProxiedPath(userName)}`, options))
+    ).json()) as RegisteredUser;
+  const [user, other] = await usersIn(path, { userName, tenant });
+  if (user === undefined) throw missingError(path, userName);
+  if (user.tenant !== undefined && other !== undefined)
+    throw usage("several tenants have this user; specify the tenant");
+  return user;
+}
+
+async function usersIn(
+  path: string,
+  query: { userName?: string; tenant: string | undefined },
+): Promise<RegisteredUser[]> {
+  const { fileChanges, sourcesBeside } = await import("../../http/mod.ts");
+  return fileChanges.listUsers({ ...query, path, sources: sourcesBeside(path), limit: Infinity }).items;
+}
+
+function missingError(path: string, userName: string): CommandError {
+  return new CommandError(ExitCode.failure, `${path}: there is no user "${safeText(userName)}"`);
+}
+
+/** The users with a secret, in all tenants. @param prefix selects the first thousand whose names continue it */
 async function knownUsers(options: AddOptions, prefix?: string): Promise<readonly ListedUser[]> {
   const { path, authenticator } = options;
   const page = prefix === undefined || prefix === "" ? {} : { after: prefix, search: prefix };
   const limit = prefix === undefined ? Infinity : 1000;
   if (path !== undefined) return existsSync(path) ? listUsers(path, { ...page, limit }) : [];
   const users: ListedUser[] = [];
-  for await (const user of listItems<ListedUser>(withoutTenant(options), "/users", { ...page, authenticator })) {
-    if (users.push(user) >= limit) break;
+  for await (const user of listItems<RegisteredUser>(withoutTenant(options), "/users", { ...page, authenticator })) {
+    if (user.hasSecret !== false && users.push(user) >= limit) break;
   }
   return users;
 }
 
-async function readList<User>(
-  file: string,
-  { tenant }: AddOptions,
-  parse: (text: string, source: string, options: UserListOptions) => User[],
-): Promise<User[]> {
-  const text = file === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(file);
-  return parse(text, file === "-" ? "standard input" : file, {
+async function readInput(file: string): Promise<Buffer> {
+  return file === "-" ? buffer(process.stdin) : readFileBytes(file, { bytesMax: inputBytesMax });
+}
+
+function sourceName(file: string): string {
+  return file === "-" ? "standard input" : file;
+}
+
+function listOptions({ tenant }: AddOptions): UserListOptions {
+  return {
     hasDefaultTenant: tenant !== undefined,
     onIgnored(columns) {
       const listed = safeText(columns.join(", "));
       process.stderr.write(`akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${listed}\n`);
     },
-  });
+  };
 }
 
 async function wantedUsers(names: readonly string[], options: AddOptions): Promise<readonly WantedUser[]> {
@@ -230,7 +292,7 @@ async function wantedUsers(names: readonly string[], options: AddOptions): Promi
   if (from !== undefined) {
     if (names.length > 0 || count !== undefined) throw usage("--from cannot be combined with names or --count");
     const { parseUserList } = await import("../../http/mod.ts");
-    return checked(await readList(from, options, parseUserList), options);
+    return checked(parseUserList(decodeText(await readInput(from)), sourceName(from), listOptions(options)), options);
   }
   if (count !== undefined && names.length !== 1) throw usage("--count needs exactly one name, which is the prefix");
   const all = count === undefined ? names : await fleetNames(names[0] ?? "", count, options);
@@ -301,10 +363,20 @@ async function generate(names: readonly string[], options: AddOptions): Promise<
   await printNotes(generated, users.length, options);
 }
 
-async function importPasswords(file: string, options: AddOptions & HashOptions): Promise<void> {
+async function importPasswords(
+  file: string,
+  options: AddOptions & HashOptions & { readonly emqxHash?: string },
+): Promise<void> {
   const hashing = hashingOf(options);
   const { parsePasswordList } = await import("../../http/mod.ts");
-  const users = checked(await readList(file, options, parsePasswordList), options);
+  const { readEmqxUsers } = await import("../users/emqx-users.ts");
+  const bytes = await readInput(file);
+  const emqx = readEmqxUsers(bytes, sourceName(file), options.emqxHash);
+  for (const warning of emqx?.warnings ?? []) process.stderr.write(`akasa: warning: ${safeText(warning)}\n`);
+  const users = checked(
+    emqx?.users ?? parsePasswordList(decodeText(bytes), sourceName(file), listOptions(options)),
+    options,
+  );
   if (users.length > importedMax) throw usage(`one import takes at most ${importedMax} users; split the file`);
   if (users.every((user) => "password" in user && hexDigest.test(user.password))) {
     process.stderr.write("akasa: warning: all passwords look like hexadecimal hashes, but are taken as passwords\n");
@@ -399,14 +471,10 @@ async function removeOne(userName: string, options: FileOptions): Promise<void> 
   if (path === undefined) {
     await callApi(options, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "DELETE" });
   } else {
-    const { result, wasRemovedElsewhere } = await changeCredentials(
-      path,
-      (file) => removeUser(file, userName, tenant),
-      tenant === undefined ? userName : null,
-    );
-    if (!result && !wasRemovedElsewhere) {
-      throw new CommandError(ExitCode.failure, `${path}: there is no user "${safeText(userName)}"`);
-    }
+    const { removeAccess, sourcesBeside, withRegister } = await import("../users/local-register.ts");
+    const user = { userName, ...(tenant === undefined ? {} : { tenant }) };
+    if (!(await withRegister(sourcesBeside(path), (register) => removeAccess(register, user))))
+      throw missingError(path, userName);
   }
   if (json !== true) process.stdout.write(`user "${safeText(userName)}" is removed\n`);
 }

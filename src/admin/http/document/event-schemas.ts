@@ -77,6 +77,7 @@ export const eventSchemas: Readonly<Record<string, TObject>> = {
       time,
       action: oneOf(["connect", "publish", "subscribe"]),
       clientId: orNull(Type.String(), { description: "Null if the client has not sent CONNECT." }),
+      unverifiedName: Type.Optional(Type.String({ description: "The name in a refused client certificate." })),
       tenant: tenantField,
       address: Type.String(),
       listener: Type.String(),

@@ -19,6 +19,11 @@ const reads: ReadonlySet<ChangeName> = new Set([
   "problemInFile",
 ]);
 
+/** Returns the file that an operation changes on all nodes, or null. */
+export function changedFileOf(name: ChangeName, args: object): string | null {
+  return !reads.has(name) && "path" in args && typeof args.path === "string" ? args.path : null;
+}
+
 /** Adds the {@link unappliedHeader} to a response, unless the list is empty. */
 export function reportUnapplied(reply: FastifyReply | undefined, nodes: readonly string[]): void {
   if (nodes.length > 0) reply?.header(unappliedHeader, nodes.join(", "));
@@ -42,22 +47,23 @@ export function replicating(
     };
   });
   return {
-    async call(name, args) {
-      if (reads.has(name) || !cluster.isReplicated(args.path)) return thread.call(name, args);
+    async call(name, args): Promise<never> {
+      const file = changedFileOf(name, args);
+      if (file === null || !cluster.isReplicated(file)) return thread.call(name, args) as never;
       let result: unknown;
-      const unapplied = await cluster.edit(args.path, async (path) => {
+      const unapplied = await cluster.edit(file, async (path) => {
         result = await thread.call(name, { ...args, path });
       });
       reportUnapplied(replies.getStore(), unapplied);
       // A removal elsewhere covers the name in all tenants.
       if (name === "removeUser" && result === false && "userName" in args && !("tenant" in args)) {
-        const removal = await cluster.removeElsewhere(args.path, args.userName);
+        const removal = await cluster.removeElsewhere(file, args.userName ?? "");
         reportUnapplied(replies.getStore(), removal.unapplied);
         result = removal.isRemoved;
       }
       if (name === "changeAccount" && result === "missing") {
         for (const entry of removedEntries(args as AccountChange)) {
-          const removal = await cluster.removeElsewhere(args.path, entry);
+          const removal = await cluster.removeElsewhere(file, entry);
           reportUnapplied(replies.getStore(), removal.unapplied);
           if (removal.isRemoved) result = "done";
         }

@@ -4,6 +4,8 @@ import type { Config } from "../../../foundation/config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
 import type { FileThread } from "./file-thread.ts";
 import { Problem } from "../problem.ts";
+import { registerSourcesOf } from "../register/register-sources.ts";
+import type { Register } from "../register/remove-access.ts";
 import { type SetupFeature, setupAdvice } from "../setup-advice.ts";
 
 /** Dependencies of routes that read and change files. They can access only files that the configuration references. */
@@ -19,6 +21,11 @@ export interface ConfiguredFiles {
 export function configOf({ control }: Pick<ConfiguredFiles, "control">): Config {
   if (control === null) throw notConfigured("the embedding application has not provided its configuration");
   return control.current;
+}
+
+/** @throws Problem if the configuration of the broker is not known */
+export function registerOf(files: ConfiguredFiles): Register {
+  return { sources: registerSourcesOf(configOf(files)), files: files.thread };
 }
 
 export function notConfigured(detail: string): Problem {

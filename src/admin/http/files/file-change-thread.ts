@@ -6,15 +6,15 @@ import type { FileAnswer, FileTask } from "./file-thread.ts";
 
 lowerThreadPriority();
 
-function answerOf({ name, args }: FileTask): FileAnswer {
+async function answerOf({ name, args }: FileTask): Promise<FileAnswer> {
   try {
     // The caller's types guarantee that the arguments match the change.
     const change = fileChanges[name] as (args: unknown) => unknown;
-    return { kind: "done", result: change(args) };
+    return { kind: "done", result: await change(args) };
   } catch (error) {
     if (error instanceof AkasaError) return { kind: "failed", code: error.code, message: error.message };
     throw error;
   }
 }
 
-parentPort?.on("message", (task: FileTask) => parentPort?.postMessage(answerOf(task)));
+parentPort?.on("message", (task: FileTask) => void answerOf(task).then((answer) => parentPort?.postMessage(answer)));

@@ -10,27 +10,15 @@ import {
   type AdditionResult,
   type UserAddition,
   putUser,
-  userKey,
-  type ListedUser,
-  listUsers,
   removeUser,
   type WantedUser,
 } from "../../../security/authentication/mod.ts";
 import { systemClock, AkasaError } from "../../../foundation/base/mod.ts";
 import { addAccount, changeAccount, listAccounts } from "./account-changes.ts";
+import { registerFiles } from "../register/register-files.ts";
 import { problemInFile } from "./file-problems.ts";
 import { removeTenantCredentials } from "./tenant-credentials.ts";
 import { hiddenRules, mayPublish, previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
-
-/** Selects a page of the user list. */
-export interface UsersArgs {
-  readonly path: string;
-  /** The page starts after this name. Null for the first page. */
-  readonly after: string | null;
-  readonly limit: number;
-  readonly search?: string;
-  readonly tenant?: string | undefined;
-}
 
 /** Arguments for setting a user's password. */
 export interface PasswordArgs extends WantedUser {
@@ -43,14 +31,6 @@ export interface PasswordArgs extends WantedUser {
 const missing = "there is no such file";
 
 const userAndBanChanges = {
-  listUsers: ({ path, limit, ...page }: UsersArgs): { readonly items: ListedUser[]; readonly next: string | null } => {
-    const found = listUsers(path, { ...page, limit: limit + 1 });
-    const items = found.slice(0, limit);
-    const [last, next] = [items.at(-1), found[limit]];
-    if (last === undefined || next === undefined) return { items, next: null };
-    return { items, next: last.userName === next.userName ? userKey(last.userName, last.tenant ?? "") : last.userName };
-  },
-
   /** Returns false if `mustExist` is not met. */
   putUser: ({ path, userName, password, tenant, mustExist }: PasswordArgs): boolean => {
     const entry = {
@@ -114,8 +94,9 @@ interface OtherChanges {
  * The API's operations on configured files. Hashing, parsing and disk I/O are slow, so they run in `FileThread`.
  * @throws AkasaError if the file cannot be read or written, or would become invalid. The file is left unchanged.
  */
-export const fileChanges: typeof userAndBanChanges & OtherChanges = {
+export const fileChanges: typeof userAndBanChanges & typeof registerFiles & OtherChanges = {
   ...userAndBanChanges,
+  ...registerFiles,
   readText,
   writeRules,
   writeRule,

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { readRuleFile } from "../../../security/authorization/mod.ts";
 import { banFileBytesMax, parseBans } from "../../../mqtt/admission/mod.ts";
-import { countUsers, type PasswordFormat } from "../../../security/authentication/mod.ts";
+import { countUsers, declaredNames, type PasswordFormat } from "../../../security/authentication/mod.ts";
 import { AkasaError, finishNow, readTextFile } from "../../../foundation/base/mod.ts";
 import { listAccounts } from "./account-changes.ts";
 import type { RuleFile } from "./rule-changes.ts";
@@ -10,7 +10,7 @@ import type { RuleFile } from "./rule-changes.ts";
 export type PolledFile =
   | ({ readonly kind: "access" } & RuleFile)
   | { readonly kind: "users"; readonly path: string; readonly format: PasswordFormat }
-  | { readonly kind: "bans" | "keys"; readonly path: string };
+  | { readonly kind: "bans" | "keys" | "declared"; readonly path: string };
 
 /** Returns why the broker cannot load the file, or null. */
 export function problemInFile(file: PolledFile): string | null {
@@ -18,6 +18,7 @@ export function problemInFile(file: PolledFile): string | null {
   try {
     if (file.kind === "access") readRuleFile(path, file);
     else if (file.kind === "users") countUsers(path, file.format);
+    else if (file.kind === "declared") declaredNames({ key: "users_file", value: path });
     else if (file.kind === "keys") listAccounts({ kind: "key", path });
     // The first ban creates the file.
     else if (existsSync(path))

@@ -40,7 +40,7 @@ export class FileThread {
   async call<Name extends ChangeName>(
     name: Name,
     args: Parameters<Changes[Name]>[0],
-  ): Promise<ReturnType<Changes[Name]>> {
+  ): Promise<Awaited<ReturnType<Changes[Name]>>> {
     if (this.#waiting >= waitingMax) throw new Problem("busy", `${waitingMax} file changes are already queued`);
     this.#waiting++;
     const answer = this.#last.then(() => this.#pool.run({ name, args }));
@@ -49,7 +49,7 @@ export class FileThread {
       const response = await answer;
       if (response.kind === "failed") throw new AkasaError(response.code, response.message);
       // The `fileChanges` table defines the result type.
-      return response.result as ReturnType<Changes[Name]>;
+      return response.result as Awaited<ReturnType<Changes[Name]>>;
     } finally {
       this.#waiting--;
     }

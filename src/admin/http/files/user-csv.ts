@@ -190,3 +190,16 @@ function rowsOf(given: string, malformed: Malformed): Row[] {
     row = { number: line, cells: [], written: [] };
   }
 }
+
+/**
+ * Parses a table into one object per row, whose keys are the cells of the header in lower case.
+ * @throws AkasaError `file_malformed`
+ */
+export function parseTable(text: string, source: string): Record<string, string>[] {
+  const malformed = malformedIn(source);
+  const [header, ...rows] = rowsOf(text, malformed);
+  return rows.map(({ number, cells }) => {
+    if (cells.length !== header?.cells.length) throw malformed(number, "expected as many cells as in the header");
+    return Object.fromEntries(header.cells.map((name, index) => [name.toLowerCase(), cells[index] ?? ""]));
+  });
+}

@@ -12,7 +12,7 @@ import type { ConfiguredFiles } from "../files/configured-files.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 import { endsAnonymousAccess, setupSteps } from "../setup-advice.ts";
 import { backupObstacle } from "./backup-routes.ts";
-import { passwordFilesOf } from "./user-routes.ts";
+import { hasOtherUsers, passwordFilesOf, registerSourcesOf } from "../register/register-sources.ts";
 
 const features = ["users", "access", "bans", "apiKeys", "logins", "flows", "rules"] as const;
 
@@ -36,6 +36,9 @@ const SetupAdvice = Type.Object(
 const Capabilities = Type.Object(
   {
     authenticators: Type.Array(Type.String(), { description: "The authenticators that have a password file." }),
+    otherUsers: Type.Optional(
+      Type.Boolean({ description: "There is a device CA, or the configuration declares users." }),
+    ),
     access: Type.Boolean({ description: "acl.file is set." }),
     bans: Type.Boolean({ description: "Bans can be added: bans_file is set, or the node is in a cluster." }),
     apiKeys: Type.Boolean({ description: "listeners.http.keys_file is set." }),
@@ -67,6 +70,7 @@ export function addCapabilityRoutes(api: FastifyInstance, { broker, control }: C
       const config = control?.current;
       const capabilities = {
         authenticators: config === undefined ? [] : [...passwordFilesOf(config).keys()],
+        ...(config !== undefined && hasOtherUsers(registerSourcesOf(config)) ? { otherUsers: true } : {}),
         access: typeof config?.acl.file === "string",
         bans: broker.cluster !== null || typeof config?.bans_file === "string",
         apiKeys: typeof config?.listeners.http?.keys_file === "string",

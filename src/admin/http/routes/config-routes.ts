@@ -133,6 +133,7 @@ function polledFilesOf(config: Config): PolledFile[] {
   };
   for (const { from } of namedAuthenticators(config)) {
     if (from === "auth") addUsers(config.auth.password_file);
+    else if (from === "users_file") files.push({ kind: "declared", path: config.auth.users_file ?? "" });
     else if (typeof from !== "string" && from.password_file)
       files.push({ kind: "users", path: from.password_file.file, format: from.password_file.format });
   }

@@ -6,6 +6,7 @@ import { ReasonCode } from "../../../foundation/protocol/mod.ts";
 import type { LastConnection } from "../../../storage/store/mod.ts";
 import type { ScopedBroker } from "../auth/tenant-scope.ts";
 import { Problem } from "../problem.ts";
+import type { Register } from "../register/remove-access.ts";
 import { disconnectReasonOf, timeText } from "../schemas/client-schema.ts";
 
 type Question = OperationArgs<"explainRequest">;
@@ -26,6 +27,8 @@ export interface ConnectDependencies {
   /** The same broker without a tenant: a client with a wrong password is refused before its tenant is known. */
   readonly wholeBroker: ScopedBroker;
   readonly tenant: string | undefined;
+  /** Null if the configuration is not known. */
+  readonly register: Register | null;
   /** The names of this node's listeners. */
   readonly listeners: readonly string[];
 }
@@ -51,7 +54,7 @@ export async function explainConnect(
   const { connection, isConnected, refusal } = await historyOf(dependencies, question);
   const isRefused = refusal !== null && !isConnected;
   const known = isRefused ? refusal : connection;
-  const answer = await dependencies.broker.call("explainRequest", {
+  const answer = await check(dependencies, isConnected ? null : dependencies.register, {
     ...(known === null ? {} : identityOf(known, dependencies.listeners)),
     ...(connection === null || isRefused ? {} : { groups: connection.groups }),
     // An anonymous client or a certificate cannot be checked again. A user can, if the user was in a password file.
@@ -59,16 +62,61 @@ export async function explainConnect(
     checksUser: question.hidesRuleText !== true,
     ...question,
   });
-  if (answer === null) throw new Problem("not-running", "the broker is stopping");
   // The parameter `check` has the result of the checks without the history.
   const checked = { ...answer, about: { ...answer.about, check: answer.explanation } };
   if (isRefused) return afterRefusal(checked, refusal);
   if (connection !== null) return afterConnection(checked, connection, refusal);
-  if (answer.cause !== "authentication" || question.userName !== undefined) return answer;
+  if (answer.cause !== "authentication" || "certificate" in answer.about || question.userName !== undefined)
+    return answer;
   const explanation =
     "the broker has seen no recent attempt of this client, and refuses clients without credentials; " +
     "check the client's host and port, or repeat the question with its user name";
   return { ...answer, explanation, remarks: ["neverSeen"] };
+}
+
+/**
+ * Runs the broker's checks, which assume a valid certificate, and then consults the device CA. Without a user name, the
+ * client identifier is taken as the name in the certificate.
+ * @param register null if the client has just proved its certificate
+ */
+async function check(
+  { broker, tenant }: ConnectDependencies,
+  register: Register | null,
+  question: Question,
+): Promise<RequestExplanation> {
+  const ask = async (changes: Partial<Question>): Promise<RequestExplanation> => {
+    const answer = await broker.call("explainRequest", { ...question, ...changes });
+    if (answer === null) throw new Problem("not-running", "the broker is stopping");
+    return answer;
+  };
+  const answer = await ask({});
+  const listener = register?.sources.listeners.find(
+    (each) => each.name === (question.listener ?? each.name) && (each.tenant ?? undefined) === tenant,
+  );
+  // The state of a certificate reveals that its user exists.
+  if (register === null || listener === undefined || question.checksUser !== true) return answer;
+  const { sources, files } = register;
+  const userName = question.userName ?? question.clientId;
+  const certificate = await files.call("certificateState", { sources, name: userName });
+  if (certificate === null) return answer;
+  if (certificate === "valid")
+    return answer.cause === "authentication" ? ask({ userName, listener: listener.name }) : answer;
+  if (question.listener === undefined || !listener.isRequired) {
+    const path = sources.secrets.find(({ format }) => format === "passwords")?.path ?? null;
+    const { items } = await files.call("listUsers", { path, sources, userName, limit: 2 });
+    const mayLogInOtherwise = question.userName === undefined || items.some(({ hasSecret }) => hasSecret !== false);
+    // Removing a user revokes its name, even if it has never had a certificate.
+    if (items.length > 0 && items.every(({ certificates }) => certificates === undefined)) return answer;
+    if (mayLogInOtherwise && answer.cause !== "authentication") return answer;
+  }
+  const reason = `the certificate of ${userName} ${certificate === "expired" ? "has expired" : "is revoked, or the user was removed"}`;
+  const about = { reason, certificate };
+  return { allowed: false, cause: "authentication", explanation: `authentication: ${reason}`, about, remarks: [] };
+}
+
+/** Only a refused certificate has a name before CONNECT. */
+function isOfCertificate({ clientId, userName }: Refusal): boolean {
+  return clientId === null && userName !== null;
 }
 
 interface History {
@@ -97,7 +145,12 @@ async function historyOf({ broker, wholeBroker, tenant }: ConnectDependencies, q
     (address === undefined || address === hostOf(attempt.address ?? address));
   const last = client?.lastConnection ?? ended;
   const connection = last !== null && last.connectedAt !== null && applies(last) ? last : null;
-  const refusal = refused.items.find((each) => (each.tenant ?? tenant) === tenant && applies(each)) ?? null;
+  // A refused handshake has no client identifier.
+  const named = await wholeBroker.call("refusedClients", { userName: userName ?? connection?.userName ?? clientId });
+  const attempts = [...refused.items, ...named.items.filter(isOfCertificate)].toSorted(
+    (one, other) => other.lastAt - one.lastAt,
+  );
+  const refusal = attempts.find((each) => (each.tenant ?? tenant) === tenant && applies(each)) ?? null;
   const isOutdated = refusal !== null && refusal.lastAt <= (connection?.connectedAt ?? 0);
   return {
     connection,
@@ -141,7 +194,7 @@ function afterRefusal(answer: RequestExplanation, refusal: Refusal): ConnectExpl
   const isRuleConfirmed =
     answer.cause === "rules" && !answer.allowed && refusal.reasonCode === ReasonCode.notAuthorized;
   const isBlocked = !answer.allowed && !assumedCauses.has(answer.cause);
-  if (!isBlocked && !isRuleConfirmed && !temporaryCodes.has(refusal.reasonCode)) {
+  if (!isBlocked && !isRuleConfirmed && (isOfCertificate(refusal) || !temporaryCodes.has(refusal.reasonCode))) {
     return { allowed: false, cause: "lastAttempt", explanation: text, about, remarks: [] };
   }
   const explanation = `${answer.explanation}; ${text}`;

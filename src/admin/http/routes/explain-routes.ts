@@ -11,6 +11,7 @@ import {
 } from "../../../server/operations/mod.ts";
 import { isTopicName, parseFilter, type Qos } from "../../../foundation/protocol/mod.ts";
 import type { PasswordTests } from "../auth/password-tests.ts";
+import { type ConfiguredFiles, registerOf } from "../files/configured-files.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { deprecatedField } from "../schemas/schema-types.ts";
 import { covers } from "../auth/role.ts";
@@ -88,7 +89,8 @@ const Explanation = Type.Object(
 );
 
 /** Registers the /explain route. */
-export function addExplainRoutes(api: FastifyInstance, broker: Broker, passwordTests: PasswordTests): void {
+export function addExplainRoutes(api: FastifyInstance, files: ConfiguredFiles, passwordTests: PasswordTests): void {
+  const { broker } = files;
   api.addSchema(Question);
   api.addSchema(Explanation);
   api.post<{ Body: Static<typeof Question> }>(
@@ -114,6 +116,7 @@ export function addExplainRoutes(api: FastifyInstance, broker: Broker, passwordT
       const scope = {
         broker: inTenant(broker, incoming),
         wholeBroker: broker,
+        register: files.control === null ? null : registerOf(files),
         tenant: tenantOfRequest(incoming) ?? undefined,
         listeners: broker.listeners.map(({ name }) => name),
       };

@@ -6,7 +6,7 @@ import type { Config } from "../../../foundation/config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
 import type { Build } from "../../problems/mod.ts";
 import { oneOf } from "../schemas/schema-types.ts";
-import { passwordFilesOf } from "./user-routes.ts";
+import { passwordFilesOf } from "../register/register-sources.ts";
 
 const Node = Type.Object(
   {

@@ -9,7 +9,7 @@ import type { TenantCredentialsArgs } from "../files/tenant-credentials.ts";
 import { Problem } from "../problem.ts";
 import type { AccountDependencies } from "./account-routes.ts";
 import { endBansOfTenant } from "./ban-routes.ts";
-import { passwordFilesOf } from "./user-routes.ts";
+import { passwordFilesOf } from "../register/register-sources.ts";
 
 const params = Type.Object({ name: Type.String({ pattern: tenantNamePattern.source, description: "Tenant name." }) });
 const noQuery = Type.Object({}, { additionalProperties: false });

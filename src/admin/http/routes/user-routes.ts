@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import {
@@ -14,15 +15,17 @@ import {
   tenantNamePattern,
   tenantNameRule,
 } from "../../../foundation/base/mod.ts";
-import { type Config, namedAuthenticators } from "../../../foundation/config/mod.ts";
 import {
   changingFile,
   type ConfiguredFiles,
   configOf,
   missingSetting,
   notConfigured,
+  registerOf,
 } from "../files/configured-files.ts";
 import { parseUserList, secretsCsv } from "../files/user-csv.ts";
+import { hasOtherUsers, passwordFilesOf } from "../register/register-sources.ts";
+import { refuseDeclared, removeAccess } from "../register/remove-access.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 
@@ -37,6 +40,11 @@ const User = Type.Object(
     userName: Type.String(),
     generated: Type.Optional(Type.Boolean({ description: "True for a generated secret; absent for a password." })),
     tenant: Type.Optional(Type.String()),
+    hasSecret: Type.Optional(
+      Type.Boolean({ description: "False if the user has only certificates; otherwise absent." }),
+    ),
+    declaredBy: Type.Optional(Type.String({ description: "auth.users or auth.users_file, if it has the password." })),
+    certificates: Type.Optional(Type.Array(Type.Ref("DeviceCertificate"), { description: "The oldest comes first." })),
   },
   { $id: "User" },
 );
@@ -118,14 +126,16 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
     {
       config: { ...config, downloadPageSize },
       schema: {
-        summary: "List the users in a password file",
+        summary: "List the users",
+        description: "The users of a password file, the declared users, and the users that have a device certificate.",
         querystring: listQuery,
         response: { 200: pageOf(Type.Ref("User")) },
       },
     },
     async ({ query: { after = null, limit = 100, authenticator: name, search: part = "", tenant: wanted } }) => {
       const { items, next } = await thread.call("listUsers", {
-        path: passwordFileOf(files, name),
+        path: optionalFileOf(files, name),
+        sources: registerOf(files).sources,
         after,
         limit,
         search: part,
@@ -157,6 +167,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       if (body.tenant !== undefined && !isTenantName(body.tenant)) throw wrongField("body.tenant", tenantNameRule);
       const path = passwordFileOf(files, query.authenticator);
       const condition = conditionOf(headers);
+      await refuseDeclared(registerOf(files), [userName]);
       if (!(await changingFile(setting, thread.call("putUser", { path, userName, ...body, ...condition })))) {
         if (condition.mustExist === true) throw new Problem("changed", `user ${userName} does not exist`);
         throw new Problem("already-exists", `user ${userName} already exists; nothing was changed`);
@@ -165,23 +176,56 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       return reply.code(204).send();
     },
   );
+  addShowAndRemoveRoutes(api, files);
+}
+
+function addShowAndRemoveRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
+  const { broker, thread } = files;
+  const config = { role: "admin" } as const;
+  api.get<OfUser & { Querystring: Static<typeof removeQuery> }>(
+    "/users/:userName",
+    {
+      config,
+      schema: {
+        summary: "Get a user and its certificates",
+        params: userParameter,
+        querystring: removeQuery,
+        response: { 200: Type.Ref("User") },
+      },
+    },
+    async ({ params: { userName }, query }) => {
+      const [path, { sources }] = [optionalFileOf(files, query.authenticator), registerOf(files)];
+      const [user, other] = (
+        await thread.call("listUsers", { path, sources, userName, tenant: query.tenant, limit: 2 })
+      ).items;
+      if (user === undefined) throw new Problem("user-not-found", `there is no user ${userName}`);
+      if (user.tenant !== undefined && other !== undefined)
+        throw wrongField("query.tenant", "a tenant, because several have this user");
+      return user;
+    },
+  );
   api.delete<OfUser & { Querystring: Static<typeof removeQuery> }>(
     "/users/:userName",
     {
       config,
       schema: {
         summary: "Remove a user",
-        description: "The user's connected clients are disconnected.",
+        description:
+          "Removes the user's secrets, revokes its certificates, and disconnects its clients. With `authenticator`, " +
+          "the secrets in other files stay.",
         params: userParameter,
         querystring: removeQuery,
         response: { 204: Type.Null({ description: "Removed." }) },
       },
     },
     async ({ params: { userName }, query }, reply) => {
-      const path = passwordFileOf(files, query.authenticator);
+      const [path, { sources }] = [optionalFileOf(files, query.authenticator), registerOf(files)];
+      const secrets = sources.secrets.filter((file) => query.authenticator === undefined || file.path === path);
       const user = { userName, ...(query.tenant === undefined ? {} : { tenant: query.tenant }) };
-      if (!(await changingFile(setting, thread.call("removeUser", { path, ...user })))) {
-        throw new Problem("user-not-found", `${path} has no user ${userName}`);
+      const removal = removeAccess({ sources: { ...sources, secrets }, files: thread }, user);
+      if (!(await changingFile(setting, removal))) {
+        const advice = existsSync(sources.deviceCa ?? "") ? "; akasa ca revoke also revokes unlisted certificates" : "";
+        throw new Problem("user-not-found", `${path ?? "the broker"} has no user ${userName}${advice}`);
       }
       await broker.reload();
       return reply.code(204).send();
@@ -273,6 +317,10 @@ async function addUsers<Given extends WantedUser, Added extends WantedUser>(
   if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
   if (overwrite && skipExisting) throw wrongField("query.skipExisting", "no value, because overwrite is set");
   const path = passwordFileOf(files, name);
+  await refuseDeclared(
+    registerOf(files),
+    users.map(({ userName }) => userName),
+  );
   const result = await changingFile(setting, write({ path, users, overwrite, skipExisting }));
   if (!result.ok) {
     const advice =
@@ -283,6 +331,12 @@ async function addUsers<Given extends WantedUser, Added extends WantedUser>(
   return result.users;
 }
 
+/** Like {@link passwordFileOf}, but returns null if the broker has users without a password file. */
+function optionalFileOf(files: ConfiguredFiles, wanted: string | undefined): string | null {
+  const isOptional = wanted === undefined && hasOtherUsers(registerOf(files).sources);
+  return isOptional && passwordFilesOf(configOf(files)).size === 0 ? null : passwordFileOf(files, wanted);
+}
+
 /** @throws Problem if no password file is configured, or if the authenticator does not exist */
 function passwordFileOf(files: ConfiguredFiles, wanted: string | undefined): string {
   const found = passwordFilesOf(configOf(files));
@@ -291,15 +345,4 @@ function passwordFileOf(files: ConfiguredFiles, wanted: string | undefined): str
   const path = found.get(wanted ?? first);
   if (path === undefined) throw wrongField("query.authenticator", `one of ${[...found.keys()].join(", ")}`);
   return path;
-}
-
-/** Returns the configured password files by authenticator name. */
-export function passwordFilesOf(config: Config): ReadonlyMap<string, string> {
-  const found = new Map<string, string>();
-  for (const { name, from } of namedAuthenticators(config)) {
-    const file =
-      from === "auth" ? config.auth.password_file : typeof from === "string" ? null : from.password_file?.file;
-    if (typeof file === "string") found.set(name, file);
-  }
-  return found;
 }

@@ -113,7 +113,10 @@ export function shownClient({ connection, lastConnection: last, ...report }: Cli
 export const refusedClientSchema: TObject = Type.Object(
   {
     clientId: orNull(Type.String(), { description: "Null if the connection was refused before its CONNECT." }),
-    userName: orNull(Type.String(), { description: "The user name that the client sent. It may not be verified." }),
+    userName: orNull(Type.String(), {
+      description:
+        "The user name that the client sent, or the name in its refused certificate. It may not be verified.",
+    }),
     address: Type.String({ description: "The address of the last attempt." }),
     listener: Type.String(),
     reasonCode: orNull(Type.Integer(), { description: "The MQTT 5.0 reason code. Null if no CONNACK was due." }),

@@ -1,6 +1,6 @@
 // The cost of a password check, which decides where the check runs and whether a hash is accepted.
 
-import type { PasswordHashing, StoredHashing } from "../password-entry.ts";
+import type { StoredHashing } from "../password-entry.ts";
 
 /** A stored password. For bcrypt, `salt` and `hash` are the two parts of its text form. */
 export interface StoredHash {
@@ -18,6 +18,8 @@ export function nominalMilliseconds({ hashing, hash }: Pick<StoredHash, "hashing
     case "pbkdf2":
       // PBKDF2 repeats all iterations for each digest-sized block of its output.
       return (hashing.iterations * Math.ceil(hash.length / (hashing.digest === "sha256" ? 32 : 64))) / 1000;
+    case "emqx":
+      return (hashing.iterations * Math.ceil(hash.length / 32)) / 1000;
     case "scrypt":
       return (hashing.cost * hashing.blockSize * hashing.parallelization) / 3000;
     case "argon2id":
@@ -28,6 +30,6 @@ export function nominalMilliseconds({ hashing, hash }: Pick<StoredHash, "hashing
 }
 
 /** True if a check costs less than a round trip to a thread. This includes the 101 iterations of mosquitto 2.0. */
-export function isInstant(stored: StoredHash): stored is StoredHash & { readonly hashing: PasswordHashing } {
+export function isInstant(stored: StoredHash): boolean {
   return stored.hashing.kind !== "bcrypt" && nominalMilliseconds(stored) <= 0.15;
 }

@@ -33,7 +33,10 @@ export function estimateReconnect(counts: Iterable<HashingCount>, concurrency: n
 }
 
 function nominalOf(hashing: StoredHashing): number {
-  return nominalMilliseconds({ hashing, hash: Buffer.alloc(hashing.kind === "bcrypt" ? 0 : hashBytes(hashing)) });
+  return nominalMilliseconds({
+    hashing,
+    hash: Buffer.alloc(hashing.kind === "bcrypt" || hashing.kind === "emqx" ? 32 : hashBytes(hashing)),
+  });
 }
 
 /** Compares this machine with the nominal cost, using a hash of about 10 ms. CPU time is independent of other load. */

@@ -1,0 +1,72 @@
+// The commands of `akasa ca` that revoke device certificates, and publish the revocations.
+
+import { writeFileSync } from "node:fs";
+import { AkasaError, systemClock, systemReason } from "../../../foundation/base/mod.ts";
+import { deviceCaFolderOf } from "../../../foundation/config/mod.ts";
+import { currentCrl, loadSigning, readAuthority, type Revocation } from "../../../network/ca/mod.ts";
+import type { RevokedAccess } from "../../http/mod.ts";
+import { callApi } from "../api-connection.ts";
+import { asOwnerOf } from "../data-owner.ts";
+import { findLocalBroker } from "../local-broker.ts";
+import { safeText } from "../safe-text.ts";
+import { type CaOptions, dataDirectoryOf } from "./ca-options.ts";
+import { printCertificates } from "./device-certificates.ts";
+
+/** `akasa ca revoke` */
+export async function revokeDevices(
+  given: readonly string[],
+  options: CaOptions & { readonly serial?: boolean },
+): Promise<void> {
+  const directory = dataDirectoryOf(options);
+  const wanted = options.serial === true ? { names: [], serials: given } : { names: given, serials: [] };
+  const { items, unlisted, secretsRemoved, crlProblem } =
+    (await revokeByApi(directory, wanted)) ?? (await revokeInFiles(directory, wanted));
+  if (items.length > 0) printCertificates(items, options);
+  const inCrl = options.serial === true ? "" : ". A proxy's CRL also needs akasa ca revoke --serial NUMBER";
+  const notes = [
+    ...secretsRemoved.map((name) => `removed the password of ${name}`),
+    ...unlisted.map(
+      (text) => `warning: ${text} is revoked, but no listed certificate matches; check the spelling${inCrl}`,
+    ),
+    ...(crlProblem === null ? [] : [`warning: the CRL is outdated until akasa ca crl succeeds: ${crlProblem}`]),
+  ];
+  process.stderr.write(notes.map((note) => `akasa: ${safeText(note)}\n`).join(""));
+}
+
+/** `akasa ca crl` */
+export async function writeCrl(options: CaOptions & { readonly output?: string }): Promise<void> {
+  const { caKey, output } = options;
+  const directory = dataDirectoryOf(options);
+  const folder = deviceCaFolderOf(directory);
+  // The broker's user may not be able to read the offline key or the program's files.
+  const authority = caKey === undefined ? undefined : readAuthority(folder, caKey);
+  await loadSigning();
+  const pem = await asOwnerOf(directory, () => currentCrl(folder, systemClock.wallTime(), authority));
+  try {
+    if (output === undefined) process.stdout.write(options.json === true ? `${JSON.stringify({ crl: pem })}\n` : pem);
+    else writeFileSync(output, pem);
+  } catch (cause) {
+    throw new AkasaError("file_unwritable", `${output}: cannot be written (${systemReason(cause)})`, { cause });
+  }
+}
+
+/** Only a running broker knows all its password files. Returns null if no broker has the route for revocations. */
+async function revokeByApi(dataDir: string, { names, serials }: Revocation): Promise<RevokedAccess | null> {
+  try {
+    if (findLocalBroker(dataDir) === null) return null;
+    await callApi({ dataDir }, "/ca").then((response) => response.text());
+  } catch {
+    // The broker was killed, has not joined its cluster yet, or is of an earlier release.
+    return null;
+  }
+  const json = names.length > 0 ? { userNames: names } : { serials };
+  return (await (await callApi({ dataDir }, "/certificates/revoke", { method: "POST", json })).json()) as RevokedAccess;
+}
+
+async function revokeInFiles(directory: string, wanted: Revocation): Promise<RevokedAccess> {
+  const { revokeAccess, sourcesOfStopped, withRegister } = await import("../users/local-register.ts");
+  const onlyCa = { secrets: [], declared: [], listeners: [], deviceCa: deviceCaFolderOf(directory) };
+  return withRegister(wanted.names.length === 0 ? onlyCa : sourcesOfStopped(directory), (register) =>
+    revokeAccess(register, wanted),
+  );
+}

@@ -1,0 +1,67 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { gzipSync } from "node:zlib";
+import { readEmqxUsers } from "./emqx-users.ts";
+
+const hash = "ab".repeat(32);
+const userWith = (iterations: number) => ({
+  userName: "pump",
+  passwordHash: `imported,emqx,sha256,${iterations},73616c74,${hash}`,
+});
+const read = (text: string, given?: string) => readEmqxUsers(Buffer.from(text), "export", given);
+
+const byte = (value: number): string => String.fromCodePoint(value);
+const atom = (text: string): string => `w${byte(text.length)}${text}`;
+const binary = (text: string): string => `m\0\0\0${byte(text.length)}${text}`;
+const tuple = (...terms: string[]): string => `h${byte(terms.length)}${terms.join("")}`;
+
+function item(chain: string): string {
+  const term = tuple(
+    atom("emqx_authn_mnesia"),
+    tuple(atom(chain), binary("pump")),
+    binary(hash),
+    binary("salt"),
+    atom("true"),
+  );
+  return `\0\0\0${byte(term.length + 1)}bWLA\u0083${term}`;
+}
+
+function tarEntry(name: string, content: string): string {
+  const header = `export/${name}`.padEnd(124, "\0") + content.length.toString(8);
+  return header.padEnd(512, "\0") + content.padEnd(512, "\0");
+}
+
+it("the archive of EMQX yields the users of its global chain, with the configured hash", () => {
+  const settings = `authentication = [
+  {
+    backend = built_in_database
+    mechanism = password_based
+    password_hash_algorithm {iterations = 4096, mac_fun = sha256, name = pbkdf2}
+  }
+]`;
+  const table = `\u0001\u0002\u0003\u0004cXM\v${item("mqtt:global")}${item("stomp:global")}`;
+  const archiveOf = (content: string): Buffer =>
+    gzipSync(
+      Buffer.from(tarEntry("mnesia/emqx_authn_mnesia", content) + tarEntry("cluster.hocon", settings), "latin1"),
+    );
+  const { users, warnings = [] } = readEmqxUsers(archiveOf(table), "export") ?? {};
+  assert.deepEqual(users, [userWith(4096)]);
+  assert.match(warnings.join(), /skipped 1 user.*1 superuser: pump/);
+  assert.throws(() => readEmqxUsers(archiveOf(table.slice(0, -3)), "export"), /export: a table is cut off/);
+});
+
+it("the text formats of EMQX yield the same user", () => {
+  for (const text of [
+    `\ufeffsalt;user_id;password_hash\r\nsalt; pump ;${hash}\r\n`,
+    JSON.stringify([{ user_id: "pump", password_hash: hash, salt: "salt" }]),
+    JSON.stringify({ auth_mnesia: [{ type: "username", login: "pump", password: btoa(`salt${hash}`) }] }),
+  ]) {
+    assert.deepEqual(read(text)?.users, [userWith(0)]);
+  }
+});
+
+it("an unknown hash of EMQX counts as a password only on request", () => {
+  const text = "user_id,password_hash,salt,namespace\npump,secretsalt,salt,acme\n";
+  assert.throws(() => read(text), /user 1: expected an MD5, SHA or PBKDF2 hash in hexadecimal; see --emqx-hash$/);
+  assert.deepEqual(read(text, "plain")?.users, [{ userName: "pump", tenant: "acme", password: "secret" }]);
+});

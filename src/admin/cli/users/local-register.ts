@@ -1,0 +1,72 @@
+// The register of users, for commands that change its files without a running broker.
+
+import { existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { AkasaError } from "../../../foundation/base/mod.ts";
+import { installed, inWorkingDirectory, loadConfig, managedFolder } from "../../../foundation/config/mod.ts";
+import { loadSigning } from "../../../network/ca/mod.ts";
+import {
+  changedFileOf,
+  fileChanges,
+  Problem,
+  type Register,
+  type RegisterSources,
+  registerSourcesOf,
+  sourcesBeside,
+} from "../../http/mod.ts";
+import { changeCredentials } from "../change-credentials.ts";
+import { asOwnerOf } from "../data-owner.ts";
+import { ExitCode } from "../exit-code.ts";
+import { CommandError } from "../report-error.ts";
+
+export { removeAccess, revokeAccess, sourcesBeside } from "../../http/mod.ts";
+
+/** Runs the operations of the API's file thread in this process. On a cluster node, changes apply on all nodes. */
+export async function withRegister<Result>(
+  sources: RegisterSources,
+  use: (register: Register) => Promise<Result>,
+): Promise<Result> {
+  const call: Register["files"]["call"] = async (name, args): Promise<never> => {
+    // The caller's types guarantee that the arguments and the result match the operation.
+    const operation = fileChanges[name] as (given: object) => never;
+    const run = async (): Promise<never> => {
+      const file = changedFileOf(name, args);
+      if (file === null) return operation(args);
+      // A removal on other nodes covers the name in all tenants.
+      const removes = name === "removeUser" && "userName" in args && !("tenant" in args) ? args.userName : null;
+      const change = await changeCredentials(file, (path) => operation({ ...args, path }), removes);
+      return (change.wasRemovedElsewhere || change.result) as never;
+    };
+    // The broker's user may not be able to read the program's files.
+    if (name === "updateCrl") await loadSigning();
+    return "folder" in args ? asOwnerOf(resolve(args.folder, "..", ".."), run) : run();
+  };
+  try {
+    return await use({ sources, files: { call } });
+  } catch (error) {
+    throw error instanceof Problem ? new CommandError(ExitCode.failure, error.message) : error;
+  }
+}
+
+/** Returns the sources of a stopped broker. Warns if its configuration is in none of the usual places. */
+export function sourcesOfStopped(dataDirectory: string): RegisterSources {
+  const candidates = [inWorkingDirectory.file, join(dirname(dataDirectory), inWorkingDirectory.file), installed.file];
+  for (const file of candidates.filter((path) => existsSync(path))) {
+    try {
+      const { config } = loadConfig({ file, env: process.env, hasStartDefaults: true });
+      // The broker runs in the folder of its configuration.
+      const from = (path: string): string => resolve(dirname(file), path);
+      if (from(config.data_dir) !== dataDirectory) continue;
+      const sources = registerSourcesOf({ ...config, data_dir: dataDirectory });
+      return { ...sources, secrets: Array.from(sources.secrets, (each) => ({ ...each, path: from(each.path) })) };
+    } catch (error) {
+      // An invalid configuration must not prevent a revocation.
+      if (!(error instanceof AkasaError)) throw error;
+    }
+  }
+  process.stderr.write(
+    "akasa: warning: neither a running broker nor its configuration was found, so passwords outside the data " +
+      "directory stay valid; remove them with akasa users remove NAME --path FILE\n",
+  );
+  return sourcesBeside(join(dataDirectory, managedFolder, "passwords"));
+}

@@ -1,0 +1,61 @@
+// Reads a Mnesia backup, in which EMQX exports a table: a `disk_log` file of terms in Erlang's external format.
+
+/** An atom is a string, a binary is a buffer, and a tuple, list or map is an array. Numbers are not needed. */
+export type Term = string | Buffer | null | readonly Term[];
+
+const [fileMagic, itemMagic, termVersion] = [0x01_02_03_04, 0x62_57_4c_41, 131];
+/** From this size on, an MD5 digest precedes the term. */
+const digestFromBytes = 65_528;
+
+/** @throws RangeError if the file is damaged */
+export function termsOfBackup(file: Buffer): Term[] {
+  if (file.readUInt32BE(0) !== fileMagic) throw new RangeError("not a Mnesia backup");
+  let at = 8;
+  const take = (count: number): Buffer => {
+    if (at + count > file.length) throw new RangeError("a table is cut off");
+    return file.subarray(at, (at += count));
+  };
+  const integer = (bytes: number): number => take(bytes).readUIntBE(0, bytes);
+  const several = (count: number): Term[] => {
+    const terms: Term[] = [];
+    while (terms.length < count) terms.push(term());
+    return terms;
+  };
+  const skip = (count: number): null => {
+    take(count);
+    return null;
+  };
+  const readers: Readonly<Record<number, () => Term>> = {
+    // Numbers
+    70: () => skip(8),
+    97: () => skip(1),
+    98: () => skip(4),
+    110: () => skip(integer(1) + 1),
+    // Atoms and strings
+    100: () => take(integer(2)).toString("latin1"),
+    107: () => take(integer(2)).toString("latin1"),
+    115: () => take(integer(1)).toString("latin1"),
+    118: () => take(integer(2)).toString(),
+    119: () => take(integer(1)).toString(),
+    // A binary
+    109: () => take(integer(4)),
+    // A tuple, the empty list, a list with its tail, and a map
+    104: () => several(integer(1)),
+    106: () => [],
+    108: () => several(integer(4) + 1),
+    116: () => several(integer(4) * 2),
+  };
+  const term = (): Term => {
+    const read = readers[integer(1)];
+    if (read === undefined) throw new RangeError("a table has an unknown kind of value");
+    return read();
+  };
+  const terms: Term[] = [];
+  while (at < file.length) {
+    const [size, magic] = [integer(4), integer(4)];
+    if (size >= digestFromBytes) take(16);
+    if (magic !== itemMagic || integer(1) !== termVersion) throw new RangeError("a table is damaged");
+    terms.push(term());
+  }
+  return terms;
+}

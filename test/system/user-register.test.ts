@@ -1,0 +1,144 @@
+// One list of users, whatever their credentials are and wherever they come from.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
+import { temporaryFolder } from "../kit/mod.ts";
+import { eventually } from "./cluster-processes.ts";
+import { startDeviceSite } from "./device-site.ts";
+import { MqttJs } from "./mqttjs-client.ts";
+import { scenario } from "./scenario.ts";
+import { freePorts, UserFolder } from "./user-folder.ts";
+
+const within = { within: 120_000 };
+
+scenario(
+  "the pages of users have each name once, with a secret, certificates or both",
+  async () => {
+    await using site = await startDeviceSite({ auth: { users: "d:secret" } });
+    await site.request("/users", {
+      method: "POST",
+      body: { users: [{ userName: "b" }, { userName: "c", tenant: "acme" }] },
+    });
+    for (const name of ["a", "b", "b", "c", "gone"]) await site.issue(name);
+    assert.equal((await site.request("/users/gone", { method: "DELETE" })).status, 204);
+    const users: ApiSchemas["User"][] = [];
+    for (let after: unknown = "0"; typeof after === "string";) {
+      const page = await site.json(`/users?limit=1&after=${encodeURIComponent(after)}`);
+      users.push(...(page["items"] as typeof users));
+      after = page["next"];
+    }
+    assert.deepEqual(
+      users.map((user) => [user.userName, user.tenant, user.hasSecret ?? true, user.certificates?.length ?? 0].join()),
+      ["a,,false,1", "b,,true,2", "c,,false,1", "c,acme,true,0", "d,,true,0"],
+    );
+    assert.doesNotMatch(JSON.stringify(await site.json("/config")), /d:secret/);
+  },
+  within,
+);
+
+scenario(
+  "removing a user clears every password file, and spares its namesake in another tenant",
+  async () => {
+    const file = join(temporaryFolder("register"), "more");
+    writeFileSync(file, "");
+    await using site = await startDeviceSite({ authenticators: [{ name: "more", password_file: { file } }] });
+    const users = [{ userName: "a" }, { userName: "a", tenant: "acme" }, { userName: "a", tenant: "zeta" }];
+    for (const query of ["", "?authenticator=more"])
+      await site.request(`/users${query}`, { method: "POST", body: { users } });
+    const certificate = await site.issue("a");
+    await site.request("/users/a?tenant=acme", { method: "DELETE" });
+    await using device = await site.connect(certificate);
+    await Promise.all([device.closed(), site.request("/users/a", { method: "DELETE" })]);
+    assert.match(readFileSync(file, "utf8"), /^a:\S+ tenant=zeta\n$/);
+  },
+  within,
+);
+
+scenario(
+  "only an admin of the whole broker issues and revokes certificates",
+  async () => {
+    await using site = await startDeviceSite();
+    const { key } = await site.json("/api-keys", {
+      method: "POST",
+      body: { name: "acme", role: "admin", tenant: "acme" },
+    });
+    const routes = { "/users/a/certificates": {}, "/certificates/revoke": { userNames: ["a"] } };
+    for (const account of [{ role: "operator" }, { headers: { authorization: `Bearer ${String(key)}` } }] as const) {
+      for (const [path, body] of Object.entries(routes))
+        assert.equal((await site.request(path, { ...account, method: "POST", body })).status, 403);
+    }
+    const ca = await site.json("/ca", { role: "viewer" });
+    assert.equal(ca["deviceCa"], readFileSync(join(site.folder, "ca.crt"), "utf8"));
+    assert.doesNotMatch(JSON.stringify(ca), /PRIVATE/);
+    for (const body of [{ userNames: ["a\nb"] }, { serials: ["1 2"] }, {}])
+      assert.equal((await site.revoke(body))["status"], 400);
+  },
+  within,
+);
+
+scenario(
+  "OpenSSL accepts the CRL, empty and with thousands of entries, and an outdated CRL is reported",
+  async () => {
+    await using site = await startDeviceSite();
+    const [stolen, kept] = [await site.issue("stolen"), await site.issue("kept")];
+    const verify = ({ certificate: input }: typeof kept): string => {
+      const argv = "verify -x509_strict -crl_check_all -CAfile ca.crt -CRLfile crl.pem".split(" ");
+      return spawnSync("openssl", argv, { cwd: site.folder, input, encoding: "utf8" }).output.join("");
+    };
+    assert.match(await (await site.request("/ca/crl", { role: "viewer" })).text(), /^-----BEGIN X509 CRL-----\n/);
+    assert.match(verify(stolen), /OK/);
+    await site.revoke({
+      userNames: ["stolen"],
+      serials: Array.from({ length: 3500 }, (_, at) => (at + 1).toString(16)),
+    });
+    assert.match(verify(stolen), /certificate revoked/);
+    assert.match(verify(kept), /OK/);
+    rmSync(join(site.folder, "ca.key"));
+    assert.equal((await site.request("/ca/crl")).status, 200);
+    assert.match(String((await site.revoke({ userNames: ["kept"] }))["crlProblem"]), /--ca-key/);
+    assert.equal((await site.request("/ca/crl")).ok, false);
+    await eventually(async () =>
+      assert.match(JSON.stringify((await site.json("/status"))["alerts"]), /deviceCrlOutdated/),
+    );
+  },
+  within,
+);
+
+scenario(
+  "users come from a variable, a mounted secret and a file of EMQX, with their passwords",
+  async () => {
+    using folder = new UserFolder();
+    const secret = join(folder.path, "secret");
+    writeFileSync(secret, "\ufeff# devices\r\ncam:a,b:#ü\r\ndoor:open\r\n", "utf16le");
+    await using broker = await folder.start(
+      [],
+      [...freePorts, "AKASA_AUTH_USERS=ann:one, bob:t:wo", "AKASA_AUTH_USERS_FILE=secret"],
+    );
+    writeFileSync(
+      join(folder.path, "emqx.csv"),
+      `user_id,password_hash,salt,is_superuser\nold,${hash("sha256", "saltkept")},salt,false\n`,
+    );
+    await folder.akasa("users", "import", "emqx.csv");
+    const logIn = (userName: string, password: string) => MqttJs.connected(broker, 5, { username: userName, password });
+    const kept = await Promise.all([
+      logIn("ann", "one"),
+      logIn("bob", "t:wo"),
+      logIn("cam", "a,b:#ü"),
+      logIn("old", "kept"),
+    ]);
+    const door = await logIn("door", "open");
+    await assert.rejects(logIn("ann", "t:wo"));
+    await assert.rejects(MqttJs.connected(broker, 5));
+    assert.match(
+      (await folder.spawn(["users", "remove", "door"]).finished).errors,
+      /auth\.users_file declares the user door/,
+    );
+    writeFileSync(secret, "cam:a,b:#ü");
+    await Promise.all([door.closed(), folder.akasa("reload")]);
+    for (const { client } of kept) await client.publishAsync("t", "still connected", { qos: 1 });
+  },
+  within,
+);
