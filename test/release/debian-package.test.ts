@@ -103,6 +103,19 @@ scenario(
   withBuild,
 );
 
+scenario(
+  "beside an installed mosquitto, neither the installation nor an upgrade enables the service",
+  async () => {
+    await using debian = await newDebian();
+    await outputOf(debian.spawn(["install", "-D", "/dev/null", "/lib/systemd/system/mosquitto.service"]));
+    const file = await released(/\.deb$/, "without-go");
+    assert.match(await install(debian, file), /akasa init --service --from-mosquitto/);
+    await install(debian, file);
+    assert.equal(await outputOf(debian.spawn(["find", "/etc", "-name", "akasa.service"])), "");
+  },
+  withBuild,
+);
+
 async function purgeLeavesNothing(debian: IsolatedRoot): Promise<void> {
   await outputOf(debian.spawn(["dpkg", "--purge", "akasa"]));
   assert.equal(await outputOf(debian.spawn(["find", "/etc", "/usr", "/var", "-path", "*akasa*"])), "");

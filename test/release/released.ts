@@ -67,13 +67,18 @@ export function fileIn(folder: string, pattern: RegExp): string {
   );
 }
 
+/** The settings with which the apt of this machine accepts its mirrors. */
+export function aptSettings(): string[] {
+  const keys = ["http::Proxy", "Check-Valid-Until", "Check-Date"].map((key) => `Acquire::${key}`);
+  return execFileSync("apt-config", ["dump", "--no-empty", ...keys], { encoding: "utf8" }).match(/.+/g) ?? [];
+}
+
 /** A tar archive of a minimal Debian, whose apt accepts the same mirrors as the apt of this machine. */
 export async function debianBase(): Promise<string> {
   if (spawnSync("unshare", ["--mount", "--net", "true"]).status !== 0)
     throw new SkipTest("a Debian root file system needs root, with the permission to create namespaces");
   needs("mmdebstrap");
-  const keys = ["http::Proxy", "Check-Valid-Until", "Check-Date"].map((key) => `Acquire::${key}`);
-  const settings = execFileSync("apt-config", ["dump", "--no-empty", ...keys], { encoding: "utf8" }).match(/.+/g) ?? [];
+  const settings = aptSettings();
   return join(await builtOnce("debian", (folder) => buildDebianBase(join(folder, "base.tar"), settings)), "base.tar");
 }
 

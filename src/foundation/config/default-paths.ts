@@ -1,7 +1,11 @@
 import { readFileSync } from "node:fs";
 
-/** The configuration file and the data directory of the packages. */
-export const installed = { file: "/etc/akasa/akasa.yaml", dataDirectory: "/var/lib/akasa" } as const;
+/** The configuration file and the directories of the packages. systemd creates `runtimeDirectory`. */
+export const installed = {
+  file: "/etc/akasa/akasa.yaml",
+  dataDirectory: "/var/lib/akasa",
+  runtimeDirectory: "/run/akasa",
+} as const;
 
 /** The configuration file that `akasa init` writes, and the default data directory. */
 export const inWorkingDirectory = { file: "akasa.yaml", dataDirectory: "akasa-data" } as const;

@@ -123,7 +123,7 @@ export { expectation } from "./expectation.ts";
 export { dotted } from "./problem.ts";
 export { chapters, configSchema } from "./schema.ts";
 export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.ts";
-export { keyPaths, schemaProblems } from "./validate.ts";
+export { keyPaths, schemaProblems, valueAt } from "./validate.ts";
 export { withPathsRelativeTo } from "./relative-paths.ts";
 export { modelFileProblem, modelFormatOf, savedModelProblem } from "./model-file.ts";
 export { type KnownListeners, protocolExplainer } from "./wrong-protocol.ts";

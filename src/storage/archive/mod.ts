@@ -14,7 +14,7 @@ export { type ImportedCounts, importLines } from "./import-lines.ts";
 export { describeMissing, type MissingMessages } from "./missing-messages.ts";
 export { type FolderSummary, inspectFolder, type SessionSummary } from "./inspect-folder.ts";
 export { messageFromLine, type MessageLine, propertiesToLine } from "./message-line.ts";
-export { makeFolder, viewFolder } from "./open-folder.ts";
+export { emptyFolder, makeFolder, viewFolder } from "./open-folder.ts";
 export { describeLoss, repairFolder } from "./repair-folder.ts";
 export { BackupFiles } from "./complete/backup-files.ts";
 export { backupEnd, type Manifest } from "./complete/backup-format.ts";

@@ -4,56 +4,11 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { run, temporaryFolder } from "../../kit/mod.ts";
 import { scenario } from "../../system/scenario.ts";
-import { podman, provideContainers, tryPodman } from "./podman.ts";
+import { System } from "./debian-system.ts";
 import { needs } from "../needed-programs.ts";
 import { released } from "../released.ts";
 
 const minutes = 60_000;
-
-const image = "localhost/akasa-debian";
-
-/** A Debian with systemd, in a container without a network. */
-class System implements Disposable {
-  readonly #id: string;
-
-  private constructor(id: string) {
-    this.#id = id;
-  }
-
-  static async start(folder: string): Promise<System> {
-    // Made once: it takes minutes.
-    if (tryPodman("image", "exists", image).status !== 0) {
-      const packages = "--include=adduser,dbus,libatomic1,libstdc++6,systemd-sysv";
-      const archive = join(folder, "debian.tar");
-      const made = run("mmdebstrap", ["--variant=minbase", packages, "bookworm", archive], { within: 15 * minutes });
-      const { exitCode, errors } = await made.finished;
-      assert.equal(exitCode, 0, errors);
-      podman("import", "--quiet", archive, image);
-    }
-    provideContainers(image);
-    const system = new System(podman("run", "--detach", "--systemd=always", "--network=none", image, "/sbin/init"));
-    const isRunning = (): boolean => {
-      const { stdout } = tryPodman("exec", system.#id, "systemctl", "is-system-running", "--wait");
-      return /^(running|degraded)$/.test(stdout.trim());
-    };
-    let tries = 0;
-    while (!isRunning()) assert.ok(++tries < 100, podman("logs", system.#id));
-    return system;
-  }
-
-  /** Runs a program in it; answers what it printed. */
-  run(...words: readonly string[]): string {
-    return podman("exec", this.#id, ...words);
-  }
-
-  put(file: string, path: string): void {
-    podman("cp", file, `${this.#id}:${path}`);
-  }
-
-  [Symbol.dispose](): void {
-    podman("rm", "--force", this.#id);
-  }
-}
 
 /** The same package as an earlier version, to upgrade from, with another configuration. */
 function earlierPackage(file: string, folder: string): string {

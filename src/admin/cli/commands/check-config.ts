@@ -11,9 +11,6 @@ import { checkLog, createLineLogger } from "../../daemon/mod.ts";
 import { CommandError } from "../report-error.ts";
 import { warningLine } from "../output/warning-line.ts";
 
-/** `RuntimeDirectory` in the systemd unit. */
-const serviceRuntimeDirectory = "/run/akasa";
-
 /** `akasa check-config` */
 export function addCheckConfig(program: Command): void {
   program
@@ -44,7 +41,7 @@ async function checkConfig(file: string, options: { readonly asRoot?: boolean })
     const { problemsInAccounts } = await import("../../http/mod.ts");
     problems.push(...(await problemsInAccounts(listener, logger)));
   }
-  const runtimeDirectory = resolve(file) === installed.file ? serviceRuntimeDirectory : null;
+  const runtimeDirectory = resolve(file) === installed.file ? installed.runtimeDirectory : null;
   for (const check of [() => checkLog(config), ...machineChecks(config, logger, runtimeDirectory)]) {
     try {
       await check();

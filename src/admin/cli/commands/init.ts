@@ -2,10 +2,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { controlFile } from "../../daemon/mod.ts";
+import { ExitCode } from "../exit-code.ts";
 import { addInitOptions, checkInitOptions, type InitOptions, withAnswers } from "../init/init-options.ts";
 import type { Initialized, NewAccount } from "../init/initialize.ts";
 import { localDirectories } from "../local-broker.ts";
 import { shellWord } from "../output/shell-word.ts";
+import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { readContext } from "../saved-context.ts";
 
@@ -16,6 +18,7 @@ Examples:
   akasa init --host broker.lan --host 192.168.1.5       a local certificate; clients get the file akasa-ca.crt
   akasa init --host broker.lan --mutual-tls             devices log in with certificates from akasa ca issue
   akasa init --cert-file chain.pem --key-file key.pem   an existing certificate
+  akasa init --service --from-mosquitto                 replace a stopped mosquitto, whose files stay unchanged
 
 The command never overwrites a configuration, and keeps the CAs, users, rules and flows in the data directory. The
 passwords that it generates are printed once.
@@ -25,7 +28,7 @@ passwords that it generates are printed once.
 export function addInit(program: Command): void {
   const command = program
     .command("init")
-    .description("Write a configuration for the network, with passwords, TLS and the dashboard.")
+    .description("Write a configuration for the network, or import it from mosquitto.")
     .addHelpText("after", more);
   addInitOptions(command).action(async (flags: InitOptions) => {
     checkInitOptions(flags);
@@ -35,10 +38,13 @@ export function addInit(program: Command): void {
     const options = await withAnswers(flags);
     const result = await initialize(options, file);
     process.stdout.write(`${options.json === true ? JSON.stringify(result) : summary(result, options)}\n`);
+    const error = result.imported?.error ?? null;
+    if (error !== null) throw new CommandError(ExitCode.config, error);
   });
 }
 
-function summary({ configFile, dataDirectory, host, caFile, admin, user }: Initialized, options: InitOptions): string {
+function summary(result: Initialized, options: InitOptions): string {
+  const { configFile, dataDirectory, host, caFile, admin, user, imported } = result;
   const account = ({ name, password }: NewAccount): string =>
     `${safeText(name)}, ${password === null ? "with its existing password" : `password ${password}`}`;
   const trust = caFile === null ? ["--tls-use-os-certs"] : ["--cafile", caFile];
@@ -63,19 +69,26 @@ function summary({ configFile, dataDirectory, host, caFile, admin, user }: Initi
   const sudo = options.service === true ? "sudo " : "";
   const selection = isFoundWithoutFlags(dataDirectory) ? "" : ` --data-dir ${shellWord(dataDirectory)}`;
   const isInUse = options.service !== true && existsSync(join(dataDirectory, controlFile));
-  return [
+  const start = [
     `Wrote ${configFile}. The passwords are shown only once.`,
     "",
     `  Dashboard   https://${host.includes(":") ? `[${host}]` : host}:${options.dashboardPort}/`,
     `  Login       ${account(admin)}`,
     ...(user === null ? [] : [`  MQTT user   ${account(user)}`]),
-    ...(caFile === null ? [] : [`  CA          ${caFile}; give it to devices and browsers`]),
+    ...(caFile === null ? [] : [`  CA          ${caFile}; give it to ${imported ? "" : "devices and "}browsers`]),
     "",
     ...(options.domain === undefined
       ? []
       : ["The CA has to reach port 80 of the domain, now and for each renewal.", ""]),
     isInUse ? `Stop the broker that uses ${dataDirectory}, and start it again:` : "Start the broker:",
-    options.service === true ? "  sudo systemctl restart akasa" : `  akasa start --config ${shellWord(configFile)}`,
+    // Beside another broker, the package leaves the service disabled.
+    ...(options.service === true
+      ? ["  sudo systemctl enable akasa", "  sudo systemctl restart akasa"]
+      : [`  akasa start --config ${shellWord(configFile)}`]),
+  ];
+  if (imported !== undefined) return [...imported.lines, "", ...start].join("\n").trimStart();
+  return [
+    ...start,
     ...(user === null || isMutual ? ["Add a device:", `  ${sudo}akasa ${addDevice}${selection}`] : []),
     "Publish from a device:",
     `  ${safeText(publish.map(shellWord).join(" "))}`,

@@ -13,6 +13,7 @@ import {
   type ConfigWarning,
   inWorkingDirectory,
   isLocal,
+  isPackagedFile,
   type LoadedConfig,
   parseListenerAddress,
   securityWarnings,
@@ -34,6 +35,7 @@ import { BrokerReader } from "../../problems/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
 import { orNoFolder } from "../or-no-folder.ts";
+import { CommandError } from "../report-error.ts";
 import { warningLine } from "../output/warning-line.ts";
 
 interface StartOptions {
@@ -97,7 +99,11 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const started = await Promise.race([
     orNoFolder(config.data_dir, () => startAll(loaded, { logger, options, reloadOf, onLeft, onBroker, watch })),
     stop,
-  ]);
+  ]).catch((error: unknown) => {
+    const isTaken = error instanceof AkasaError && error.code === "address_in_use";
+    // systemd does not retry this exit code. A retry would take the port, without passwords, when its broker restarts.
+    throw isTaken && isPackagedFile(options.config ?? "") ? new CommandError(ExitCode.config, error.message) : error;
+  });
   if (typeof started === "string") {
     // The store is crash-safe, but the level `interval` may already hold the messages of the first clients.
     await running[0]?.stop();

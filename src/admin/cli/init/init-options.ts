@@ -15,6 +15,9 @@ export interface InitOptions {
   readonly output?: string;
   readonly dataDir?: string;
   readonly service?: boolean;
+  readonly fromMosquitto?: string;
+  readonly data: boolean;
+  readonly allowUntranslated?: boolean;
   readonly domain?: readonly string[];
   readonly email?: string;
   readonly acmeDirectory?: string;
@@ -40,10 +43,16 @@ export interface InitOptions {
 export function addInitOptions(command: Command): Command {
   const domain = new Option("--domain <name>", "obtain a certificate for this public name by ACME; can be repeated");
   const service = new Option("--service", "configure the Debian package's service, in /etc/akasa and /var/lib/akasa");
+  const mosquitto = new Option("--from-mosquitto [file]", "copy the listeners, users, rules and data of mosquitto")
+    .preset("/etc/mosquitto/mosquitto.conf")
+    .conflicts(["domain", "mutualTls", "user", "mqttPort", "mqttsPort", "wssPort"]);
   return command
     .option("-o, --output <file>", "the configuration file to create (default: akasa.yaml)")
     .option("--data-dir <folder>", "the data directory (default: akasa-data)")
     .addOption(service.conflicts(["output", "dataDir"]))
+    .addOption(mosquitto)
+    .option("--no-data", "with --from-mosquitto: omit sessions and messages; mosquitto can keep running")
+    .option("--allow-untranslated", "with --from-mosquitto: enable listeners and bridges that lose a restriction")
     .addOption(domain.argParser(hostList).conflicts(["certFile", "keyFile", "host"]))
     .option("--email <address>", "with --domain: the contact address for the CA")
     .option("--acme-directory <url>", "with --domain: the ACME directory (default: Let's Encrypt)")
@@ -70,6 +79,8 @@ export function checkInitOptions(options: InitOptions): void {
   const { domain, email, acmeDirectory, acmeCaFile, acmeAddr, certFile, keyFile } = options;
   if (domain === undefined && (email ?? acmeDirectory ?? acmeCaFile ?? acmeAddr) !== undefined)
     throw new CommandError(ExitCode.usage, "--email and the --acme options need --domain");
+  if (options.fromMosquitto === undefined && (!options.data || options.allowUntranslated === true))
+    throw new CommandError(ExitCode.usage, "--no-data and --allow-untranslated need --from-mosquitto");
   const local = acmeDirectory === undefined ? domain?.find((name) => !isPublicDomain(name)) : undefined;
   if (local !== undefined)
     throw new CommandError(
@@ -80,6 +91,7 @@ export function checkInitOptions(options: InitOptions): void {
     throw new CommandError(ExitCode.usage, "--cert-file and --key-file need each other");
   if (options.caKeyType !== undefined && (domain ?? certFile) !== undefined && options.mutualTls !== true)
     throw new CommandError(ExitCode.usage, "--ca-key-type needs a local certificate or --mutual-tls");
+  if (options.fromMosquitto !== undefined) return;
   const ports = [options.mqttPort, options.mqttsPort, options.wssPort, options.dashboardPort].filter(
     (one) => one !== 0,
   );
@@ -91,8 +103,9 @@ export function checkInitOptions(options: InitOptions): void {
  * @throws CommandError if the input ends
  */
 export async function withAnswers(options: InitOptions): Promise<InitOptions> {
-  const { yes, json, domain, certFile, host } = options;
-  if (!process.stdin.isTTY || (yes ?? json ?? domain ?? certFile ?? host) !== undefined) return options;
+  const { yes, json, domain, certFile, host, fromMosquitto } = options;
+  if (!process.stdin.isTTY || (yes ?? json ?? domain ?? certFile ?? host ?? fromMosquitto) !== undefined)
+    return options;
   using lines = createInterface({ input: process.stdin, terminal: false });
   const replies = lines[Symbol.asyncIterator]();
   const ask = async <Value>(question: string, parse: (text: string) => Value): Promise<Value | undefined> => {

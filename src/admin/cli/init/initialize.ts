@@ -19,15 +19,18 @@ import {
   managedFolder,
   patchYaml,
   readYaml,
+  valueAt,
   withPathsRelativeTo,
 } from "../../../foundation/config/mod.ts";
 import { listAccounts } from "../../http/mod.ts";
-import { asOwnerOf } from "../data-owner.ts";
+import { addressProblems } from "../../migrate/mod.ts";
+import { asOwnerOf, portsOf } from "../data-owner.ts";
 import { asConfigError } from "../config-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { orNoFolder } from "../or-no-folder.ts";
 import { CommandError } from "../report-error.ts";
 import { configText, type TlsSource } from "./config-text.ts";
+import { type ImportReport, planImport } from "./from-mosquitto.ts";
 import { type InitOptions, localHosts } from "./init-options.ts";
 import { planCertificates } from "./local-certificate.ts";
 
@@ -47,6 +50,8 @@ export interface Initialized {
   readonly caFile: string | null;
   readonly admin: NewAccount;
   readonly user: NewAccount | null;
+  /** Only with `--from-mosquitto`. */
+  readonly imported: ImportReport | undefined;
 }
 
 /**
@@ -69,7 +74,7 @@ export function freeConfigFile({ service, output }: InitOptions): string {
  * @throws CommandError, AkasaError
  */
 export async function initialize(options: InitOptions, configFile: string): Promise<Initialized> {
-  const { service, dataDir, bind, domain, certFile, mutualTls = false } = options;
+  const { service, dataDir, bind, domain, certFile, fromMosquitto, mutualTls = false } = options;
   const dataDirectory =
     service === true
       ? installed.dataDirectory
@@ -79,24 +84,33 @@ export async function initialize(options: InitOptions, configFile: string): Prom
   const generated = { ...serverFiles(local.folder, "ecdsa"), rsa: serverFiles(local.folder, "rsa") };
   const ports = { mqtt: options.mqttPort, mqtts: options.mqttsPort, wss: options.wssPort, http: options.dashboardPort };
   const tls = givenTls(options) ?? { kind: "files", ...generated };
-  const text = configText({ bind: bind.includes(":") ? `[${bind}]` : bind, ports, tls, mutualTls, dataDirectory });
+  const standard = configText({ bind: bind.includes(":") ? `[${bind}]` : bind, ports, tls, mutualTls, dataDirectory });
+  const folder = freePath(join(dataDirectory, managedFolder, "mosquitto"));
+  const dashboard = valueAt(readYaml(standard).values, ["listeners", "http"]);
+  const target = { configFile, dataDirectory, folder, dashboard };
+  const mosquitto = fromMosquitto === undefined ? null : await planImport(fromMosquitto, options, target);
+  const text = mosquitto?.text ?? standard;
   const config = parsed(text);
+  if (mosquitto !== null && ports.http !== 0 && portsOf(config).filter((port) => port === ports.http).length > 1)
+    throw new CommandError(ExitCode.usage, `mosquitto uses port ${ports.http}; choose another with --dashboard-port`);
   using undo = new DisposableStack();
   if (service === true && isPackagedFile(configFile)) moveAside(configFile, undo);
   createFile(configFile, patchYaml(text, withPathsRelativeTo(configFile, readYaml(text).values)), 0o644, undo);
   const caFile = local.ca === null ? null : freePath(join(dirname(configFile), "akasa-ca"), ".crt");
   if (local.ca !== null && caFile !== null) createFile(caFile, local.ca, 0o644, undo);
-  const fillDataDirectory = async (): Promise<ReturnType<typeof createAccounts>> => {
-    using undoCertificate = new DisposableStack();
+  const fillDataDirectory = async (): Promise<Pick<Initialized, "admin" | "user" | "imported">> => {
+    await using undoData = new AsyncDisposableStack();
     // Refuses what the start would refuse, such as a directory with other files.
     await prepareDataFolder(dataDirectory);
     createManagedFiles(config);
-    await local.save(undoCertificate);
-    const problems = await problemsInFiles(config, silentLogger);
-    if (problems.length > 0) throw new CommandError(ExitCode.config, problems.map(({ message }) => message).join("\n"));
+    const imported = await mosquitto?.save(config, undoData);
+    await local.save(undoData);
+    const problems = (await problemsInFiles(config, silentLogger)).map(({ message }) => message);
+    if (mosquitto !== null) problems.push(...(await addressProblems(config)));
+    if (problems.length > 0) throw new CommandError(ExitCode.config, problems.join("\n"));
     const created = createAccounts(config, options);
-    undoCertificate.move();
-    return created;
+    undoData.move();
+    return { ...created, imported };
   };
   const accounts = await orNoFolder(dataDirectory, () => asOwnerOf(dataDirectory, fillDataDirectory));
   undo.move();
@@ -145,14 +159,15 @@ function createAccounts(
   { admin = "admin", user }: InitOptions,
 ): Pick<Initialized, "admin" | "user"> {
   const [logins = null, passwords] = [listeners.http?.users_file, auth.password_file];
-  assert(logins !== null && passwords !== null, "managed_files provides both files");
+  assert(logins !== null, "managed_files provides the logins");
   const known = listAccounts({ kind: "login", path: logins }).find(({ name }) => name === admin);
   if (known !== undefined && (known.role !== "admin" || known.tenant !== undefined))
     throw new CommandError(
       ExitCode.usage,
       `the login ${admin} exists and is no administrator; choose another with --admin`,
     );
-  const add = (path: string, userName: string): string | null => {
+  const add = (path: string | null, userName: string): string | null => {
+    assert(path !== null, "managed_files provides the passwords");
     const result = generateUsers(path, { users: [{ userName }], overwrite: false, mode: "change" });
     return result.ok ? (result.users[0]?.secret ?? null) : null;
   };

@@ -13,7 +13,7 @@ export interface CertificatePlan {
   /** The CA that clients have to trust, as PEM; null unless the certificate is local. */
   readonly ca: string | null;
   /** Writes the files, and registers the removal of new folders. */
-  save(undo: DisposableStack): Promise<void>;
+  save(undo: AsyncDisposableStack): Promise<void>;
 }
 
 /**

@@ -11,6 +11,10 @@ export interface ConversionOptions {
   readonly hostName: string;
   /** Absolute path of the directory for generated files. */
   readonly folder: string;
+  /** The keys that replace `log_dest file`. Default: Akasa logs to standard output. */
+  readonly fileLog?: Keys | undefined;
+  /** The only directory in which Akasa may create Unix sockets. Default: sockets keep their paths. */
+  readonly socketFolder?: string;
   /** @throws AkasaError if a listener could not use this `psk_file` */
   readonly checkPskFile: (file: string) => void;
   /** Enable listeners and bridges even if they lose a restriction. */

@@ -559,3 +559,18 @@ describe("mosquitto-go-auth disables its listeners", () => {
     });
   }
 });
+
+describe("the log of an imported mosquitto", () => {
+  for (const [text, destination, connections] of [
+    ["connection_messages false", undefined, false],
+    ["log_type error\nlog_dest syslog", "syslog", false],
+    ["log_dest topic\nlog_dest file /var/log/mosquitto.log", "/akasa/akasa.log", true],
+    ["log_dest file /var/log/mosquitto.log\nlog_dest stderr", undefined, true],
+    ["log_dest syslog\nlog_dest none", undefined, false],
+  ] as const) {
+    it(`follows ${text.replace("\n", ", ")}`, () => {
+      const { config } = converted(text, { fileLog: { log_to: "/akasa/akasa.log" } });
+      assert.deepEqual([config["log_to"], config["log_connections"]], [destination, connections]);
+    });
+  }
+});

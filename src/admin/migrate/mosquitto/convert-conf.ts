@@ -6,7 +6,7 @@ import { AccessSourceReader, authorizes, bundledPlugin } from "./access-sources.
 import { BridgeConverter } from "./bridge-settings.ts";
 import type { Conversion, ConversionOptions, Keys } from "./conversion.ts";
 import { Findings } from "./findings.ts";
-import { generalKeys, suggestFlushInterval } from "./general-settings.ts";
+import { generalKeys, logKeys, suggestFlushInterval } from "./general-settings.ts";
 import { GeneratedFiles } from "./generated-files.ts";
 import { kindOf, listenerKeys, mergeDualStack, sharedLimitKeys } from "./listener-settings.ts";
 import { permissiveDefaults } from "./permissive-defaults.ts";
@@ -26,7 +26,11 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   const { global, listeners, bridges, plugins } = sections;
   const sources = new AccessSourceReader(sections, files, findings).read();
   const access = new AccessConverter(sections, files, findings).convert(sources);
-  const general = { ...generalKeys(sections, findings), ...sharedLimitKeys(listeners) };
+  const general = {
+    ...generalKeys(sections, findings),
+    ...logKeys(global, options.fileLog, findings),
+    ...sharedLimitKeys(listeners),
+  };
   const converted = listeners.map((listener) => ({
     listener,
     keys: merged(listenerKeys(listener, { ...options, sections, files, findings }), access.byListener.get(listener)),

@@ -1,6 +1,7 @@
 /** Translates the global limits and logging options. */
 import type { Keys } from "./conversion.ts";
 import type { Findings } from "./findings.ts";
+import { type ConfLine, isTrue } from "./read-conf.ts";
 import type { Section, Sections } from "./sections.ts";
 import { needsVersion21 } from "./version-differences.ts";
 
@@ -53,6 +54,7 @@ export const mosquittoDefaults: Readonly<Keys> = {
   topic_alias_max: 10,
   send_topic_aliases: false,
   shared_subscription_mode: "round_robin",
+  log_connections: true,
 };
 
 /**
@@ -107,16 +109,34 @@ export function generalKeys(sections: Sections, findings: Findings): Keys {
   if (Number(count) > 0) {
     keys["max_session_expiry_interval"] = Math.min(uint32Max, Number(count) * (secondsByUnit[unit] ?? 1));
   }
-  for (const line of global.lines) {
-    if (line.name === "log_type" && /^(all|debug)$/.test(line.value)) keys["log_level"] = "debug";
-    if (line.name === "log_dest" && /^(file|topic)/.test(line.value)) {
-      findings.note(line, "Akasa logs to standard output (journalctl -u akasa); set log_to to log to a file");
-    }
-  }
   findings.note(null, "a client has 10 seconds to send CONNECT, instead of 90 (connect_timeout_seconds)");
   const totals = "max_sessions, max_subscription_bytes, max_queued_bytes, max_retained_bytes";
   findings.note(null, `sessions, subscriptions and messages are limited by the available memory (${totals})`);
   return keys;
+}
+
+/** Returns the keys for the log. mosquitto can have several destinations, and Akasa has one. */
+export function logKeys(global: Section, fileLog: Keys | undefined, findings: Findings): Keys {
+  const linesOf = (option: string): ConfLine[] => global.lines.filter(({ name }) => name === option);
+  const kindOf = ({ value }: ConfLine): string => value.split(/\s/, 1).join().replace("stderr", "stdout");
+  const named = linesOf("log_dest");
+  // `none` cancels the destinations before it.
+  const destinations = named.slice(named.findLastIndex((line) => kindOf(line) === "none") + 1);
+  const known = Object.entries({ stdout: {}, file: fileLog, syslog: { log_to: "syslog" } });
+  const [kind, keys = {}]: [string?, (Keys | undefined)?] =
+    known.find(([name, own]) => own !== undefined && destinations.some((line) => kindOf(line) === name)) ?? [];
+  const place = typeof keys["log_to"] === "string" ? keys["log_to"] : "standard output";
+  for (const line of named.filter((one) => kindOf(one) !== kind || kind === "file"))
+    findings.note(line, `Akasa logs to ${place} (log_to)`);
+  const types = linesOf("log_type").map(({ value }) => value);
+  // mosquitto logs connections as notices.
+  const hasNotices = types.length === 0 || types.some((type) => /^(all|notice)\b/.test(type));
+  const isSilent = named.length > 0 && destinations.length === 0;
+  return {
+    ...keys,
+    ...(types.some((type) => /^(all|debug)\b/.test(type)) ? { log_level: "debug" } : {}),
+    log_connections: hasNotices && !isSilent && isTrue(global.value("connection_messages") ?? "true"),
+  };
 }
 
 function memoryKeys(global: Section, findings: Findings): Keys {

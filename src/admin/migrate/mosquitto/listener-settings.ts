@@ -1,6 +1,7 @@
 /** Translates the address, mount point, client identifier options and limits of listeners. */
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
+import { basename, join } from "node:path";
 
 import type { Keys } from "./conversion.ts";
 import type { Findings } from "./findings.ts";
@@ -52,7 +53,7 @@ export function listenerKeys(listener: Listener, conversion: ListenerConversion)
   const { sections, findings } = conversion;
   const { options } = listener;
   const keys: Keys = {
-    addr: addressOf(listener, findings),
+    addr: addressOf(listener, conversion),
     ...interfaceKeys(listener, findings),
     ...tlsKeys(listener, conversion),
     ...clientIdKeys(listener, sections),
@@ -130,9 +131,14 @@ function clientIdKeys(listener: Listener, sections: Sections): Keys {
   };
 }
 
-function addressOf(listener: Listener, findings: Findings): string {
+function addressOf(listener: Listener, { findings, socketFolder }: ListenerConversion): string {
   const { port, address, options } = listener;
-  if (port === 0 && address !== "") return `unix:${address}`;
+  if (port === 0 && address !== "") {
+    const path = socketFolder === undefined ? address : join(socketFolder, basename(address));
+    if (path !== address)
+      findings.note(listener.line, `the socket is now ${path}; change its clients, and see unix_mode`);
+    return `unix:${path}`;
+  }
   if (!(port >= 1 && port <= 65_535)) findings.reject(listener.line, "expected a port from 1 to 65535", listener);
   const domain = options.line("socket_domain");
   const isIpv4 = domain?.value.toLowerCase() === "ipv4";

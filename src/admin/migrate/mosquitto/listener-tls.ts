@@ -9,7 +9,7 @@ import type { GeneratedFiles } from "./generated-files.ts";
 import { type Listener, type Sections, securityLine } from "./sections.ts";
 
 /** The inputs and outputs that the listeners of one conversion share. */
-export interface ListenerConversion extends Pick<ConversionOptions, "checkPskFile"> {
+export interface ListenerConversion extends Pick<ConversionOptions, "checkPskFile" | "socketFolder"> {
   readonly sections: Sections;
   readonly files: GeneratedFiles;
   readonly findings: Findings;

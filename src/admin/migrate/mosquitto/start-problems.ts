@@ -5,7 +5,13 @@ import { createServer } from "node:net";
 import { dirname } from "node:path";
 
 import { AkasaError, silentLogger, systemReason } from "../../../foundation/base/mod.ts";
-import { boundAddresses, clientListeners, type Config, parseListenerAddress } from "../../../foundation/config/mod.ts";
+import {
+  boundAddresses,
+  clientListeners,
+  type Config,
+  installed,
+  parseListenerAddress,
+} from "../../../foundation/config/mod.ts";
 
 /** Checks the files and the addresses, but not the ports, because mosquitto may still be using them. */
 export async function startProblems(config: Config): Promise<string[]> {
@@ -13,6 +19,12 @@ export async function startProblems(config: Config): Promise<string[]> {
   const { problemsInFiles } = await import("../../../server/broker/mod.ts");
   // A bridge that cannot connect does not keep the broker from starting.
   const problems = (await problemsInFiles({ ...config, flows_dir: null }, silentLogger)).map(({ message }) => message);
+  return [...problems, ...(await addressProblems(config))];
+}
+
+/** Checks that this machine has the addresses and interfaces of the listeners. */
+export async function addressProblems(config: Config): Promise<string[]> {
+  const problems: string[] = [];
   for (const { name, settings } of clientListeners(config.listeners)) {
     const problem = await addressProblem(settings.addr, settings.interface);
     if (problem !== null) problems.push(`listener ${name}: ${problem}`);
@@ -24,7 +36,11 @@ async function addressProblem(addr: string, interfaceName: string | null): Promi
   const address = parseListenerAddress(addr);
   if (address === null) return null;
   if (address.kind === "unix") {
-    return existsSync(dirname(address.path)) ? null : `the directory of ${address.path} does not exist`;
+    // systemd creates the directory of the service when the service starts.
+    const folder = dirname(address.path);
+    return folder === installed.runtimeDirectory || existsSync(folder)
+      ? null
+      : `the directory of ${address.path} does not exist`;
   }
   try {
     boundAddresses(address, interfaceName);

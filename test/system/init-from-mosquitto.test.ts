@@ -1,0 +1,92 @@
+import assert from "node:assert/strict";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePort, mosquittoPub, mosquittoSub, startMosquitto, temporaryFolder, TestAuthority } from "../kit/mod.ts";
+import { passwordLines } from "./mosquitto-comparison.ts";
+import { scenario } from "./scenario.ts";
+import { UserFolder } from "./user-folder.ts";
+
+const within = { within: 300_000 };
+
+/** Writes a mosquitto.conf, and returns the arguments that import it. */
+function initFrom(source: string, lines: readonly string[]): string[] {
+  const conf = join(source, "mosquitto.conf");
+  writeFileSync(conf, lines.join("\n"));
+  return ["init", "--from-mosquitto", conf, "--bind", "127.0.0.1", "--dashboard-port", "0", "--ca-key-type", "ecdsa"];
+}
+
+const at = (port: number): string[] => ["-h", "127.0.0.1", "-p", String(port), "-t", "state", "-q", "1"];
+
+/** Returns the settings of a stopped mosquitto that has one retained message. */
+async function storedIn(source: string): Promise<string[]> {
+  const settings = ["user root", "persistence true", `persistence_location ${source}/`];
+  const mosquitto = await startMosquitto(settings);
+  await mosquittoPub([...at(mosquitto.port), "-m", "on", "-r"]).finished;
+  await mosquitto.stop();
+  return settings;
+}
+
+scenario(
+  "init copies the users, rules and data of mosquitto, and a second import does not replace the data",
+  async () => {
+    using folder = new UserFolder();
+    const source = temporaryFolder("mosquitto");
+    writeFileSync(join(source, "passwd"), passwordLines("ann"));
+    writeFileSync(join(source, "acl"), "user ann\ntopic read state\n");
+    const settings = [...(await storedIn(source)), "password_file passwd", "acl_file acl"];
+    const init = initFrom(source, [...settings, `listener ${await freePort()} 127.0.0.1`]);
+    await folder.akasa(...init);
+    assert.match((await folder.spawn([...init, "-o", "2.yaml"]).finished).errors, /has the data of an Akasa broker/);
+    rmSync(source, { recursive: true });
+
+    await using broker = await folder.start(["--config", "akasa.yaml"], []);
+    await folder.akasa("users", "add", "pump", "--generate");
+    const ann = [...at(broker.port), "-u", "ann", "-P", "ann"];
+    await mosquittoPub([...ann, "-m", "denied", "-r"]).finished;
+    assert.notEqual((await mosquittoPub([...at(broker.port), "-m", "anonymous"]).finished).exitCode, 0);
+    assert.equal((await mosquittoSub([...ann, "-C", "1"]).finished).output, "on\n");
+  },
+  within,
+);
+
+scenario(
+  "a mosquitto without passwords stays open until anonymous access is ended",
+  async () => {
+    using folder = new UserFolder();
+    const lines = [`listener ${await freePort()} 127.0.0.1`, "allow_anonymous true"];
+    await folder.akasa(...initFrom(temporaryFolder("mosquitto"), lines));
+    await using broker = await folder.start(["--config", "akasa.yaml"], []);
+    const publish = [...at(broker.port), "-m", "m", "-u", "any", "-P", "thing"];
+    await folder.akasa("users", "add", "pump", "--generate");
+    assert.equal((await mosquittoPub(publish).finished).exitCode, 0);
+    await folder.akasa("users", "anonymous", "deny");
+    assert.notEqual((await mosquittoPub(publish).finished).exitCode, 0);
+  },
+  within,
+);
+
+scenario(
+  "an import that could not start leaves no files",
+  async () => {
+    using folder = new UserFolder();
+    using authority = new TestAuthority();
+    const source = temporaryFolder("mosquitto");
+    const tls = ["listener 8883 127.0.0.1", `certfile ${authority.server().certFile}`, "keyfile lost.key"];
+    const { exitCode, errors } = await folder.spawn(initFrom(source, [...(await storedIn(source)), ...tls])).finished;
+    assert.equal(exitCode, 78);
+    assert.match(errors, /lost\.key/);
+    assert.deepEqual(readdirSync(folder.path), []);
+  },
+  within,
+);
+
+scenario(
+  "the dashboard does not take a port of mosquitto",
+  async () => {
+    using folder = new UserFolder();
+    const init = initFrom(temporaryFolder("mosquitto"), ["listener 8881 127.0.0.1"]);
+    const { errors } = await folder.spawn([...init, "--dashboard-port", "8881"]).finished;
+    assert.match(errors, /mosquitto uses port 8881; choose another with --dashboard-port/);
+  },
+  within,
+);
