@@ -50,7 +50,7 @@ function setupsOf(model: string): Record<string, { readonly rule?: object; reado
     "no model": {},
     "model rule": { rule: { filter: "in/+", model, input, select } },
     "model step": { steps: [{ model, input }, { select }] },
-    "flow module": { steps: [module] },
+    "flow module": { steps: [{ ...module, batched: false }] },
     "flow module, batched": { steps: [{ ...module, batched: true }] },
   };
 }

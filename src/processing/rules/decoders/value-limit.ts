@@ -3,8 +3,8 @@ import { defaultValuesMax, mayExceedValues, measureJson, withSummary } from "../
 /** Maximum JSON nesting depth. Expressions traverse values recursively. */
 const nestingMax = 1000;
 
-/** Shorter JSON is not scanned unless the limit is very low. Its values are estimated. */
-const scannedLengthMin = 512;
+/** Shorter JSON cannot be too deep, so it is not scanned unless the limit is very low. Its values are estimated. */
+const scannedLengthMin = nestingMax;
 
 /** The typical heap use of a decoded value. */
 export const bytesPerValue = 128;
