@@ -62,7 +62,7 @@ export async function readModel(file: string, memoryMegabytes: number): Promise<
 }
 
 function invalid(file: string, problem: string): AkasaError {
-  return new AkasaError("file_malformed", `${basename(file)} ${problem}`);
+  return new AkasaError("file_malformed", `${file} ${problem}`);
 }
 
 /** Reads into memory that threads share. Copies and hashes in chunks, so that a large file does not block clients. */
