@@ -1,7 +1,7 @@
 // The files of a store are copied, damaged or backed up around a real broker.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describeLoss, exportLines, headLine, importLines, repairFolder } from "../../src/storage/archive/mod.ts";
@@ -57,6 +57,33 @@ scenario("a store whose lock another process has taken acknowledges nothing more
   await other.line(/^taken/);
   for (const _ of [1, 2]) await store.database.maintain();
   await assert.rejects(store.flush(), /another process has taken/);
+  await store.close();
+});
+
+scenario("a broker whose data directory is deleted refuses durable messages, and reports that", async () => {
+  const data_dir = temporaryFolder("deleted");
+  await using api = await startTestApi({ durability: "local", data_dir });
+  const client = await RawClient.connected(api.admin, 5);
+  await client.subscribe("live");
+  rmSync(data_dir, { recursive: true, maxRetries: 3 });
+  await eventually(async () => assert.equal(await api.admin.metric("akasa_store_refuses"), 1));
+  assert.match(await (await fetch(`${api.admin.url}/health`)).text(), /"kind":"storeFailing"/);
+  assert.equal((await client.publishAcked("state", "lost", { retain: true })).reasonCode, 0x83);
+  client.publish("live", "bystander");
+  assert.equal(String((await client.receive()).payload), "bystander");
+});
+
+scenario("a store whose directory is replaced by a copy writes again when the original is back", async () => {
+  const folder = join(temporaryFolder("replaced"), "data");
+  const store = await DiskStore.open(folder);
+  renameSync(folder, `${folder}.old`);
+  cpSync(`${folder}.old`, folder, { recursive: true });
+  await store.database.maintain();
+  await assert.rejects(store.flush(), /deleted, moved or replaced/);
+  rmSync(folder, { recursive: true });
+  renameSync(`${folder}.old`, folder);
+  await store.database.maintain();
+  await store.flush();
   await store.close();
 });
 

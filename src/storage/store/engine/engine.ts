@@ -24,8 +24,8 @@ export interface EngineParts {
   readonly space: DiskSpace;
   /** Called for a torn write from the previous run, which is ignored, and for a log that has lost its end. */
   readonly onInterrupted: (write: InterruptedWrite) => void;
-  /** Called every second. Once it returns false, another process owns the files, and the engine stops writing. */
-  readonly renewLock?: () => boolean;
+  /** Called every second. While it returns an error, the engine does not own the files, and writes nothing. */
+  readonly renewLock?: () => Error | null;
   /** Size of the table at which a checkpoint begins. Default: 6 MB, or less with little memory. */
   readonly tableBytesMax?: number;
   /** Memory of a table whose checkpoint is deferred. Default: 104 MB, or less with little memory. */
@@ -85,8 +85,8 @@ export class Engine implements Database {
   readonly #writes = new Semaphore(1);
   readonly #tableBytesMax: number;
   readonly #deferral: CheckpointDeferral;
-  readonly #renewLock: () => boolean;
-  /** The error of all writes once another process has taken the lock. */
+  readonly #renewLock: () => Error | null;
+  /** The error of all writes while the lock is lost. */
   #lostLock: Error | null = null;
   #spareTable = new RecentChanges();
   #background: Background = { phase: "idle" };
@@ -107,7 +107,7 @@ export class Engine implements Database {
     this.#space = parts.space;
     this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
     this.#deferral = new CheckpointDeferral(parts.deferredBytesMax ?? memoryFraction(64, 104 * megabyte));
-    this.#renewLock = parts.renewLock ?? (() => true);
+    this.#renewLock = parts.renewLock ?? (() => null);
     this.#log = log;
     this.#layers = layers;
     this.#bytesSinceCheckpoint = this.#table.length;
@@ -227,11 +227,9 @@ export class Engine implements Database {
   }
 
   async maintain(): Promise<void> {
-    if (this.#closing !== null || this.#lostLock !== null) return;
-    if (!this.#renewLock()) {
-      this.#lostLock = new Error("another process has taken the data folder; stop both processes, and start one");
-      return;
-    }
+    if (this.#closing !== null) return;
+    this.#lostLock = this.#renewLock();
+    if (this.#lostLock !== null) return;
     this.#log.maintain();
     const isQuiet = this.#writesSinceMaintenance === 0;
     this.#writesSinceMaintenance = 0;
@@ -312,7 +310,7 @@ export class Engine implements Database {
       this.#spareTable.clear(0);
       if (this.#table.length === 0 && this.#lostLock === null) await this.#space.releaseLogReserve();
       await Promise.allSettled([this.#log.close(), this.#checkpoint.close()]);
-      await this.#space.close();
+      if (this.#lostLock === null) await this.#space.close();
     });
     return this.#closing;
   }

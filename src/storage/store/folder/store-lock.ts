@@ -20,11 +20,11 @@ const failedRenewalsMax = 1;
 
 /** A lock that is held until it is disposed. */
 export interface StoreLock extends Disposable {
-  /** Takes an exclusive lock again. Returns false if another process has taken it meanwhile. */
-  renew(): boolean;
+  /** Takes an exclusive lock again. Returns why the store must not be written now, or null. */
+  renew(): Error | null;
 }
 
-const noLock: StoreLock = { renew: () => true, [Symbol.dispose]: () => {} };
+const noLock: StoreLock = { renew: () => null, [Symbol.dispose]: () => {} };
 
 /**
  * Locks a store. Any number of `shared` locks can be held together.
@@ -47,7 +47,7 @@ export async function lockStore(folder: string, mode: "exclusive" | "shared"): P
     database.exec(
       mode === "shared" ? "BEGIN; SELECT 1 FROM sqlite_schema" : "PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE",
     );
-    const renew = mode === "shared" ? () => true : renewalOf(database, path);
+    const renew = mode === "shared" ? () => null : renewalOf(database, path);
     const held = cleanup.move();
     return { renew, [Symbol.dispose]: () => held.dispose() };
   } catch (error) {
@@ -84,12 +84,19 @@ function renewalOf(database: DatabaseSync, path: string): StoreLock["renew"] {
   } catch {
     // Only the file's owner may do this.
   }
-  let modified = statSync(path).mtimeMs;
+  const held = statSync(path);
+  let modified = held.mtimeMs;
   let query: Iterator<unknown> | null = null;
   let failures = 0;
+  const taken = new Error("another process has taken the data folder; stop both processes, and start one");
+  const gone = new Error(`${path} was deleted, moved or replaced; move the data folder back, or restart the broker`);
   return () => {
+    if (failures > failedRenewalsMax) return taken;
     try {
-      const { mtimeMs } = statSync(path);
+      const file = statSync(path, { throwIfNoEntry: false });
+      // Writes to the open log would still succeed, but no restart would find them.
+      if (file?.ino !== held.ino) return gone;
+      const { mtimeMs } = file;
       query?.return?.();
       // An unfinished query keeps a shared lock between the two transactions, so no broker can start meanwhile.
       // SQLite reports a conflict only without that lock.
@@ -100,7 +107,7 @@ function renewalOf(database: DatabaseSync, path: string): StoreLock["renew"] {
     } catch (error) {
       if (isBusy(error)) failures++;
     }
-    return failures <= failedRenewalsMax;
+    return failures > failedRenewalsMax ? taken : null;
   };
 }
 
