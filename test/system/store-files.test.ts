@@ -13,6 +13,7 @@ import { RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
+import { diskTest, SmallDisk } from "../kit/small-disk.ts";
 
 /** Takes only the file lock, like a broker in another container. */
 function lockingProgram(folder: string, then = ""): string[] {
@@ -93,6 +94,14 @@ scenario("a broker and its backup map no file into memory, under a path with the
   assert.match(await (await api.request("/backup")).text(), /\{"kind":"end"\}\n$/);
   const files = readdirSync(join(data_dir, "store")).filter((name) => name.startsWith("checkpoint"));
   assert.deepEqual(files.toSorted(), ["checkpoint.sqlite", "checkpoint.sqlite-wal"]);
+});
+
+diskTest("a store on a read-only file system names that cause, and can still be exported", async () => {
+  using disk = new SmallDisk(8);
+  await (await DiskStore.open(disk.path)).close();
+  execFileSync("mount", ["-o", "remount,ro", disk.path]);
+  await assert.rejects(DiskStore.open(disk.path), { code: "file_unwritable", message: /file system is read-only/ });
+  assert.equal((await collect(exportLines(disk.path))).at(-1), '{"kind":"end"}');
 });
 
 const jobs = 1000;

@@ -1,8 +1,8 @@
 // The store in a data directory: creates, locks, upgrades and opens it, and replaces its data on a cluster node.
 import { existsSync } from "node:fs";
-import { mkdir, rm, rmdir } from "node:fs/promises";
+import { access, constants, mkdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError, errorDetail, type Logger, silentLogger } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, type Logger, silentLogger, systemReason } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
 import { CheckpointHost } from "../engine/checkpoint-host.ts";
 import { allKeys, type Database, type Entry, getValue, readEntries } from "../engine/database.ts";
@@ -81,7 +81,13 @@ export class DiskStore implements JournalDatabase {
       await makeCurrent(path, await prepareDataFolder(path), options);
       return new DiskStore(path, await openEngine(path, lock, options), cleanup.move(), options);
     } catch (error) {
-      throw openingError(path, error);
+      const failure = openingError(path, error);
+      if (failure.code !== "file_unwritable" || !existsSync(folder)) throw failure;
+      // SQLite does not report why it cannot open a file.
+      const denial = await access(folder, constants.W_OK).catch(systemReason);
+      if (denial === undefined) throw failure;
+      const advice = "make it writable, or use another data_dir";
+      throw new AkasaError(failure.code, `${folder}: cannot be written (${denial}); ${advice}`, { cause: error });
     }
   }
 
