@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { mosquittoPub, mosquittoSub, RawClient, type Target } from "../kit/mod.ts";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { mosquittoPub, mosquittoSub, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { akasa, type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { passwordFile } from "./password-file.ts";
@@ -111,4 +113,13 @@ scenario("a client that does not read cannot delay the shutdown of akasa start",
   } finally {
     for (const client of clients) client.close();
   }
+});
+
+scenario("a module that never stops cannot delay the shutdown of akasa start", async () => {
+  const module = join(temporaryFolder("blocked"), "hooks.mjs");
+  writeFileSync(module, "export default { stop: () => new Promise(() => new MessageChannel().port1.ref()) };");
+  await using broker = await startAkasaProcess(`shutdown_timeout_seconds: 0\nhooks: [${JSON.stringify(module)}]\n`);
+  const { exitCode, output, errors } = await broker.stop();
+  assert.equal(exitCode, 0);
+  assert.match(output + errors, /shutdown timed out/);
 });

@@ -38,9 +38,10 @@ function reserveOf({ data_dir }: Config, shardIndex: number | null, flushPolicy:
   return new CommitReserve({ folder: data_dir, shardIndex, flushPolicy, pace: systemClock });
 }
 
-async function openStore({ data_dir }: Config, logger: Logger): Promise<DiskStore> {
+async function openStore({ data_dir, shutdown_timeout_seconds }: Config, logger: Logger): Promise<DiskStore> {
   const store = await DiskStore.open(data_dir, {
     logger,
+    shutdownSeconds: shutdown_timeout_seconds,
     // A torn write is not corruption: it was never acknowledged.
     onInterrupted: (write) => {
       if (write.lostBytes === undefined) logger.warn("store ignored an incomplete last write", { ...write });

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
-import { LogFeed, type Logger, packageVersion, systemClock, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, LogFeed, type Logger, packageVersion, pause, systemClock } from "../../../foundation/base/mod.ts";
 import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../../server/broker/mod.ts";
 import {
@@ -11,6 +11,7 @@ import {
   clientListeners,
   type Config,
   type ConfigWarning,
+  durabilityLevels,
   inWorkingDirectory,
   isLocal,
   isPackagedFile,
@@ -137,12 +138,20 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   if (broker.cluster !== null) await broker.changeDrain({ kind: "shutdown" });
   const deadline = systemClock.now() + config.shutdown_timeout_seconds * 1000;
   telemetry.stop();
-  await broker.stop();
+  await stopInTime(broker, config, logger);
   // Stopped last, so that /health reports the shutdown.
   await admin?.stop(Math.max(0, deadline - systemClock.now()));
   await localCommands.stop();
   logger.info("stopped");
   await log.close();
+}
+
+/** Gives up one second after the shutdown timeout. The next start then recovers as it does after a crash. */
+async function stopInTime(broker: Broker, config: Config, logger: Logger): Promise<void> {
+  // The level `interval` has acknowledged messages in memory, and a cluster node must stop its etcd member.
+  if (config.cluster !== null || durabilityLevels(config).includes("interval")) return broker.stop();
+  const timeout = pause(systemClock, (config.shutdown_timeout_seconds + 1) * 1000).then(() => "late");
+  if ((await Promise.race([broker.stop(), timeout])) === "late") logger.warn("shutdown timed out; exiting");
 }
 
 interface Started {

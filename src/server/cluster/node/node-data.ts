@@ -123,7 +123,7 @@ async function openWriter(
   onDamage: (error: Error) => void,
 ): Promise<Writers> {
   const { config, folder, clock, logger, membership, relay, log, protocol, onGone, state } = options;
-  const database = await openReplica(folder, { logger, onDamage });
+  const database = await openReplica(folder, { logger, onDamage, shutdownSeconds: config.shutdown_timeout_seconds });
   await catchUp({ ...options, database }).catch(async (error: unknown) => {
     await database.close();
     throw error;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Random, SeededRandom } from "../../../foundation/base/mod.ts";
+import { type Random, SeededRandom, systemClock } from "../../../foundation/base/mod.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { KeySpace, numberKey, queuedKey } from "../events/store-keys.ts";
 import { createStore } from "../folder/create-store.ts";
@@ -233,6 +233,27 @@ test("a store with few writes only appends to its log", async () => {
   }
   assert.deepEqual(await new FolderLogFiles(folder.path).list(), [1]);
   await engine.close();
+});
+
+test("a last checkpoint that takes too long is abandoned, and the next start has all changes", async (context) => {
+  const { mock } = context;
+  using folder = testFolder();
+  await createStore(folder.path);
+  const checkpoint = new CheckpointHost(folder.path, () => {});
+  const disk = { files: new FolderLogFiles(folder.path), space: new DiskSpace(new FolderVolume(folder.path)) };
+  const engine = await Engine.open({ ...disk, checkpoint, onInterrupted: () => {}, closeMilliseconds: 2000 });
+  const batch = new EntryList();
+  for (let number = 0; number < 1000; number++) batch.put(queuedKey(1, number), Buffer.alloc(2000));
+  await engine.write(batch, "now");
+  // Each slice of the checkpoint takes a second.
+  const slices = mock.method(checkpoint, "apply").mock;
+  const start = Math.ceil(systemClock.now());
+  mock.method(systemClock, "now", () => start + slices.callCount() * 1000);
+  await engine.close();
+  assert.equal(slices.callCount(), 2);
+  const again = await open(folder.path);
+  assert.equal((await readEntries(again, allKeys)).length, 1000);
+  await again.close();
 });
 
 test("an update that has lost its transaction cannot finish", async () => {

@@ -1,7 +1,7 @@
 // The storage engine. A batch is appended to the commit log and then applied to a table in memory. A checkpoint moves
 // the table to the checkpoint database in the background, and removes the log files that it covers.
 // docs/internals/store.md has the invariants, and what a crash does at each step.
-import { assert, memoryFraction, Semaphore } from "../../../foundation/base/mod.ts";
+import { assert, memoryFraction, Semaphore, systemClock } from "../../../foundation/base/mod.ts";
 import { isDamage } from "../events/damaged.ts";
 import { CheckpointDeferral } from "./checkpoint-deferral.ts";
 import { cachedBytesMax, type Checkpoint } from "./checkpoint.ts";
@@ -30,6 +30,8 @@ export interface EngineParts {
   readonly tableBytesMax?: number;
   /** Memory of a table whose checkpoint is deferred. Default: 104 MB, or less with little memory. */
   readonly deferredBytesMax?: number;
+  /** How long checkpoints may delay {@link Engine.close}. Default: no limit. */
+  readonly closeMilliseconds?: number | undefined;
 }
 
 /** The work in the background. */
@@ -101,6 +103,9 @@ export class Engine implements Database {
   #secondsWithGarbage = 0;
   #quietSeconds = 0;
   #closing: Promise<void> | null = null;
+  readonly #closeMilliseconds: number;
+  /** Monotonic milliseconds from which checkpoints are abandoned. */
+  #deadline = Infinity;
 
   private constructor(parts: EngineParts, log: CommitLog, layers: { tables: RecentChanges[]; generation: number }) {
     this.#checkpoint = parts.checkpoint;
@@ -108,6 +113,7 @@ export class Engine implements Database {
     this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
     this.#deferral = new CheckpointDeferral(parts.deferredBytesMax ?? memoryFraction(64, 104 * megabyte));
     this.#renewLock = parts.renewLock ?? (() => null);
+    this.#closeMilliseconds = parts.closeMilliseconds ?? Infinity;
     this.#log = log;
     this.#layers = layers;
     this.#bytesSinceCheckpoint = this.#table.length;
@@ -301,11 +307,12 @@ export class Engine implements Database {
     while (this.#background.phase !== "idle") await this.#background.done;
   }
 
-  /** Writes a last checkpoint. If that fails, the log keeps the changes for the next start. */
+  /** Writes a last checkpoint. If that fails or takes too long, the log keeps the changes for the next start. */
   close(): Promise<void> {
+    if (this.#closing === null) this.#deadline = systemClock.now() + this.#closeMilliseconds;
     this.#closing ??= this.#writes.run(async () => {
       await this.settled();
-      if (this.#log.bytes > 0) await this.#startCheckpoint("keep");
+      if (this.#log.bytes > 0 && systemClock.now() < this.#deadline) await this.#startCheckpoint("keep");
       await this.settled();
       this.#spareTable.clear(0);
       if (this.#table.length === 0 && this.#lostLock === null) await this.#space.releaseLogReserve();
@@ -413,7 +420,8 @@ export class Engine implements Database {
     this.#layers.tables = [this.#spareTable, frozen];
     // The values may no longer fit. A cancellation is not a failure, which would give the reserve away too early.
     const isCancelled = (): boolean =>
-      fits && ((this.#space.isFull && !isFull) || this.#space.failedWrites > failedWrites);
+      systemClock.now() >= this.#deadline ||
+      (fits && ((this.#space.isFull && !isFull) || this.#space.failedWrites > failedWrites));
     const onProgress = (fraction: number): void => this.#deferral.advance(frozen, fraction);
     const firstLog = keptLog ?? this.#log.file;
     const options = { firstLog, changes, isCancelled, onProgress, transactionBytes: this.#transactionBytes } as const;

@@ -45,6 +45,8 @@ export interface DiskStoreOptions {
    * checkpoint that meets corruption calls this function, and fails.
    */
   readonly onDamage?: (error: AkasaError) => void;
+  /** The broker's shutdown timeout, of which the last checkpoint may take half. Default: no limit. */
+  readonly shutdownSeconds?: number;
 }
 
 /** The disk space that opening a store may take. */
@@ -211,7 +213,7 @@ async function removeIfOnlyLock(folder: string): Promise<void> {
 }
 
 async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptions): Promise<Engine> {
-  const { onInterrupted = () => {}, onDamage } = options;
+  const { onInterrupted = () => {}, onDamage, shutdownSeconds = Infinity } = options;
   const folder = join(path, storeFolder);
   const volume = new FolderVolume(path);
   await volume.prepare();
@@ -226,6 +228,7 @@ async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptio
       space,
       onInterrupted,
       renewLock: () => lock.renew(),
+      closeMilliseconds: (shutdownSeconds * 1000) / 2,
     };
     return Engine.open(parts).catch(async (error: unknown) => {
       await checkpoint.close();

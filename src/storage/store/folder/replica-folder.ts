@@ -3,13 +3,13 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { copyFile, mkdir, readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { type AkasaError, type Logger, syncDirectory } from "../../../foundation/base/mod.ts";
+import { syncDirectory } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
 import { marginBytes } from "../engine/disk-space.ts";
 import { freeBytes } from "../engine/folder-disk.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import { corruptFolder, corruptionMarker, formatFile, levelFolder, storeFolder, writeFormat } from "./data-folder.ts";
-import { DiskStore } from "./disk-store.ts";
+import { DiskStore, type DiskStoreOptions } from "./disk-store.ts";
 
 /** The data directory in which a replacement is built. */
 const stagingFolder = "replacement-unfinished";
@@ -22,19 +22,19 @@ const originalsFolder = join(corruptFolder, "replica");
 
 /**
  * Opens the store of a cluster node, which skips no corrupt data.
- * @param onDamage called whenever the open store meets corruption
+ * @param options `onDamage` is called whenever the open store meets corruption
  * @throws AkasaError like {@link DiskStore.open}; `store_damaged` also if an earlier run has found corruption
  */
 export async function openReplica(
   path: string,
-  { logger, onDamage }: { readonly logger: Logger; readonly onDamage: (error: AkasaError) => void },
+  options: DiskStoreOptions & Required<Pick<DiskStoreOptions, "onDamage">>,
 ): Promise<DiskStore> {
   await finishReplacement(path);
   const refuseIfMarked = (): void => {
     if (existsSync(join(path, storeFolder, corruptionMarker))) throw damagedStore(path, "it is marked as corrupt");
   };
   refuseIfMarked();
-  const store = await DiskStore.open(path, { logger, onDamage });
+  const store = await DiskStore.open(path, options);
   try {
     // A migration may have set the marker.
     refuseIfMarked();
