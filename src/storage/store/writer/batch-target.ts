@@ -3,6 +3,7 @@ import type { EventTarget } from "../events/apply-events.ts";
 import { BodyCounts } from "../events/body-counts.ts";
 import { Redirects } from "../events/redirects.ts";
 import type { ForwardedEntry } from "./read-forwarded.ts";
+import { KeySpace } from "../events/store-keys.ts";
 
 /** A larger batch does not keep its memory for the next batch. */
 const keptBytesMax = 16 * 1024 * 1024;
@@ -25,6 +26,8 @@ export class BatchTarget implements EventTarget {
   hasExpired = false;
   /** See {@link EventTarget.streamEvent}; `own` if the commit has both kinds. */
   streamEvents: "own" | "cursor" | null = null;
+  /** During {@link coalesce}, the last change of each key, by key in Latin-1. Null: the key is deleted. */
+  #latest: Map<string, Buffer | null> | null = null;
 
   /** Starts the next commit. */
   clear(): void {
@@ -36,12 +39,32 @@ export class BatchTarget implements EventTarget {
     this.streamEvents = null;
   }
 
+  /**
+   * Reduces the changes that `apply` makes to the last change of each key, so that a retained topic that was updated
+   * many times is written once. Queue entries pass through: the event log has already cancelled the delivered ones.
+   */
+  coalesce(apply: () => void): void {
+    const latest = new Map<string, Buffer | null>();
+    this.#latest = latest;
+    apply();
+    this.#latest = null;
+    for (const [key, value] of latest) this.change(Buffer.from(key, "latin1"), value);
+  }
+
+  /** Sets a key, or deletes it if the value is null. */
+  change(key: Buffer, value: Buffer | null): void {
+    if (value === null) this.delete(key);
+    else this.put(key, value, 0, value.length);
+  }
+
   put(key: Buffer, source: Buffer, from: number, to: number): void {
-    this.batch.putWithChecksum(key, source, from, to);
+    if (this.#latest === null || isOfQueues(key)) this.batch.putWithChecksum(key, source, from, to);
+    else this.#latest.set(key.toString("latin1"), source.subarray(from, to));
   }
 
   delete(key: Buffer): void {
-    this.batch.delete(key);
+    if (this.#latest === null || isOfQueues(key)) this.batch.delete(key);
+    else this.#latest.set(key.toString("latin1"), null);
   }
 
   sessionEnded(session: number): void {
@@ -73,4 +96,8 @@ export class BatchTarget implements EventTarget {
     this.forwardedMessages.push({ shardIndex, number, value });
     return number;
   }
+}
+
+function isOfQueues(key: Buffer): boolean {
+  return key[0] === KeySpace.queued || key[0] === KeySpace.body;
 }

@@ -26,7 +26,6 @@ import { BacklogVerifier } from "./backlog-verifier.ts";
 import { BatchTarget } from "./batch-target.ts";
 import { readInboxBodies } from "./inbox-bodies.ts";
 import type { JournalDatabase } from "./journal-database.ts";
-import { LastWriteWins } from "./last-write-wins.ts";
 import { PageMemory } from "./page-memory.ts";
 import { type ForwardedEntry, type ForwardedRequest, type InboxChange, readForwardedPage } from "./read-forwarded.ts";
 import { readQueue } from "./read-queue.ts";
@@ -368,9 +367,8 @@ export class StoreWriter {
     // These events are not in the replicated log, so the stored position is no longer valid.
     if (this.#leavesLog) target.delete(spaceStart(KeySpace.position));
     this.#leavesLog = false;
-    const coalescing = this.#limits.coalesces === true ? new LastWriteWins(target) : null;
-    for (const { events } of segments) applyEvents(events, coalescing ?? target);
-    coalescing?.finish();
+    if (this.#limits.coalesces === true) target.coalesce(() => applyAll(segments, target));
+    else applyAll(segments, target);
     for (const { inbox } of segments) if (inbox !== undefined) this.#changeInboxes(inbox);
     if (this.directory === null && this.#timeMark !== null && this.time.now() >= this.#timeBound) {
       this.#timeBound = Math.ceil(this.time.now()) + boundMilliseconds;
@@ -380,11 +378,7 @@ export class StoreWriter {
   }
 
   #changeInboxes(changes: readonly InboxChange[]): void {
-    for (const { shardIndex, number, value } of changes) {
-      const key = forwardedKey(shardIndex, number);
-      if (value === null) this.#target.delete(key);
-      else this.#target.put(key, value, 0, value.length);
-    }
+    for (const { shardIndex, number, value } of changes) this.#target.change(forwardedKey(shardIndex, number), value);
   }
 
   /** Allocates the numbers of inbox entries that may never be written. Returns the first number. */
@@ -505,12 +499,9 @@ export class StoreWriter {
     // Replicas must stay identical, whatever their free space.
     const roomBytes = this.directory === null ? this.#database.roomBytes : Infinity;
     const changes = hasStreams ? await (await this.#streams.load()).apply(segments, roomBytes) : [];
-    for (const [key, value] of bodies) target.put(key, value, 0, value.length);
+    for (const [key, value] of bodies) target.change(key, value);
     for (const key of expired) target.delete(key);
-    for (const [key, value] of changes) {
-      if (value === null) target.delete(key);
-      else target.put(key, value, 0, value.length);
-    }
+    for (const [key, value] of changes) target.change(key, value);
   }
 
   /** Runs a phase of the commit. Returns false if the writer was closed before the phase could succeed. */
@@ -608,4 +599,8 @@ export class StoreWriter {
     this.statistics.storeBytes = this.#database.bytes;
     if (this.#updateHealth() || isChanged) this.listener.state();
   }
+}
+
+function applyAll(segments: readonly TurnEvents[], target: BatchTarget): void {
+  for (const { events } of segments) applyEvents(events, target);
 }
