@@ -34,7 +34,7 @@ export class KeptSegments implements Disposable {
     for (const name of await readdir(this.#source)) {
       const number = Number(segmentName.exec(name)?.[1] ?? end);
       if (number >= end || this.#kept.get(name) === "original") continue;
-      if ((await this.#link(name)) || this.#open(name, number)) {
+      if ((await tryLink(join(this.#source, name), join(this.folder, name))) || this.#open(name, number)) {
         this.#kept.set(name, "original");
         continue;
       }
@@ -61,15 +61,6 @@ export class KeptSegments implements Disposable {
     this.descriptors.clear();
   }
 
-  async #link(name: string): Promise<boolean> {
-    // Windows cannot delete a file while another name of it is open.
-    if (process.platform === "win32") return false;
-    return link(join(this.#source, name), join(this.folder, name)).then(
-      () => true,
-      () => false,
-    );
-  }
-
   #open(name: string, number: number): boolean {
     if (this.descriptors.size >= descriptorsMax) return false;
     try {
@@ -80,4 +71,14 @@ export class KeptSegments implements Disposable {
       throw error;
     }
   }
+}
+
+/** Creates a hard link. Returns false if that is not possible. */
+export async function tryLink(file: string, name: string): Promise<boolean> {
+  // Windows cannot delete a file while another name of it is open.
+  if (process.platform === "win32") return false;
+  return link(file, name).then(
+    () => true,
+    () => false,
+  );
 }
