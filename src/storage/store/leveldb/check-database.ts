@@ -1,5 +1,5 @@
 import { readdir } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { join } from "node:path";
 import { KeySpace } from "../events/store-keys.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import {
@@ -13,7 +13,6 @@ import {
 } from "./live-files.ts";
 import { readLog } from "./log-records.ts";
 import type { Manifest } from "./manifest.ts";
-import { ReadAhead } from "./read-ahead.ts";
 import { checkTable } from "./table-blocks.ts";
 
 /** A torn write: the file's last record is incomplete because the process or machine crashed. */
@@ -44,14 +43,13 @@ export async function checkDatabase(folder: string): Promise<readonly Interrupte
     const records = await readIfThere(file);
     if (records !== null) checkLogScan(file, records, readLog(records), interrupted);
   }
-  const firstSpaceOf = (table: number): number => manifest.firstSpaces.get(table) ?? 0;
-  // The messages of streams are verified when they are read, so that their size does not delay the start.
-  const isChecked = (table: number): boolean => manifest.tables.has(table) && firstSpaceOf(table) < KeySpace.piece;
-  const paths = files.filter((file) => isChecked(tableNumber(file))).map((file) => join(folder, file));
-  const tables = new ReadAhead(paths, readIfThere);
-  for (let table = await tables.next(); table !== null; table = await tables.next()) {
-    const { path: file, content } = table;
-    if (content !== null) checkFile(file, () => checkTable(content, firstSpaceOf(tableNumber(basename(file)))));
+  for (const name of files) {
+    const table = manifest.tables.get(tableNumber(name));
+    // The messages of streams are verified when they are read, so that their size does not delay the start.
+    if (table === undefined || table.firstSpace >= KeySpace.piece) continue;
+    const file = join(folder, name);
+    const content = await readIfThere(file);
+    if (content !== null) checkFile(file, () => checkTable(content, table.firstSpace));
   }
   await checkLogExists(folder, files, { path, bytes, manifest });
   return interrupted;

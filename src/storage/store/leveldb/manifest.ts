@@ -2,15 +2,19 @@ import { damaged } from "../events/damaged.ts";
 import { ByteCursor } from "./byte-cursor.ts";
 import { type LogScan, readLog } from "./log-records.ts";
 
+/** A table file. */
+export interface Table {
+  /** In bytes. */
+  readonly size: number;
+  /** The first byte of its smallest key. */
+  readonly firstSpace: number;
+}
+
 /** The live files of a database. */
 export interface Manifest {
   readonly reading: LogScan;
-  /** The numbers of its table files. */
-  readonly tables: ReadonlySet<number>;
-  /** The first byte of each table's smallest key, by table number. */
-  readonly firstSpaces: ReadonlyMap<number, number>;
-  /** The size of each table in bytes, by table number. */
-  readonly sizes: ReadonlyMap<number, number>;
+  /** Its table files, by number. */
+  readonly tables: ReadonlyMap<number, Table>;
   /** Logs from this number on have not been converted to tables; 0 if there was no log. */
   readonly log: number;
   /** Number of the previous log if it is still live, otherwise 0. */
@@ -19,9 +23,7 @@ export interface Manifest {
 
 /** A {@link Manifest} while it is being read. */
 interface Files {
-  readonly tables: Set<number>;
-  readonly firstSpaces: Map<number, number>;
-  readonly sizes: Map<number, number>;
+  readonly tables: Map<number, Table>;
   log: number;
   logBefore: number;
 }
@@ -43,7 +45,7 @@ const Field = {
  * @throws AkasaError `store_damaged`
  */
 export function readManifest(bytes: Buffer): Manifest {
-  const files: Files = { tables: new Set(), firstSpaces: new Map(), sizes: new Map(), log: 0, logBefore: 0 };
+  const files: Files = { tables: new Map(), log: 0, logBefore: 0 };
   let pieces: Buffer[] = [];
   const reading = readLog(bytes, (piece, endsRecord) => {
     pieces.push(piece);
@@ -84,9 +86,8 @@ function readChanges(cursor: ByteCursor, files: Files): void {
         // Level, file number, file size, smallest key, largest key.
         cursor.number();
         const table = cursor.number();
-        files.tables.add(table);
-        files.sizes.set(table, cursor.number());
-        files.firstSpaces.set(table, cursor.take(cursor.number())[0] ?? 0);
+        const size = cursor.number();
+        files.tables.set(table, { size, firstSpace: cursor.take(cursor.number())[0] ?? 0 });
         skipText();
         break;
       }

@@ -10,6 +10,7 @@ import { KeySpace } from "../events/store-keys.ts";
 import { maskedCrc32c } from "./crc32c.ts";
 import { findManifest, readIfThere, tableNumber } from "./live-files.ts";
 import { type Block, blocksOf, footerBytes, isIntact, magic, trailerBytes } from "./table-blocks.ts";
+import type { Table } from "./manifest.ts";
 
 /** The smallest block has only its number of restart points, which is zero. */
 const emptyBlockBytes = 4;
@@ -25,17 +26,15 @@ export async function repairTables(folder: string, scope: Scope): Promise<readon
   const manifest = (await findManifest(folder).catch(() => null))?.manifest;
   const repaired: string[] = [];
   for (const name of await readdir(folder).catch(() => [])) {
-    const table = tableNumber(name);
-    const firstSpace = manifest?.firstSpaces.get(table) ?? 0;
-    if (manifest?.tables.has(table) !== true) continue;
-    const size = manifest.sizes.get(table) ?? 0;
-    const result = await repairTable(join(folder, name), firstSpace, size, scope).catch(() => null);
+    const table = manifest?.tables.get(tableNumber(name));
+    if (table === undefined) continue;
+    const result = await repairTable(join(folder, name), table, scope).catch(() => null);
     if (result !== null) repaired.push(result);
   }
   return repaired;
 }
 
-async function repairTable(file: string, firstSpace: number, size: number, scope: Scope): Promise<string | null> {
+async function repairTable(file: string, { firstSpace, size }: Table, scope: Scope): Promise<string | null> {
   const bytes = (await readIfThere(file))?.subarray(0, size);
   if (bytes === undefined) return null;
   const corrupt = corruptBlocksOf(bytes, firstSpace, scope);

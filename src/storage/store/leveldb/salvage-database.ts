@@ -27,7 +27,7 @@ export async function* salvageDatabase(path: string, scratch: string, losses: St
   const files = await readdir(folder);
   await mkdir(copy, { recursive: true, mode: 0o700 });
   for (const name of ["CURRENT", basename(found.path)]) await copyFile(join(folder, name), join(copy, name));
-  for (const table of manifest.tables) {
+  for (const table of manifest.tables.keys()) {
     const name = files.find((file) => tableNumber(file) === table) ?? fileName(table, "ldb");
     const [from, to] = [join(folder, name), join(copy, name)];
     await (existsSync(from) ? link(from, to).catch(() => copyFile(from, to)) : writeFile(to, ""));
