@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import { AkasaError } from "../../../foundation/base/mod.ts";
-import { crcTable } from "./crc-table.ts";
+import { crcTables } from "./crc-table.ts";
 import { damaged } from "./damaged.ts";
 import { eventHead, EventType, numberBytes } from "./event-type.ts";
 import { KeySpace } from "./store-keys.ts";
@@ -90,13 +90,7 @@ const ownKeys: Readonly<Partial<Record<number, readonly [space: KeySpace, length
   [EventType.recorded]: [KeySpace.record, numberBytes],
 };
 
-/** Eight tables of 256 entries: table N has the CRC of a byte that N zero bytes follow. */
-const crc32Tables = new Int32Array(2048);
-crc32Tables.set(crcTable(0xedb8_8320));
-for (let at = 256; at < crc32Tables.length; at++) {
-  const shorter = crc32Tables[at - 256] as number;
-  crc32Tables[at] = (shorter >>> 8) ^ (crc32Tables[shorter & 255] as number);
-}
+const crc32Tables = crcTables(0xedb8_8320);
 
 /** Offset of a subscription's filter, which is also part of its key. */
 const filterAt = eventHead + 11;

@@ -1,20 +1,10 @@
-import { crcTable } from "../events/crc-table.ts";
+import { crcTables } from "../events/crc-table.ts";
 
 /** Castagnoli's polynomial, bits reversed. */
 const polynomial = 0x82f6_3b78;
 
 /** Eight tables of 256 entries, for slicing-by-8. */
-const tables = makeTables();
-
-function makeTables(): Int32Array {
-  const made = new Int32Array(8 * 256);
-  made.set(crcTable(polynomial));
-  for (let at = 256; at < made.length; at++) {
-    const before = made[at - 256] as number;
-    made[at] = (before >>> 8) ^ (made[before & 255] as number);
-  }
-  return made;
-}
+const tables = crcTables(polynomial);
 
 /** Entry `byte` of a table. */
 function entry(table: number, byte: number): number {
