@@ -1,5 +1,5 @@
 // Replicates changes to configuration files; docs/internals/replicated-configuration.md describes the protocol.
-import { AkasaError, type Clock, type Logger, pause, type Random } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Clock, type Logger, pause, type Random, Semaphore } from "../../../foundation/base/mod.ts";
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
@@ -54,9 +54,9 @@ export class ReplicatedConfiguration {
   readonly #store: DocumentStore;
   readonly #documents = new Map<string, LocalDocument>();
   /** Serializes access to the local files. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #files = new Semaphore(1);
   /** Serializes this node's changes. An edit can be slow, so it must not hold up the changes of other nodes. */
-  #changes: Promise<unknown> = Promise.resolve();
+  readonly #changes = new Semaphore(1);
   #scannedAt = -Infinity;
   /** When {@link noteRevision} was last called. */
   #notedAt = -Infinity;
@@ -77,7 +77,7 @@ export class ReplicatedConfiguration {
   /** Applies everything that was committed before this call. @throws EtcdUnavailable, EtcdError */
   async synchronize(): Promise<void> {
     this.#scannedAt = -Infinity;
-    await this.#exclusively(() => this.#pass());
+    await this.#files.run(() => this.#pass());
   }
 
   /**
@@ -106,7 +106,7 @@ export class ReplicatedConfiguration {
     const { clock, logger } = this.#options;
     while (!this.#closed) {
       try {
-        if (this.#hasSynchronized && (await this.#exclusively(() => this.#pass()))) await this.#review();
+        if (this.#hasSynchronized && (await this.#files.run(() => this.#pass()))) await this.#review();
       } catch (error) {
         logger.debug("configuration replication failed", { error: String(error) });
       }
@@ -150,8 +150,7 @@ export class ReplicatedConfiguration {
    * @throws AkasaError `broker_unreachable`, `usage`, or the error of `edit`
    */
   async change(file: DocumentFile, edit: Edit): Promise<readonly string[]> {
-    const committing = this.#changes.then(() => this.#commit(file, edit));
-    this.#changes = committing.catch(() => {});
+    const committing = this.#changes.run(() => this.#commit(file, edit));
     const version = await committing.catch((error: unknown) => {
       throw explained(error);
     });
@@ -172,12 +171,6 @@ export class ReplicatedConfiguration {
     return { isRemoved: Boolean(isRepeated) || digests().join() !== before.join(), unapplied };
   }
 
-  #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#queue.then(work);
-    this.#queue = result.catch(() => {});
-    return result;
-  }
-
   /** Returns the committed version, or null if the edit has changed nothing. */
   async #commit(file: DocumentFile, edit: Edit): Promise<number | null> {
     const { clock, random } = this.#options;
@@ -189,7 +182,7 @@ export class ReplicatedConfiguration {
         await this.#store.refresh();
         const head = this.#store.heads.get(file.id);
         if (change === null || (await this.#conflicts(file, change, base, head))) {
-          await this.#exclusively(() => this.#update(local));
+          await this.#files.run(() => this.#update(local));
           const { problem, isReadOnly } = local.report;
           // New content replaces an outdated file, but a change to single lines depends on the other lines.
           if (problem !== undefined && (isReadOnly === true || file.lines !== undefined))
@@ -218,9 +211,11 @@ export class ReplicatedConfiguration {
 
   /** Applies this node's own commit before the next local change reads the file. */
   async #applyOwn(local: LocalDocument, change: DocumentChange, version: number): Promise<number> {
-    await this.#exclusively(() => this.#pass()).catch(() => {
-      // The change is committed. The polling loop applies it, and the caller learns that this node has not yet.
-    });
+    await this.#files
+      .run(() => this.#pass())
+      .catch(() => {
+        // The change is committed. The polling loop applies it, and the caller learns that this node has not yet.
+      });
     local.takeRollback();
     if (change.kind === "entries") for (const { name } of change.entries) local.takeRemoval(name);
     return version;
@@ -319,7 +314,7 @@ export class ReplicatedConfiguration {
     if (edited.length === 0 && !mayHaveDrift) return;
     const members = await this.#options.members();
     this.#logDrift(members.flatMap(({ name, isRunning }) => (isRunning ? [name] : [])));
-    for (const local of edited) await this.#exclusively(() => this.#retireIfSuperseded(local, members));
+    for (const local of edited) await this.#files.run(() => this.#retireIfSuperseded(local, members));
   }
 
   /** Without this, a node that joins later would revert the edit to the last change that was made through the API. */

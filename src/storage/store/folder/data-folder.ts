@@ -2,10 +2,10 @@ import { existsSync, lstatSync } from "node:fs";
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import {
-  isError,
-  syncDirectory,
-  systemReason,
   AkasaError,
+  syncDirectory,
+  systemCode,
+  systemReason,
   withoutSystemEntries,
 } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
@@ -131,9 +131,9 @@ async function makeFolder(path: string): Promise<void> {
   try {
     await mkdir(path, { mode: 0o700 });
   } catch (error) {
-    if (codeOf(error) === "EEXIST") return;
+    if (systemCode(error) === "EEXIST") return;
     const parent = dirname(path);
-    if (codeOf(error) !== "ENOENT" || parent === path) throw error;
+    if (systemCode(error) !== "ENOENT" || parent === path) throw error;
     await makeFolder(parent);
     await mkdir(path, { mode: 0o700 });
   }
@@ -176,8 +176,7 @@ async function readVersion(path: string): Promise<number | null> {
   try {
     text = await readFile(file, "utf8");
   } catch (error) {
-    const code = codeOf(error);
-    if (code === "ENOENT") return null;
+    if (systemCode(error) === "ENOENT") return null;
     throw new AkasaError("file_unreadable", `${file}: cannot be read (${systemReason(error)})`, { cause: error });
   }
   const version = Number(formatLine.exec(text)?.[1] ?? 0);
@@ -185,9 +184,4 @@ async function readVersion(path: string): Promise<number | null> {
     throw new AkasaError("store_damaged", `${file}: invalid content; restore it from a backup, or run akasa repair`);
   }
   return version;
-}
-
-/** Returns the system error code, such as `ENOENT`. */
-export function codeOf(error: unknown): string {
-  return isError(error) && "code" in error ? String(error.code) : String(error);
 }

@@ -2,7 +2,8 @@ import { closeSync, openSync } from "node:fs";
 import { constants, copyFile, link, mkdir, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { segmentName } from "../engine/segment-files.ts";
-import { checkFreeSpace, codeOf } from "./data-folder.ts";
+import { checkFreeSpace } from "./data-folder.ts";
+import { systemCode } from "../../../foundation/base/mod.ts";
 
 /** Clients need the process's file descriptors too. */
 const descriptorsMax = 2048;
@@ -28,7 +29,7 @@ export class KeptSegments implements Disposable {
   /** Keeps the existing segments before a number. @throws AkasaError `file_unwritable` */
   async keep(end: number): Promise<void> {
     const noFolder = await mkdir(this.folder, { mode: 0o700 }).catch((error: Error) =>
-      codeOf(error) === "EEXIST" ? undefined : error,
+      systemCode(error) === "EEXIST" ? undefined : error,
     );
     const sizes = new Map<string, number>();
     for (const name of await readdir(this.#source)) {
@@ -49,7 +50,7 @@ export class KeptSegments implements Disposable {
       if (noFolder !== undefined) throw noFolder;
       await copyFile(join(this.#source, name), join(this.folder, name), constants.COPYFILE_FICLONE).catch(
         (error: unknown) => {
-          if (codeOf(error) !== "ENOENT") throw error;
+          if (systemCode(error) !== "ENOENT") throw error;
         },
       );
       this.#kept.set(name, size);
@@ -67,7 +68,7 @@ export class KeptSegments implements Disposable {
       this.descriptors.set(number, openSync(join(this.#source, name), "r"));
       return true;
     } catch (error) {
-      if (codeOf(error) === "ENOENT") return false;
+      if (systemCode(error) === "ENOENT") return false;
       throw error;
     }
   }

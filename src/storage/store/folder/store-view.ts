@@ -4,7 +4,7 @@ import { statSync } from "node:fs";
 import { access, constants, mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { AkasaError, nextTurn } from "../../../foundation/base/mod.ts";
+import { AkasaError, nextTurn, systemCode } from "../../../foundation/base/mod.ts";
 import { beginReading, checkpointFile, type ReadTransaction } from "../engine/checkpoint-database.ts";
 import type { Database, DatabaseReader } from "../engine/database.ts";
 import { decodeValues, encodeKeys } from "../engine/entries.ts";
@@ -16,7 +16,7 @@ import { isJobSpace, type OnCorrupt } from "../engine/runs.ts";
 import { translated } from "../engine/sqlite.ts";
 import { damaged } from "../events/damaged.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
-import { codeOf, isReadableInPlace, levelFolder, storeFolder } from "./data-folder.ts";
+import { isReadableInPlace, levelFolder, storeFolder } from "./data-folder.ts";
 import { corruptionReporter, DiskStore, type DiskStoreOptions, openingError } from "./disk-store.ts";
 import { KeptSegments } from "./kept-segments.ts";
 import { lockStore } from "./store-lock.ts";
@@ -103,7 +103,7 @@ export class StoreView implements AsyncDisposable {
           resources.defer(() => contents.transaction.close());
           return new StoreView(path, contents, resources.move());
         } catch (error) {
-          const isMoved = error instanceof AkasaError && codeOf(error.cause) === "ENOENT";
+          const isMoved = error instanceof AkasaError && systemCode(error.cause) === "ENOENT";
           if (!isMoved || attempt === attemptsMax) throw error;
         }
       }

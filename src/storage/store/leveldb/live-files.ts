@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError, errorDetail, isError, systemReason } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, systemCode, systemReason } from "../../../foundation/base/mod.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import { type Manifest, readManifest } from "./manifest.ts";
 
@@ -56,7 +56,7 @@ export async function readIfThere(path: string): Promise<Buffer | null> {
   try {
     return await readFile(path);
   } catch (error) {
-    if (isError(error) && "code" in error && error.code === "ENOENT") return null;
+    if (systemCode(error) === "ENOENT") return null;
     throw new AkasaError("file_unreadable", `${path}: cannot be read (${systemReason(error)})`, { cause: error });
   }
 }

@@ -1,5 +1,5 @@
 import { ClassicLevel } from "classic-level";
-import { AkasaError, errorDetail, isError } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, isError, systemCode } from "../../../foundation/base/mod.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 
 /** The database of formats 1 to 3. */
@@ -39,7 +39,7 @@ const heldLock = /temporarily unavailable|permission denied|already held|LockFil
 /** Returns the error for a database that cannot be opened, with the cause and the remedy. */
 function openingError(path: string, error: unknown): AkasaError {
   const cause = isError(error) && isError(error.cause) ? error.cause : error;
-  const code = isError(cause) && "code" in cause ? String(cause.code) : "";
+  const code = systemCode(cause);
   const text = errorDetail(cause);
   if (code === "LEVEL_LOCKED" && !heldLock.test(text)) {
     return new AkasaError(
