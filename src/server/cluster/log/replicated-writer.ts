@@ -281,10 +281,6 @@ export class ReplicatedWriter implements SharedWriter {
     return this.#options.replica.readRetainedPage(after);
   }
 
-  swept(): Promise<void> {
-    return this.#options.replica.swept();
-  }
-
   async close(): Promise<void> {
     this.#closed = true;
     this.#flushTimer?.cancel();

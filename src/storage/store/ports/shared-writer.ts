@@ -18,7 +18,6 @@ export interface SharedWriter extends Pick<
   | "readStreams"
   | "readForwardedPage"
   | "readRetainedPage"
-  | "swept"
   | "close"
 > {
   /** See `StoreWriter.roomBytes`. Default: unlimited. */

@@ -195,11 +195,6 @@ export class StoreServer implements SharedStore {
     this.#waiting = this.#waiting.filter((segment) => segment.shardIndex !== shardIndex);
   }
 
-  /** Resolves when no cleanup of ended sessions is running. */
-  swept(): Promise<void> {
-    return this.#writer.swept();
-  }
-
   /** Closes the store after writing all received events. */
   async close(): Promise<void> {
     while (this.#writing !== null && !isFailing(this.#writer.state)) await this.#batch();
