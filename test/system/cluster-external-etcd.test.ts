@@ -10,7 +10,7 @@ import { scenario } from "./scenario.ts";
 const root = { name: "root", password: "test password" };
 
 /** A client that writes the log by hand, and whose watches lose every response that contains `lost`. */
-class TestClient extends EtcdClient implements Disposable {
+class TestClient extends EtcdClient {
   lost: string | null = null;
 
   constructor({ etcd }: ClusterSite, login: typeof root | null = root) {
@@ -51,10 +51,6 @@ class TestClient extends EtcdClient implements Disposable {
     await this.send("auth/role/add", { name: "root" });
     await this.send("auth/user/grant", { user: "root", role: "root" });
     await this.send("auth/enable");
-  }
-
-  [Symbol.dispose](): void {
-    this.close();
   }
 }
 

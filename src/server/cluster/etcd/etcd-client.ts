@@ -327,6 +327,10 @@ export class EtcdClient {
     for (const connection of this.#connections) connection.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async #callMethod(
     connection: GrpcConnection,
     method: string,

@@ -139,8 +139,8 @@ export class EtcdSpace {
     const { client, clock } = this.#options;
     const results: T[] = [];
     for (const url of client.settings.urls) {
-      const member = new EtcdClient({ ...client.settings, urls: [url], clock });
-      results.push(await work(member).finally(() => member.close()));
+      using member = new EtcdClient({ ...client.settings, urls: [url], clock });
+      results.push(await work(member));
     }
     return results;
   }

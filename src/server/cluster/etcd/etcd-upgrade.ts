@@ -57,13 +57,9 @@ export async function upgradeEtcd(cluster: ClusterConfig, options: EtcdUpgradeOp
   if (cluster.etcd.length > 0) throw new AkasaError("usage", "cluster.etcd is set: Akasa upgrades only its own etcd");
   const target = /^3\.\d+$/.test(to) ? minorOf(to) : null;
   if (target === null) throw new AkasaError("usage", `--to: expected a version such as 3.${currentMinor}`);
-  const client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls: readClusterTls(cluster) });
-  try {
-    await keepProcessAlive(() => new Upgrade(client, cluster, options).run(target));
-    return to;
-  } finally {
-    client.close();
-  }
+  using client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls: readClusterTls(cluster) });
+  await keepProcessAlive(() => new Upgrade(client, cluster, options).run(target));
+  return to;
 }
 
 /** Removes the order for a node, if there is one, and returns its minor version. @throws EtcdUnavailable, EtcdError */

@@ -78,9 +78,8 @@ export class FrozenLeaderWatch implements Disposable {
     this.#switches = switches;
     if (this.#idlePolls < idlePollsMin || this.#latest === null) return false;
     const urls = client.settings.urls.filter((each) => each !== url);
-    const others = new EtcdClient({ ...client.settings, urls, clock });
+    using others = new EtcdClient({ ...client.settings, urls, clock });
     const theirs = await statusOf(others);
-    others.close();
     return Number(theirs?.raftTerm) > Number(this.#latest.raftTerm) && readSwitches() === switches;
   }
 

@@ -311,11 +311,10 @@ export class ManagedEtcd {
     // etcd transfers leadership only after its clients have left, but this node keeps its streams open.
     const successor = this.#health.members.find((each) => peerUrlOf(each) !== member.settings.peer);
     if (successor !== undefined && (await leaderOf(client).catch(() => null)) === member.settings.client) {
-      const own = new EtcdClient({ ...client.settings, urls: [member.settings.client], clock });
+      using own = new EtcdClient({ ...client.settings, urls: [member.settings.client], clock });
       await own.call("/v3/maintenance/transfer-leadership", { targetID: successor.ID }).catch(() => {
         // The other members hold an election instead.
       });
-      own.close();
     }
     await member.stop();
     this.#run({ ...member.settings, program, beginning: { kind: "again" } });

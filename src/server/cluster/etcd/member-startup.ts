@@ -117,14 +117,10 @@ export function probePeers(
  */
 export async function logOf(folder: string, logger: Logger): Promise<bigint | null> {
   if (!(await isDataFolder(folder))) return null;
-  const store = await openReplica(folder, { logger, onDamage: () => markCorrupt(folder) });
-  try {
-    const position = await store.position();
-    if (position === null && !(await store.isEmpty())) throw foreignData(folder, position);
-    return position?.log ?? null;
-  } finally {
-    await store.close();
-  }
+  await using store = await openReplica(folder, { logger, onDamage: () => markCorrupt(folder) });
+  const position = await store.position();
+  if (position === null && !(await store.isEmpty())) throw foreignData(folder, position);
+  return position?.log ?? null;
 }
 
 async function siteOf({ config, name, clock }: MemberOptions): Promise<MemberConfig> {

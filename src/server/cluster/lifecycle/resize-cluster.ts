@@ -1,11 +1,11 @@
 // Makes the membership of a running cluster match `cluster.nodes`. Writes to etcd with the credentials of a node, so
 // that a deployment tool needs no API key.
 import { AkasaError, type Clock, errorDetail } from "../../../foundation/base/mod.ts";
-import { type ClusterConfig, etcdUrls, memberOf, nodeName } from "../../../foundation/config/mod.ts";
-import { EtcdClient } from "../etcd/etcd-client.ts";
+import { type ClusterConfig, memberOf, nodeName } from "../../../foundation/config/mod.ts";
+import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { clientUrlsOf, listMembers, peerUrlOf } from "../etcd/etcd-members.ts";
 import { leaveCheck } from "../etcd/leave-check.ts";
-import { readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
+import { etcdClientOf, readClusterTls } from "../node/cluster-connection.ts";
 import { isLive } from "../node/incarnation.ts";
 import { type ClusterState, readClusterState, replicasIn } from "../node/membership.ts";
 import { addToNodeList, namesOf, removeFromNodeList } from "../node/node-list.ts";
@@ -31,17 +31,8 @@ const contactMilliseconds = 10_000;
  * @throws AkasaError `usage` if a change is not safe; `broker_unreachable` if a change does not complete in time
  */
 export async function resizeCluster(cluster: ClusterConfig, options: ResizeOptions): Promise<ResizeResult> {
-  const client = new EtcdClient({
-    urls: etcdUrls(cluster),
-    login: readEtcdLogin(cluster),
-    clock: options.clock,
-    tls: readClusterTls(cluster),
-  });
-  try {
-    return await keepProcessAlive(() => new Resize(client, cluster, options).run());
-  } finally {
-    client.close();
-  }
+  using client = etcdClientOf(cluster, options.clock, readClusterTls(cluster));
+  return await keepProcessAlive(() => new Resize(client, cluster, options).run());
 }
 
 class Resize {

@@ -11,13 +11,13 @@ import {
 import { saveDocuments } from "../configuration/document-store.ts";
 import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
-import { EtcdClient } from "../etcd/etcd-client.ts";
+import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
 import { homesOf } from "../node/slot-homes.ts";
 import { hasPartialSnapshot } from "./catch-up.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
-import { etcdUrls, nodeName } from "../../../foundation/config/mod.ts";
+import { nodeName } from "../../../foundation/config/mod.ts";
 import {
   formatFile,
   isDataFolder,
@@ -27,7 +27,7 @@ import {
   StoreWriter,
   skipFlowNumbers,
 } from "../../../storage/store/mod.ts";
-import { ownName, readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
+import { etcdClientOf, ownName, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
 import { keepProcessAlive } from "../node/retry.ts";
@@ -113,12 +113,7 @@ export class ClusterRecovery {
     await checkOwner(path);
     const folder = await readFolder(path, dependencies);
     const tls = readClusterTls(cluster);
-    const client = new EtcdClient({
-      urls: etcdUrls(cluster),
-      login: readEtcdLogin(cluster),
-      clock: dependencies.clock,
-      tls,
-    });
+    const client = etcdClientOf(cluster, dependencies.clock, tls);
     let etcd: RecoveryEtcd | null = null;
     try {
       const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };
@@ -161,14 +156,10 @@ export class ClusterRecovery {
     const known = this.#state?.homes ?? homesOf({ nodes });
     const homes = Array.from({ length: Math.max(known.length, this.#folder.slots) }, (_, slot) => known[slot] ?? null);
     const position = await replaceNodeList(this.#client, { log: `${log}`, nodes, homes });
-    const store = await DiskStore.open(path);
-    try {
-      // The lost part of the log may have reserved numbers that flows have used.
-      await skipFlowNumbers(store.database);
-      await store.moveTo({ log, position });
-    } finally {
-      await store.close();
-    }
+    await using store = await DiskStore.open(path);
+    // The lost part of the log may have reserved numbers that flows have used.
+    await skipFlowNumbers(store.database);
+    await store.moveTo({ log, position });
   }
 
   async close(): Promise<void> {

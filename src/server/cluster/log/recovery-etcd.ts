@@ -114,10 +114,8 @@ async function checkAlone(options: MemberOptions, nodes: readonly string[]): Pro
   );
   const urls = [...new Set(clientUrlsOf(members))];
   if (urls.length === 0) return;
-  const client = new EtcdClient({ urls, clock: options.clock, tls: options.tls });
-  const hasMajority = await hasQuorum(client);
-  client.close();
-  if (hasMajority)
+  using client = new EtcdClient({ urls, clock: options.clock, tls: options.tls });
+  if (await hasQuorum(client))
     throw new AkasaError(
       "usage",
       "nothing to recover: a majority of the storage nodes is running; see akasa cluster leave",

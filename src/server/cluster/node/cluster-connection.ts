@@ -1,15 +1,16 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { assert, readPemFile, readTextFile, AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, assert, type Clock, readPemFile, readTextFile } from "../../../foundation/base/mod.ts";
 import {
   type ClusterConfig,
+  etcdUrls,
   isLocal,
   type NodeAddress,
   nodeName,
   parseNodeAddress,
 } from "../../../foundation/config/mod.ts";
-import type { EtcdClient, EtcdOptions } from "../etcd/etcd-client.ts";
+import { EtcdClient } from "../etcd/etcd-client.ts";
 import { ensureNodeList, namesOf } from "./node-list.ts";
 import type { NodeTls } from "../peer/relay.ts";
 
@@ -106,11 +107,11 @@ export function readClusterTls({ tls }: ClusterConfig): NodeTls | null {
   return { ca: readPemFile(tls.ca_file), cert: readPemFile(tls.cert_file), key: readPemFile(tls.key_file) };
 }
 
-/** The user of an external etcd. @throws AkasaError `file_missing`, `file_unreadable` */
-export function readEtcdLogin({
-  etcd_user: name,
-  etcd_password_file: file,
-}: ClusterConfig): Required<EtcdOptions>["login"] {
-  if (name === null || file === null) return null;
-  return { name, password: readTextFile(file, { bytesMax: 4096 }).replace(/\r?\n$/, "") };
+/** Returns a client for the configured etcd. @throws AkasaError `file_missing`, `file_unreadable` */
+export function etcdClientOf(cluster: ClusterConfig, clock: Clock, tls: NodeTls | null): EtcdClient {
+  const { etcd_user: name, etcd_password_file: file } = cluster;
+  const options = { urls: etcdUrls(cluster), clock, tls };
+  if (name === null || file === null) return new EtcdClient(options);
+  const password = readTextFile(file, { bytesMax: 4096 }).replace(/\r?\n$/, "");
+  return new EtcdClient({ ...options, login: { name, password } });
 }

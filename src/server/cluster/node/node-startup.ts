@@ -1,14 +1,13 @@
 import { AkasaError, type Clock, type Logger } from "../../../foundation/base/mod.ts";
-import { etcdUrls, memberOf } from "../../../foundation/config/mod.ts";
+import { memberOf } from "../../../foundation/config/mod.ts";
 import type { ClusterStatus } from "../../shard/mod.ts";
-import { EtcdClient } from "../etcd/etcd-client.ts";
 import { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { memberFolders } from "../etcd/member-config.ts";
 import { clientAddresses } from "../lifecycle/client-addresses.ts";
 import { isNewlyRestored } from "../restore/restore-folder.ts";
 import { awaitRestoredMajority, checkNoOtherCluster } from "../restore/restored-startup.ts";
 import { CertificateRenewal } from "./certificate-renewal.ts";
-import { addressOf, listedAs, ownName, readClusterTls, readEtcdLogin } from "./cluster-connection.ts";
+import { addressOf, etcdClientOf, listedAs, ownName, readClusterTls } from "./cluster-connection.ts";
 import type { ClusterNodeConfig, IncarnationOptions } from "./incarnation.ts";
 import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
 import { localNodeInfo } from "./node-info.ts";
@@ -49,8 +48,8 @@ export async function connectNode<Node>(
   const name = await ownName(cluster);
   const about = { ...localNodeInfo(clock), clientAddresses: clientAddresses(config, name) };
   const { bind_address: address } = cluster;
-  const direct = address === null || cluster.etcd.length > 0 ? null : { url: memberOf(cluster, name).client, address };
-  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), direct, clock, tls });
+  const client = etcdClientOf(cluster, clock, tls);
+  if (address !== null && cluster.etcd.length === 0) client.direct = { url: memberOf(cluster, name).client, address };
   const steps = new JoinSteps();
   const onWait = (step: Obstacle): Disposable => steps.begin(step);
   const common = { name, about, client, clock, logger, onWait, isStopping: () => false };

@@ -1,9 +1,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError } from "../../../foundation/base/mod.ts";
-import { etcdUrls, nodeName } from "../../../foundation/config/mod.ts";
+import { nodeName } from "../../../foundation/config/mod.ts";
 import { DiskStore, type LogPosition } from "../../../storage/store/mod.ts";
-import { EtcdClient, EtcdUnavailable } from "../etcd/etcd-client.ts";
+import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import {
   bansKey,
   encoded,
@@ -17,7 +17,7 @@ import {
 import { type MemberOptions, probePeers } from "../etcd/member-startup.ts";
 import { checkOwner, type RecoveryDependencies } from "../log/cluster-recovery.ts";
 import { RecoveryEtcd } from "../log/recovery-etcd.ts";
-import { ownName, readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
+import { etcdClientOf, ownName, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { readClusterState } from "../node/membership.ts";
 import { initialNodeList, type NodeList } from "../node/node-list.ts";
@@ -66,15 +66,13 @@ export async function restoreCluster<Result>(
   await checkRestoreTarget(path);
   await checkOwner(path, path);
   const tls = readClusterTls(cluster);
-  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), clock, tls });
+  using client = etcdClientOf(cluster, clock, tls);
   const options = { config, name, tls, client, clock, logger, bans, isStopping: () => false };
   try {
     return { node: name, result: await keepProcessAlive(() => restore(options, fill)) };
   } catch (error) {
     if (!(error instanceof EtcdUnavailable)) throw error;
     throw new AkasaError("broker_unreachable", `etcd is unreachable or has no quorum (${error.message})`);
-  } finally {
-    client.close();
   }
 }
 
@@ -89,11 +87,9 @@ async function restore<Result>(options: RestoreOptions, fill: RestoreDependencie
     const position = isManaged
       ? await createManagedLog({ ...options, config: { ...config, data_dir: staged } })
       : await createLog(options);
-    const store = await DiskStore.open(staged);
-    try {
+    {
+      await using store = await DiskStore.open(staged);
       await store.attachTo(position);
-    } finally {
-      await store.close();
     }
     await commitRestore(config.data_dir, staged);
     return result;

@@ -55,7 +55,7 @@ const openingBytes = 256 * 1024;
 const positionKey = spaceStart(KeySpace.position);
 
 /** The store in a data directory, open for writing. */
-export class DiskStore implements JournalDatabase {
+export class DiskStore implements JournalDatabase, AsyncDisposable {
   readonly path: string;
   readonly database: Database;
   readonly reportsDamage: boolean;
@@ -154,6 +154,10 @@ export class DiskStore implements JournalDatabase {
   async close(): Promise<void> {
     using _ = this.#lock;
     await this.database.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   #writePosition(value: Buffer): Promise<void> {
