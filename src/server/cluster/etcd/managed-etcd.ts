@@ -18,7 +18,7 @@ import { findEtcdPrograms, minorOf } from "./etcd-programs.ts";
 import { takeUpgradeOrder } from "./etcd-upgrade.ts";
 import { LocalMember } from "./local-member.ts";
 import { countDamagedCopies, damagedCopiesMax, setDataAside } from "./member-damage.ts";
-import { checkQuorumWithout, MemberHealth } from "./member-health.ts";
+import { checkQuorumWithout } from "./member-health.ts";
 import { MemberSurvey } from "./member-survey.ts";
 import type { Obstacle } from "../node/join-status.ts";
 import { type Membership, readClusterState } from "../node/membership.ts";
@@ -66,8 +66,12 @@ const pollsPerWarning = 100;
 export class ManagedEtcd {
   /** Number of unexpected exits of the local member. */
   restarts = 0;
+  /** The members at the latest survey; null before the first survey. */
+  status: EtcdStatus | null = null;
   readonly #options: MemberOptions;
-  readonly #health: MemberHealth;
+  readonly #survey: MemberSurvey;
+  /** The member list of the latest survey. It is kept while no member responds. */
+  #listed: readonly NumberedMember[] = [];
   /** Null on a stateless node. */
   #member: LocalMember | null = null;
   #state: MemberState = "down";
@@ -77,13 +81,8 @@ export class ManagedEtcd {
 
   private constructor(options: MemberOptions, settings: MemberSettings | null) {
     this.#options = options;
-    this.#health = new MemberHealth(options);
+    this.#survey = new MemberSurvey(options);
     this.#run(settings);
-  }
-
-  /** The members at the latest survey; null before the first survey. */
-  get status(): EtcdStatus | null {
-    return this.#health.status;
   }
 
   /** Not null while the local member is unhealthy, so that a rolling restart does not continue with the next node. */
@@ -106,7 +105,7 @@ export class ManagedEtcd {
     const draining = (await membership?.requestDrain().catch(() => null)) ?? null;
     const urls = draining?.map((name) => memberOf(this.#options.config.cluster, name).client) ?? [];
     // The survey comes last, because the request of a node that stops ends with its lease.
-    checkQuorumWithout(await this.#health.refresh(), own, urls);
+    checkQuorumWithout(await this.#refresh(), own, urls);
     if (draining === null) throw new AkasaError("usage", "cannot record the drain in etcd; retry, or use --force");
   }
 
@@ -199,8 +198,15 @@ export class ManagedEtcd {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    this.#health[Symbol.dispose]();
+    this.#survey[Symbol.dispose]();
     await this.#member?.stop();
+  }
+
+  /** Probes all members now. */
+  async #refresh(): Promise<EtcdStatus> {
+    this.#listed = await listMembers(this.#options.client).catch(() => this.#listed);
+    this.status = await this.#survey.read(this.#listed);
+    return this.status;
   }
 
   /** Replaces a member that restarted from its data while no peer was reachable, but had been removed from etcd. */
@@ -228,7 +234,7 @@ export class ManagedEtcd {
     while (!this.#isStopping) {
       try {
         const { restarts } = this;
-        const status = await this.#health.refresh();
+        const status = await this.#refresh();
         // After an exit during the survey, its result is out of date.
         if (this.#member !== null && restarts === this.restarts) await this.#reconcile(this.#member, status);
       } catch (error) {
@@ -239,7 +245,7 @@ export class ManagedEtcd {
       }
       await pause(clock, this.obstacle === null ? surveyMilliseconds : unhealthySurveyMilliseconds);
     }
-    this.#health[Symbol.dispose]();
+    this.#survey[Symbol.dispose]();
   }
 
   async #reconcile(member: LocalMember, status: EtcdStatus): Promise<void> {
@@ -254,7 +260,7 @@ export class ManagedEtcd {
     if (state !== "stalled" || status.hasQuorum) this.#failedProbes++;
     if (this.#state === "healthy" && this.#failedProbes >= failedProbesMax) this.#state = "down";
     if (member.isDamaged) return this.#vacate(member, status);
-    const own = this.#health.members.find((each) => peerUrlOf(each) === member.settings.peer);
+    const own = this.#listed.find((each) => peerUrlOf(each) === member.settings.peer);
     if (own?.isLearner === true) await promoteMember(this.#options.client, own);
   }
 
@@ -274,7 +280,7 @@ export class ManagedEtcd {
     const isAbandoned = (await countDamagedCopies(folder)) >= damagedCopiesMax;
     this.#state = isAbandoned ? "abandoned" : "damaged";
     if (isAbandoned) throw new Error(`too many replacements: check the disk, then move ${folder}.damaged-* elsewhere`);
-    const listed = this.#health.members;
+    const listed = this.#listed;
     if (members.filter(({ state }) => state === "healthy").length < majorityOf(votersOf(listed).length))
       throw new Error("the other members have no quorum: keep all data directories, and see akasa cluster status");
     if (listed.some((each) => each.isLearner === true && peerUrlOf(each) !== peer))
@@ -309,7 +315,7 @@ export class ManagedEtcd {
     logger.info("upgrading the local etcd member", { from, to: program.version });
     this.#state = "down";
     // etcd transfers leadership only after its clients have left, but this node keeps its streams open.
-    const successor = this.#health.members.find((each) => peerUrlOf(each) !== member.settings.peer);
+    const successor = this.#listed.find((each) => peerUrlOf(each) !== member.settings.peer);
     if (successor !== undefined && (await leaderOf(client).catch(() => null)) === member.settings.client) {
       using own = new EtcdClient({ ...client.settings, urls: [member.settings.client], clock });
       await own.call("/v3/maintenance/transfer-leadership", { targetID: successor.ID }).catch(() => {

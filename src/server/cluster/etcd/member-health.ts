@@ -1,35 +1,7 @@
-// Monitors the etcd members from one node: for the cluster status, for readiness, and before a drain.
-import { AkasaError, type Clock } from "../../../foundation/base/mod.ts";
+// Checks before a drain that etcd keeps its quorum.
+import { AkasaError } from "../../../foundation/base/mod.ts";
 import type { EtcdStatus } from "../../shard/mod.ts";
-import type { EtcdClient } from "./etcd-client.ts";
-import { listMembers, majorityOf, type NumberedMember } from "./etcd-members.ts";
-import { MemberSurvey } from "./member-survey.ts";
-
-/** The latest known states of the etcd members. */
-export class MemberHealth implements Disposable {
-  /** Null before the first survey. */
-  status: EtcdStatus | null = null;
-  /** The member list of the latest survey. It is kept while no member responds. */
-  members: readonly NumberedMember[] = [];
-  readonly #client: EtcdClient;
-  readonly #survey: MemberSurvey;
-
-  constructor(options: { readonly client: EtcdClient; readonly clock: Clock }) {
-    this.#client = options.client;
-    this.#survey = new MemberSurvey(options);
-  }
-
-  /** Probes all members now. */
-  async refresh(): Promise<EtcdStatus> {
-    this.members = await listMembers(this.#client).catch(() => this.members);
-    this.status = await this.#survey.read(this.members);
-    return this.status;
-  }
-
-  [Symbol.dispose](): void {
-    this.#survey[Symbol.dispose]();
-  }
-}
+import { majorityOf } from "./etcd-members.ts";
 
 /**
  * @param own client URL of the member whose node is about to be drained
