@@ -43,7 +43,7 @@ function flipped(bytes: Buffer, text: string): Buffer {
   return copy;
 }
 
-/** The messages as version 0.2 sends them after a bit has flipped on its disk. */
+/** The messages after a bit has flipped in transit. A node verifies a snapshot before sending it. */
 const corruptMessages = messages.with(1, [queuedKey(1, 2), flipped(message(2)[1], "message")]);
 
 async function writeStore(path: string, entries: StoreEntries): Promise<void> {
@@ -132,14 +132,12 @@ test("a snapshot with a corrupt message is rejected, and another node is asked",
   assert.deepEqual(await queueIn(folder.path), messages);
 });
 
-test("a message that is corrupt on all other nodes does not keep a node from copying the rest", async () => {
+test("snapshots that all arrive corrupt never replace the store", async () => {
   using folder = testFolder();
-  await writeCorruptStore(folder.path);
+  const corrupt = await writeCorruptStore(folder.path);
   const pages = [corruptMessages, [position]];
-  await repair(folder.path, [pages, pages]);
-  const queue = await queueIn(folder.path);
-  assert.deepEqual(queue.toSpliced(1, 1), messages.toSpliced(1, 1));
-  assert.notDeepEqual(queue[1], corruptMessages[1]);
+  await assert.rejects(repair(folder.path, [pages, pages]), /the node is stopping/);
+  assert.deepEqual(readFileSync(checkpointOf(folder.path)), corrupt);
 });
 
 test("the corrupt store stays in place until a snapshot is complete", async () => {

@@ -1,13 +1,7 @@
 // Copies a verified snapshot from a peer: chooses the source, retries, and waits while there is no source.
 import { pause, type Random } from "../../../foundation/base/mod.ts";
 import { RestartBackoff } from "../../../foundation/async/mod.ts";
-import {
-  CorruptSnapshot,
-  endsSnapshot,
-  isDamage,
-  type StoreEntries,
-  verifiedEntries,
-} from "../../../storage/store/mod.ts";
+import { endsSnapshot, isDamage, type StoreEntries, verifiedEntries } from "../../../storage/store/mod.ts";
 import { type ClusterState, type Membership, replicasIn, type SnapshotNeed } from "../node/membership.ts";
 import { retryUntilAvailable, unlessStopped, type Waiting } from "../node/retry.ts";
 import type { Relay } from "../peer/relay.ts";
@@ -51,35 +45,6 @@ export function storageNodes({ list }: Pick<ClusterState, "list">): number[] {
   return list.flatMap(({ hasLeft, servesOnly }, node) => (hasLeft || servesOnly === true ? [] : [node]));
 }
 
-/** Remembers failed attempts, so that one bad source does not keep this node from the others. */
-class Sources {
-  readonly #index: number;
-  #attempts = 0;
-  /** The incarnations that have sent corrupt data. Only version 0.2 does. */
-  readonly #corrupt = new Set<string>();
-
-  constructor(index: number) {
-    this.#index = index;
-  }
-
-  /** `isLastResort` is true if no storage node can have better data than the corrupt data of this source. */
-  next(state: ClusterState): { readonly node: number; readonly run: string; readonly isLastResort: boolean } | null {
-    const ready = replicasIn(state).filter(([node]) => node !== this.#index);
-    const isLastResort = storageNodes(state).every((node) => {
-      const entry = state.nodes.get(node);
-      return node === this.#index || entry?.needsSnapshot !== undefined || this.#corrupt.has(entry?.run ?? "");
-    });
-    const usable = isLastResort ? ready : ready.filter(([, { run }]) => !this.#corrupt.has(run));
-    const [node, entry] = usable[this.#attempts % usable.length] ?? [];
-    return node === undefined || entry === undefined ? null : { node, run: entry.run, isLastResort };
-  }
-
-  failed(run: string, error: unknown): void {
-    this.#attempts++;
-    if (error instanceof CorruptSnapshot) this.#corrupt.add(run);
-  }
-}
-
 /**
  * Resolves when the target has a snapshot, or needs none any more.
  * @throws Error if the node is stopping; AkasaError `store_damaged` if the target is corrupt
@@ -87,7 +52,7 @@ class Sources {
 export async function copySnapshot(dependencies: SnapshotCopyDependencies, target: SnapshotTarget): Promise<void> {
   const { index, relay, membership, meet, logger, clock } = dependencies;
   const backoff = new RestartBackoff(clock, { random: dependencies.random });
-  const sources = new Sources(index);
+  let failures = 0;
   const step = { cause: "copying" as const, message: target.waitingMessage };
   using _ = dependencies.onWait?.(step);
   let warnedAt = -Infinity;
@@ -95,8 +60,10 @@ export async function copySnapshot(dependencies: SnapshotCopyDependencies, targe
     const state = await retryUntilAvailable(dependencies, () => membership.read());
     // Connect even if there is no source yet: a starting node proceeds only after it has connected to all peers.
     meet(state);
-    const source = sources.next(state);
-    if (source === null) {
+    const sources = replicasIn(state).filter(([node]) => node !== index);
+    // Each attempt takes the next source, so that one bad source does not keep this node from the others.
+    const source = sources[failures % sources.length]?.[0];
+    if (source === undefined) {
       step.message = target.waitingMessage;
       const need = await target.withoutSource(state);
       await publishNeed(dependencies, state, need);
@@ -110,19 +77,18 @@ export async function copySnapshot(dependencies: SnapshotCopyDependencies, targe
       continue;
     }
     // The source serves snapshots only to peers that it already knows.
-    if (!relay.connected.includes(source.node) && clock.now() - since < connectMilliseconds) continue;
+    if (!relay.connected.includes(source) && clock.now() - since < connectMilliseconds) continue;
     // This node may soon have the only intact data, so no other node may give up on it.
     await publishNeed(dependencies, state, null);
-    const other = state.list[source.node]?.name ?? "";
+    const other = state.list[source]?.name ?? "";
     step.message = `${target.copyingMessage} from ${other}`;
     logger.info("copying a snapshot from a peer", { other });
-    if (source.isLastResort) logger.error("no storage node has an intact store; skipping corrupt messages", { other });
     try {
       await holdLog(dependencies, state);
-      return await target.copy(verifying(pagesFrom(source.node, dependencies), source));
+      return await target.copy(verifying(pagesFrom(source, dependencies)));
     } catch (error) {
       if (isDamage(error)) throw error;
-      sources.failed(source.run, error);
+      failures++;
       logger.warn("snapshot copy failed; retrying", { other, reason: String(error) });
       await unlessStopped(dependencies, pause(clock, backoff.next()));
     }
@@ -154,12 +120,12 @@ async function holdLog({ membership, index }: SnapshotCopyDependencies, state: C
   await membership.note({ flushed, behind: state.end - flushed, clients: 0 });
 }
 
-function verifying(fetch: FetchPages, { isLastResort }: { readonly isLastResort: boolean }): FetchPages {
+function verifying(fetch: FetchPages): FetchPages {
   return async (take) => {
     const snapshot = { isComplete: false };
     await fetch((page) => {
       snapshot.isComplete ||= endsSnapshot(page);
-      return take(verifiedEntries(page, isLastResort ? "replace" : "reject"));
+      return take(verifiedEntries(page, "reject"));
     });
     if (!snapshot.isComplete) throw new Error("the snapshot has no log position");
   };

@@ -135,7 +135,7 @@ async function openWriter(
   return { replica, writer };
 }
 
-/** Yields a snapshot, and fails instead of yielding a corrupt value, which version 0.2 would store unchecked. */
+/** Yields a snapshot, and fails instead of yielding a corrupt value, so that this node repairs its store. */
 async function* verifiedSnapshot(replica: StoreWriter, onDamage: (error: Error) => void): AsyncGenerator<StoreEntries> {
   try {
     for await (const page of replica.copy()) yield verifiedEntries(page, "reject");
