@@ -2,6 +2,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, type Incoming
 import { type DirectRoute, routeTo } from "./direct-route.ts";
 import type { Pieces } from "./protocol-buffers.ts";
 import { headBytes, readBodies } from "../peer/read-bodies.ts";
+import type { NodeTls } from "../peer/node-tls.ts";
 
 /** The gRPC status of a finished call. Code 0 means success. */
 export interface GrpcStatus {
@@ -36,14 +37,10 @@ type SessionKind = "control" | "bulk";
  */
 export class GrpcConnection {
   readonly #route: () => ReturnType<typeof routeTo>;
-  readonly #tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
+  readonly #tls: NodeTls | null;
   readonly #sessions = new Map<SessionKind, ClientHttp2Session>();
 
-  constructor(
-    url: string,
-    tls: { readonly ca: string; readonly cert: string; readonly key: string } | null,
-    direct?: () => DirectRoute | null,
-  ) {
+  constructor(url: string, tls: NodeTls | null, direct?: () => DirectRoute | null) {
     this.#route = () => routeTo(url, direct?.());
     this.#tls = tls;
   }

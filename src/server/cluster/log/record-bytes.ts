@@ -1,11 +1,7 @@
+import type { TurnEvents } from "../../../storage/store/mod.ts";
+
 /** Size of a counter field. */
 const numberBytes = 6;
-
-/** The events that a shard recorded in one turn. */
-export interface TurnEvents {
-  readonly shardIndex: number;
-  readonly events: Buffer;
-}
 
 /** The number of frames that a node has sent to one peer. */
 export interface SentFrames {

@@ -13,6 +13,7 @@ import {
   forwardedLayout,
 } from "./event-type.ts";
 import { readStateRecord, type StateRecord } from "./state-record.ts";
+import type { ReplicaPosition } from "./position-event.ts";
 
 /** A decoded event. Messages stay encoded; decode them with `readMessage`. */
 export type StoredEvent =
@@ -91,14 +92,7 @@ export type StoredEvent =
       readonly due: number;
       readonly message: Buffer;
     }
-  | {
-      readonly kind: "position";
-      readonly log: bigint;
-      readonly position: number;
-      readonly lastSession: number;
-      readonly lastBody: number;
-      readonly lastForwarded: number;
-    };
+  | ({ readonly kind: "position"; readonly lastForwarded: number } & ReplicaPosition);
 
 /** Minimum data length of each event type, indexed by type. */
 const restMin: readonly number[] = [

@@ -7,6 +7,7 @@ import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, SessionMark, StoredQueue } from "../stored-message.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
+import type { LastNumbers } from "../writer/restore.ts";
 
 /** A page of forwarded messages. The three fields are parallel arrays. */
 export interface ForwardedPage {
@@ -85,19 +86,15 @@ export type FromStore =
   | { readonly kind: "time"; readonly ahead: number; readonly gaps?: readonly TimeGap[] }
   /** Precedes the first response about streams or queues that needs this history. */
   | { readonly kind: "clockSteps"; readonly steps: ClockSteps }
-  | {
+  | ({
       readonly kind: "restored";
-      readonly lastSession: number;
-      readonly lastBody: number;
-      readonly freeBodies: NumberRange;
-      readonly lastForwarded: number;
       /** A shard's number modulo this value is its index. */
       readonly shardCount: number;
       /** Upper bound of the indexes in use. */
       readonly indexCount: number;
       /** True if the store passes on live messages. */
       readonly forwardsLive?: boolean;
-    }
+    } & LastNumbers)
   /** A request has failed. `id` identifies the request, or is 0 for the restore. */
   | { readonly kind: "failed"; readonly id: number; readonly code: AkasaErrorCode | null; readonly message: string }
   | { readonly kind: "written" }
