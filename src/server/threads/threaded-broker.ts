@@ -151,7 +151,7 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   }
 
   async reload(): Promise<void> {
-    await Promise.all(this.#threads.running.map((thread) => orNothing(thread.call("reload"))));
+    await Promise.all(this.#threads.running.map((thread) => orElse(undefined, thread.call("reload"))));
   }
 
   applyConfig(config: ChangedConfig): Promise<readonly BrokerListener[]> {
@@ -163,7 +163,7 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void> {
     return this.plugins.reload(plugins, async () => {
       // Reload in sequence: if the first shard rejects the modules, all shards keep the previous hooks.
-      for (const thread of this.#threads.running) await orNothing(thread.call("reloadHooks", modules, plugins));
+      for (const thread of this.#threads.running) await orElse(undefined, thread.call("reloadHooks", modules, plugins));
       if (modules !== undefined) this.clusterFiles?.setHooks(modules);
       if (plugins !== undefined) this.#threads.setPlugins(plugins);
     });
@@ -227,13 +227,9 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
 }
 
 /** Returns the result of a call, or `otherwise` if the shard has exited. */
-function orElse<Answer>(otherwise: Awaited<Answer>, call: Answer): Promise<Awaited<Answer>> {
-  return Promise.resolve(call).catch((error: unknown) => {
+function orElse<Answer>(otherwise: Answer, call: Promise<Answer>): Promise<Answer> {
+  return call.catch((error: unknown) => {
     if (error instanceof ShardGone) return otherwise;
     throw error;
   });
-}
-
-function orNothing(call: Promise<void>): Promise<void> {
-  return orElse<Promise<void>>(undefined, call);
 }

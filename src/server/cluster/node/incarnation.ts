@@ -252,18 +252,13 @@ export class Incarnation {
     this.#slots.add(slots.keys());
   }
 
-  /** Shuts down without notifying other nodes. */
-  async cut(): Promise<void> {
+  /** Shuts down and revokes the lease, so that other nodes do not have to wait for it to expire. */
+  async leave(): Promise<void> {
     this.#leaseTimer.cancel();
     this.retention.close();
     this.membership.close();
     await this.relay.close();
     await this.data.cut();
-  }
-
-  /** Shuts down and revokes the lease, so that other nodes do not have to wait for it to expire. */
-  async leave(): Promise<void> {
-    await this.cut();
     await this.membership.leave().catch(() => {
       // The lease will expire anyway.
     });
