@@ -18,6 +18,12 @@ export const hookKeys = {
     default: true,
     description: "Call `beforeUnsubscribe` and `afterUnsubscribe`.",
   },
+  check_server_messages: {
+    type: "boolean",
+    default: false,
+    description:
+      "Also apply rules and payload schemas to API publishes, device calls, flow output and `broker.publish()`.",
+  },
   timeout_seconds: {
     type: "integer",
     minimum: 1,

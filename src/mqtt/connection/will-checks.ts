@@ -39,6 +39,11 @@ export class WillChecks implements WillCheck {
     this.#loading = loaded.then(() => void (this.#loading = null));
   }
 
+  /** True until the rules are loaded. */
+  get isLoading(): boolean {
+    return this.#loading !== null;
+  }
+
   /** Releases the restored wills that have a TLS credential. */
   listenersOpened(): void {
     this.#opening?.resolve();

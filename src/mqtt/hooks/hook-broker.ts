@@ -34,8 +34,10 @@ export interface OutgoingMessage {
 
 /** The result of publishing an {@link OutgoingMessage}. */
 export interface PublishReport {
-  /** `refused`: a limit was reached, or the broker has stopped. */
+  /** `refused`: a limit was reached, a rule has rejected the message, or the broker has stopped. */
   readonly outcome: "matched" | "unmatched" | "refused";
+  /** Present if a rule has refused or dropped the message; see `hook.check_server_messages`. */
+  readonly reason?: string;
 }
 
 /** Options of a subscription created by the embedding program or a hook (MQTT 5.0 section 3.8.3.1). */
@@ -80,7 +82,10 @@ export interface HookBroker {
   readonly logger: Logger;
   /** Source of time for hooks, which tests can control. */
   readonly clock: Clock;
-  /** Publishes a message, bypassing publish hooks. Resolves once the message is stored at its durability level. */
+  /**
+   * Publishes a message, bypassing publish hooks, and rules unless `hook.check_server_messages` is set. Resolves once
+   * the message is stored at its durability level.
+   */
   publish(message: OutgoingMessage): Promise<PublishReport>;
   /**
    * Subscribes this program. `receive` is called for each message in order, but never during a call of `publish`.

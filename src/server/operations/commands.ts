@@ -2,7 +2,7 @@
 import type { OutgoingMessage, ReadonlyMessage } from "../../mqtt/hooks/mod.ts";
 import { DropReason, dropReasonNames } from "../../mqtt/session/mod.ts";
 import type { OperationShard } from "./operation.ts";
-import { limitOf, publicationOf } from "./publish.ts";
+import { check, limitOf, publicationOf } from "./publish.ts";
 import { routedTopicOf, sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** The state of the most reachable subscriber of a topic. */
@@ -49,7 +49,15 @@ export class Commands {
   }
 
   /** Returns null if the client's session is not on this shard. */
-  send(args: CommandArgs): Promise<CommandOutcome | null> {
+  async send(args: CommandArgs): Promise<CommandOutcome | null> {
+    if (this.#shard.context.dependencies.sessions.get(sessionKeyOf(args)) === null) return null;
+    const checked = await check(this.#shard, args);
+    if (checked.kind !== "passed") return "refused";
+    // The call depends on its own properties.
+    return this.#deliver({ ...checked.message, properties: { ...checked.message.properties, ...args.properties } });
+  }
+
+  #deliver(args: CommandArgs): Promise<CommandOutcome | null> {
     const shard = this.#shard;
     const { router, dispatcher, sessions, turn, journal } = shard.context.dependencies;
     return shard.act<CommandOutcome | null>(null, async () => {

@@ -6,11 +6,14 @@ import type { StreamOperations } from "./streams/stream-operations.ts";
 import type { DeletedData, TenantStep } from "./tenant-change-args.ts";
 import type { Watches } from "./watches.ts";
 import type { Commands } from "./commands.ts";
+import type { ServerMessageChecks } from "./server-message-checks.ts";
 
 /** The shard that an operation runs on. */
 export interface OperationShard {
   /** The shard's sessions, connections, router and stores. */
   readonly context: ConnectionContext;
+  /** Null unless `hook.check_server_messages` is set. */
+  readonly checks: ServerMessageChecks | null;
   /** Null if this shard runs no flows. */
   readonly flows: Flows | null;
   /** Like `flows`, but opens them if they wait for their first file. */

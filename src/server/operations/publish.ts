@@ -6,6 +6,7 @@ import type { Router, Topic } from "../../mqtt/router/mod.ts";
 import { type Dispatcher, PublishOutcome } from "../../mqtt/session/mod.ts";
 import { Publication } from "../../storage/store/mod.ts";
 import type { OperationShard } from "./operation.ts";
+import type { CheckedMessage } from "./server-message-checks.ts";
 import { routedTopicOf, sessionKeyOf } from "./tenants.ts";
 
 /** The report of a message that was not published. */
@@ -24,6 +25,33 @@ const shardsReadyTimeoutMilliseconds = 5000;
  * @throws TypeError synchronously, if the message is invalid
  */
 export function publish(shard: OperationShard, message: OutgoingMessage): Promise<PublishReport> {
+  if (shard.checks === null || message.topic.startsWith("$SYS/")) return publishChecked(shard, message);
+  // A guard must not keep an operator from deleting a retained message.
+  if (message.retain === true && (message.payload?.length ?? 0) === 0)
+    return shard.checks.skip().then(() => publishChecked(shard, message));
+  return check(shard, message).then((result) => {
+    if (result.kind === "passed") return publishChecked(shard, result.message);
+    return result.kind === "busy" ? refused : { outcome: "refused", reason: result.reason };
+  });
+}
+
+/**
+ * Applies the rules to a message from the server, if the configuration requires that.
+ * @throws TypeError synchronously, if the message is invalid
+ */
+export function check<Message extends OutgoingMessage>(
+  { checks, context }: OperationShard,
+  message: Message,
+): Promise<CheckedMessage<Message>> {
+  if (checks === null || message.topic.startsWith("$SYS/")) return Promise.resolve({ kind: "passed", message });
+  const { router, dispatcher, turn } = context.dependencies;
+  const topic = router.topics.findName(routedTopicOf(message));
+  const limit = limitOf(router, topic);
+  if (limit !== null) return Promise.resolve({ kind: "refused", reason: limit });
+  return checks.check(message, publicationOf(message, topic, turn.now, dispatcher));
+}
+
+function publishChecked(shard: OperationShard, message: OutgoingMessage): Promise<PublishReport> {
   const { router, dispatcher, turn, journal, retained, claims } = shard.context.dependencies;
   const topic = router.topics.findName(routedTopicOf(message));
   const publication = publicationOf(message, topic, turn.now, dispatcher);
@@ -72,7 +100,7 @@ export interface InOrderOptions<Message> {
 /**
  * Publishes messages from the server in order, and stops at the first refusal so that later messages cannot overtake
  * it. Resolves with the number of accepted messages once they are committed at their durability levels.
- * @param onImpossible called for an invalid message, which counts as accepted
+ * @param onImpossible called for a message that is invalid or that a rule refuses, which counts as accepted
  */
 export async function publishInOrder<Message extends OutgoingMessage>(
   shard: OperationShard,
@@ -81,6 +109,7 @@ export async function publishInOrder<Message extends OutgoingMessage>(
   { mustTake, mayWait }: InOrderOptions<Message> = {},
 ): Promise<number> {
   const { router, journal, claims } = shard.context.dependencies;
+  const checked = shard.checks === null ? null : await Promise.all(messages.map((one) => checkOutput(shard, one)));
   let taken = 0;
   let pacedIndex = -1;
   /** Resolves with the next message if it has to wait for a link. */
@@ -89,10 +118,14 @@ export async function publishInOrder<Message extends OutgoingMessage>(
     const hasTime = mayWait?.() === true;
     let result: boolean | Publication = true;
     while (result === true && taken < messages.length) {
-      const message = messages[taken] as Message;
+      const verdict = checked?.[taken];
+      const message = verdict?.kind === "passed" ? verdict.message : (messages[taken] as Message);
+      if (verdict?.kind === "busy") break;
       try {
         const whenFull = mustTake?.(message) === true ? "take" : "refuse";
-        result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex });
+        if (verdict?.kind === "refused") onImpossible(message, verdict.reason);
+        else if (verdict?.kind !== "dropped")
+          result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex });
       } catch (error) {
         if (!(error instanceof TypeError)) throw error;
         onImpossible(message, error.message);
@@ -109,6 +142,21 @@ export async function publishInOrder<Message extends OutgoingMessage>(
     if (waiting === null || claims === null) return taken;
     pacedIndex = taken;
     await claims.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
+  }
+}
+
+/** Like {@link check}, but refuses an invalid message. */
+async function checkOutput<Message extends OutgoingMessage>(
+  shard: OperationShard,
+  message: Message,
+): Promise<CheckedMessage<Message>> {
+  // Flows start before the rules are loaded.
+  if (shard.context.willChecks.isLoading) return { kind: "busy" };
+  try {
+    return await check(shard, message);
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    return { kind: "refused", reason: error.message };
   }
 }
 

@@ -4,6 +4,7 @@ import type { Flows } from "../../processing/flow/mod.ts";
 import { ChangesInOrder } from "./changes-in-order.ts";
 import { ClientConflicts } from "./client-conflicts.ts";
 import type { Operation, OperationShard, Shards } from "./operation.ts";
+import { ServerMessageChecks } from "./server-message-checks.ts";
 import { StepTimes } from "./step-times.ts";
 import type { StreamOperations } from "./streams/stream-operations.ts";
 import { type CallOperation, operationOf, type OperationName } from "./table.ts";
@@ -27,6 +28,8 @@ export interface OperationsDependencies {
   readonly atTurnEnd: (step: () => boolean) => void;
   /** Maximum number of changes that may wait for a delivery to finish. Further changes are rejected. */
   readonly waitingMax: number;
+  /** See `hook.check_server_messages`. */
+  readonly checksMessages: boolean;
   /** Null if this is the only shard. */
   readonly calls: ShardCalls | null;
   /** Returns precise monotonic milliseconds, not the turn's cached time. */
@@ -46,6 +49,7 @@ interface Question {
 /** Runs operations on this shard and forwards them to other shards as needed. */
 export class ShardOperations implements OperationShard {
   readonly context: ConnectionContext;
+  readonly checks: ServerMessageChecks | null;
   /** How long operations have blocked this shard. */
   readonly steps: StepTimes;
   readonly conflicts: ClientConflicts;
@@ -73,6 +77,7 @@ export class ShardOperations implements OperationShard {
     const { context, atTurnEnd, waitingMax, calls } = dependencies;
     const { hooks, turn } = context.dependencies;
     this.context = context;
+    this.checks = dependencies.checksMessages ? new ServerMessageChecks(context, waitingMax) : null;
     this.steps = new StepTimes(dependencies.now);
     this.#dependencies = dependencies;
     this.#changes = new ChangesInOrder({ hooks, turn, atTurnEnd, waitingMax });

@@ -302,7 +302,7 @@ export interface Operations extends TenantOperations {
   readonly talkers: Operation<TopArgs, TalkersReport, TalkersReport>;
   /** Returns the spans of traced messages since the previous call; see `Span`. */
   readonly spans: Operation<null, SpansReport, SpansReport>;
-  /** Publishes a message, bypassing publish hooks. */
+  /** Publishes a message from the server. */
   readonly publish: Single<OutgoingMessage, PublishReport>;
   /** Returns the status of all rules (`akasa:rule`). */
   readonly rules: Operation<null, readonly RuleReport[], readonly RuleReport[]>;

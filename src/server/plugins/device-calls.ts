@@ -5,7 +5,7 @@ import { definePlugin, type Plugin, type PluginContext } from "./plugin.ts";
 import { type ExpectedReply, fieldsOf, Replies } from "./replies.ts";
 import { RequestError } from "./request-error.ts";
 
-/** A command for a device. It is sent with QoS 1. */
+/** A command for a device. It is sent with QoS 1, unless `atMostOnce` is set. */
 export interface DeviceRequest {
   readonly topic: string;
   readonly payload?: Uint8Array | string;
@@ -22,13 +22,16 @@ export interface DeviceRequest {
   readonly timeoutSeconds?: number;
   /** Keeps the unsent command for this long, also for an offline device. Default: the command expires with the call. */
   readonly expirySeconds?: number;
+  /** Sends the command with QoS 0, so that it is never sent again after a reconnect. Default: false. */
+  readonly atMostOnce?: boolean;
   /** Stops waiting, and rejects with the signal's reason. The command is not recalled. */
   readonly signal?: AbortSignal;
 }
 
 /**
  * The result of a {@link DeviceRequest}. `sent`: the subscription has QoS 0, so there is no acknowledgement. `busy`:
- * too many calls are waiting. `refused`: a limit or the client rejected the command, or the broker is stopping.
+ * too many calls are waiting. `refused`: a limit, a rule or the client rejected the command, or the broker is
+ * stopping.
  */
 export type DeviceResponse =
   | { readonly outcome: "replied"; readonly clientId: string; readonly payload: Buffer }
@@ -137,7 +140,7 @@ export class DeviceCalls {
       correlationData: new TextEncoder().encode(reply.correlationData),
       ...(wantsReply ? { responseTopic: reply.topic } : {}),
     };
-    const message = { topic, payload, tenant, qos: 1, properties } as const;
+    const message = { topic, payload, tenant, qos: request.atMostOnce === true ? 0 : 1, properties } as const;
     if (clientId === undefined) {
       const { outcome } = await broker.publish(message);
       return outcome === "matched" ? null : { outcome: outcome === "unmatched" ? "noSubscriber" : outcome };
@@ -179,6 +182,14 @@ function checkRequest(request: DeviceRequest): void {
   expect(isUpTo(expirySeconds, 0xffff_ffff), "expirySeconds", "an integer from 1 to 4294967295");
   expect(["reply", "ack"].includes(waitFor), "waitFor", "reply or ack");
   expect(waitFor === "reply" || request.clientId !== undefined, "clientId", "the client that acknowledges the command");
+  const { atMostOnce = false } = request;
+  expect(typeof atMostOnce === "boolean", "atMostOnce", "true or false");
+  expect(!atMostOnce || waitFor === "reply", "waitFor", "reply, because an at-most-once command is not acknowledged");
+  expect(
+    !atMostOnce || request.expirySeconds === undefined,
+    "expirySeconds",
+    "no value, because an at-most-once command expires with its call",
+  );
   if (replyTopic === undefined)
     return expect(request.correlationField === undefined, "replyTopic", "a topic, because a correlation field is set");
   expect(waitFor === "reply", "replyTopic", "no topic, because the call waits for an acknowledgement");

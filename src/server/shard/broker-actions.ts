@@ -30,6 +30,8 @@ export interface ActionSettings {
   readonly nodeId: string;
   /** Maximum actions that wait for the end of the current turn. Further actions are rejected. */
   readonly waitingMax: number;
+  /** See `hook.check_server_messages`. */
+  readonly checksMessages: boolean;
   /** Maximum number of shards of a multi-shard broker. */
   readonly shardCount: number;
 }
@@ -59,6 +61,7 @@ export class BrokerActions extends ClientMethods implements HookBroker {
       context: shard.context,
       atTurnEnd: (step) => shard.atTurnEnd(step),
       waitingMax: settings.waitingMax,
+      checksMessages: settings.checksMessages,
       calls: mesh?.calls ?? null,
       shard: mesh?.shard ?? 0,
       shardCount: mesh === null ? 1 : settings.shardCount,

@@ -117,6 +117,7 @@ export function settingsOf(
     actions: {
       nodeId: config.node_id,
       waitingMax: config.hook.max_waiting_actions,
+      checksMessages: config.hook.check_server_messages,
       shardCount: Number(config.shards),
     },
   };

@@ -203,3 +203,22 @@ it("device calls of tenants", async (t) => {
     assert.deepEqual(await response, { outcome: "refused" });
   });
 });
+
+it("an at-most-once command that has timed out does not arrive after a reconnect", async () => {
+  await using api = await startTestApi({ shards: 2, queue_qos0_messages: true });
+  const valve = await device(api, "valve", 4, { cleanStart: false });
+  const once = { payload: "open", atMostOnce: true };
+  const calls = [once, { ...once, clientId: "valve" }, { payload: "status" }].map((more) =>
+    call(api, { topic: "valve", timeoutSeconds: 1, ...more }),
+  );
+  for (const _ of calls) await valve.expect("publish");
+  for (const { outcome } of await Promise.all(calls)) assert.equal(outcome, "timedOut");
+  await valve.cut();
+  const again = await RawClient.connected(api.admin, 4, { clientId: "valve", cleanStart: false });
+  assert.equal((await again.receive()).payload.toString(), "status");
+  await again.expectNothing();
+  for (const more of [{ expirySeconds: 60 }, { waitFor: "ack", clientId: "valve" }]) {
+    const body = { topic: "valve", ...once, ...more };
+    assert.equal((await api.request("/requests", { method: "POST", body })).status, 400);
+  }
+});

@@ -11,6 +11,7 @@ interface RequestOptions extends ApiOptions {
   readonly replyTopic?: string;
   readonly correlationField?: string;
   readonly timeout?: number;
+  readonly atMostOnce?: boolean;
   readonly expiry?: number;
 }
 
@@ -19,7 +20,7 @@ const failures: Readonly<Record<string, string>> = {
   offline: "the device is offline",
   denied: "the device is not allowed to receive the command",
   timedOut: "timed out waiting for the device",
-  refused: "a limit or the device rejected the command",
+  refused: "a limit, a rule or the device rejected the command",
   sent: "sent, but not acknowledged: the device has subscribed with QoS 0",
 };
 
@@ -47,6 +48,7 @@ export function addRequest(program: Command): void {
       "keep the unsent command for this long, also for an offline device",
       quantityOption("seconds", 1),
     )
+    .option("--at-most-once", "never send the command again after a reconnect")
     .addHelpText("after", examples);
   addTenantOptions(command).action(request);
 }
@@ -55,7 +57,10 @@ async function request(topic: string, payload: string | undefined, options: Requ
   const { client: clientId, replyTopic, correlationField, timeout: timeoutSeconds, expiry: expirySeconds } = options;
   const waitFor = options.ack === true ? "ack" : "reply";
   const json = { topic, payload, clientId, waitFor, replyTopic, correlationField, timeoutSeconds, expirySeconds };
-  const response = await callApi(options, "/requests", { method: "POST", json });
+  const response = await callApi(options, "/requests", {
+    method: "POST",
+    json: { ...json, atMostOnce: options.atMostOnce },
+  });
   const result = (await response.json()) as { outcome: string; payload?: string; encoding?: string };
   const failure = failures[result.outcome];
   if (options.json === true) process.stdout.write(`${JSON.stringify(result)}\n`);

@@ -123,7 +123,8 @@ export async function addEmqxRoutes(api: FastifyInstance, dependencies: EmqxDepe
 }
 
 function addPublishRoutes(api: FastifyInstance, broker: Broker): void {
-  const resultOf = ({ outcome }: PublishReport) => {
+  const resultOf = ({ outcome, reason }: PublishReport) => {
+    if (reason !== undefined) return { reason_code: 131, message: reason };
     if (outcome === "matched") return { id: randomToken() };
     if (outcome === "unmatched") return { reason_code: 16, message: "no_matching_subscribers" };
     return { reason_code: 151, message: "quota_exceeded" };

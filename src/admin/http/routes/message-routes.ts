@@ -87,8 +87,9 @@ const outcomes = Type.Object({
   items: Type.Array(
     Type.Object({
       outcome: oneOf(["matched", "unmatched", "refused"], {
-        description: "unmatched: the topic has no subscribers. refused: a limit was reached.",
+        description: "unmatched: the topic has no subscribers. refused: a limit or a rule rejected the message.",
       }),
+      reason: Type.Optional(Type.String({ description: "Present if a rule has refused or dropped the message." })),
     }),
   ),
 });
@@ -166,7 +167,8 @@ export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void
     checkLength(request, message.topic, "path.topic");
     // Deleting is how a tenant gets back within its quotas.
     if (request.method !== "DELETE") await chargeTenant(broker, request, [message]);
-    const { outcome } = await inTenant(broker, request).publish({ ...message, paced: true });
+    const { outcome, reason } = await inTenant(broker, request).publish({ ...message, paced: true });
+    if (reason !== undefined) throw new Problem("bad-request", `the retained message was not changed: ${reason}`);
     if (outcome === "refused")
       throw new Problem("store-refuses", "the retained message was not changed: a limit was reached");
   };

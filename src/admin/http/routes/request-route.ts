@@ -25,6 +25,9 @@ const body = Type.Object(
     replyTopic: text("Required for MQTT 3.1.1 devices. Default: a topic under akasa/replies/."),
     correlationField: text("A top-level JSON field of the payload that the device copies into its reply."),
     timeoutSeconds: Type.Optional(Type.Integer({ minimum: 1, maximum: 60, description: "Default: 10." })),
+    atMostOnce: Type.Optional(
+      Type.Boolean({ description: "Sends the command with QoS 0, so that it is never sent again after a reconnect." }),
+    ),
     expirySeconds: Type.Optional(
       Type.Integer({
         minimum: 1,
@@ -38,7 +41,7 @@ const body = Type.Object(
 
 const result = Type.Object({
   outcome: oneOf(["replied", "acknowledged", "sent", "noSubscriber", "offline", "denied", "timedOut", "refused"], {
-    description: "sent: the subscription has QoS 0. refused: a limit or the client rejected the command.",
+    description: "sent: the subscription has QoS 0. refused: a limit, a rule or the client rejected the command.",
   }),
   clientId: Type.Optional(Type.String({ description: "The client that replied." })),
   payload: Type.Optional(Type.String({ description: "The reply." })),
