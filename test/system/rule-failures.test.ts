@@ -11,7 +11,7 @@ import { type ConnectOptions, RawClient, shardsUnderTest, temporaryFolder } from
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
-/** Too large to be restored at once, like a Go program. Traps on the payload `t`, and loops forever on `l`. */
+/** Has as much memory as a Go program. Traps on the payload `t`, and loops forever on `l`. */
 function largeModule(filler: number): Uint8Array {
   return textModule({
     memory: "32",
@@ -26,11 +26,16 @@ function largeModule(filler: number): Uint8Array {
 
 const goRule = `package main
 
+import "strconv"
+
+var counts = map[string]int{}
+
 func OnMessage(message *Message) {
 	if message.Payload[0] == 't' {
 		panic("bad message")
 	}
-	message.Payload = append([]byte("go "), message.Payload...)
+	message.Payload = []byte("go " + strconv.Itoa(counts[message.Topic]))
+	counts[message.Topic]++
 	message.Changed()
 }
 `;
@@ -85,7 +90,7 @@ async function checkBystanders(broker: RunningBroker, disturb: () => Promise<unk
 const hasGo = /go1\.(?:2[4-9]|[3-9]\d)/.test(spawnSync("go", ["version"], { encoding: "utf8" }).stdout);
 
 it(
-  "panics of a Go rule cost other devices no message",
+  "panics of a Go rule cost other devices no message and no state, and each is one log entry",
   { skip: !hasGo && "go version does not find what is needed" },
   async () => {
     const cwd = temporaryFolder("go-rule");
@@ -96,6 +101,10 @@ it(
     await using broker = await start({ wasm: join(cwd, "rule.wasm") });
     const bad = await connectAll(broker, 1);
     await checkBystanders(broker, () => publishBad(bad, "t", 5), "go ");
+    const entries = (await broker.logged()).filter(({ message }) => message.includes("standard error"));
+    // The third failure in a row is repeated on a new instance.
+    assert.ok(entries.length === 5 || entries.length === 6, `${entries.length} entries`);
+    for (const entry of entries) assert.match(JSON.stringify(entry), /"rule":"rule"/);
   },
 );
 
@@ -131,7 +140,7 @@ scenario("replacing a module between its failures costs other devices no message
   });
 });
 
-scenario("wills wait for the next instance of a module that fails on other wills", async () => {
+scenario("wills pass a module that fails on other wills", async () => {
   await using broker = await start({ wasm: moduleFile() });
   const reader = await RawClient.connected(broker, 4);
   await reader.subscribe("in/#");

@@ -76,7 +76,7 @@ describe("akasa rules init", () => {
         const [source, target, addLibrary] = ordinary[language];
         cpSync(join(import.meta.dirname, "ordinary-rules", source), join(folder, "my-rule", target));
         await run("sh", ["-c", `${addLibrary} && ${build}`], { cwd: join(folder, "my-rule") });
-        await checkOrdinaryRules(join(folder, /wasm: "(.*)"/.exec(told)?.[1] ?? ""));
+        await checkOrdinaryRules(join(folder, /wasm: "(.*)"/.exec(told)?.[1] ?? ""), { isGrowable: language !== "c" });
       },
     );
 

@@ -16,7 +16,7 @@ it("by default, rules do not see the server's messages", async () => {
 
 it("with hook.check_server_messages, rules apply", async (t) => {
   const flows_dir = temporaryFolder("checked-flows");
-  writeFileSync(join(flows_dir, "copy.yaml"), `from: { filter: in }\nto: { connection: broker, topic: "'valve'" }\n`);
+  writeFileSync(join(flows_dir, "copy.yaml"), `from: [in]\nto: { topic: "'valve'" }\n`);
   await using api = await startTestApi({ hooks, flows_dir, hook: { check_server_messages: true } });
   const valve = await RawClient.connected(api.admin, 5, { clientId: "valve" });
   await valve.subscribe("valve/#", { qos: 1 });

@@ -41,11 +41,11 @@ export interface RuleOptions {
   readonly shadow?: string;
   /** A file that the module loads at its start, such as a model. It is reloaded when it changes. */
   readonly data?: string;
-  /** Runs the module in its own thread, so that other clients do not wait for it. Default: false. */
+  /** Runs the module in its own thread, so that other clients do not wait for it. Default: true from 1 MiB. */
   readonly thread?: boolean;
   /** A fixed fuel limit per message, about one unit per instruction. Default: a limit on the average. */
   readonly fuel?: number;
-  /** Memory limit of the module in MiB. Default: 16, or 256 with `thread`, or 512 for a model. */
+  /** Memory limit of the module in MiB. Default: 64, or 256 with `thread`, or 512 for a model. */
   readonly memory_mb?: number;
   /** The new payload: an expression, or one for each key of a JSON object. */
   readonly select?: RuleExpression | Readonly<Record<string, RuleExpression>>;

@@ -88,3 +88,13 @@ it("the shadow of a module in a thread is compared, and changes nothing", async 
   const differences = [{ topic: "b", payload: "1", live: "passed", shadow: "dropped" }];
   assert.partialDeepStrictEqual(await report(), { comparison: { equal: 2, different: 1, differences } });
 });
+
+it("a large module gets a thread, unless the rule forbids that", async () => {
+  // An unnamed custom section of 2 MiB.
+  const wasm = moduleFile(Buffer.concat([textModule({}), Buffer.of(0, 0x80, 0x80, 0x80, 1), Buffer.alloc(2 ** 21)]));
+  const rules = await Promise.all([rule({ wasm }), rule({ wasm, thread: false })]);
+  assert.deepEqual(
+    rules.filter(isRuleHooks).map(({ hasThread }) => hasThread),
+    [true, false],
+  );
+});

@@ -106,12 +106,14 @@ describe("a module in its own thread", () => {
     });
   }
 
-  it("hands its state over when the configuration is reloaded", async (t) => {
-    const { broker, send, topics } = await start(t, { wasm: moduleFile(countingModule("a")), thread: true });
-    await send("00");
-    const hooks = await rule({ wasm: moduleFile(countingModule("b")), thread: true });
-    await replaceHooks(broker.hooks, [{ name: "akasa:rule", hooks }]);
-    await send("00");
-    assert.deepEqual(topics(), ["a1", "a2", "b3", "b4"]);
-  });
+  for (const thread of [true, false]) {
+    it(`hands its state over when the configuration is reloaded with thread: ${thread}`, async (t) => {
+      const { broker, send, topics } = await start(t, { wasm: moduleFile(countingModule("a")), thread: true });
+      await send("00");
+      const hooks = await rule({ wasm: moduleFile(countingModule("b")), thread });
+      await replaceHooks(broker.hooks, [{ name: "akasa:rule", hooks }]);
+      await send("00");
+      assert.deepEqual(topics(), ["a1", "a2", "b3", "b4"]);
+    });
+  }
 });

@@ -48,8 +48,30 @@ function assertPayload(text: string, expected: object): void {
   assert.deepEqual(rounded, expected);
 }
 
-/** Sends each rule `TEST_RULE_MESSAGES` messages from 1,000 devices. */
-export async function checkOrdinaryRules(wasm: string): Promise<void> {
+/** Sends 100 KB of JSON, and then lets the module's map grow to 40,000 devices. */
+async function checkLargeInput(trial: RuleTrial): Promise<void> {
+  const send = async (topic: string, reading: object): Promise<string> => {
+    const { steps, outcome } = await trial.run({ ...head, topic, payload: Buffer.from(JSON.stringify(reading)) });
+    return steps[0]?.problems[0] ?? outcome.kind;
+  };
+  const reading = { celsius: 1.5, status: "OK" };
+  const samples = Array.from({ length: 5500 }, (_, index) => index / 7 + 0.1);
+  assert.equal(await send("route/large", { ...reading, samples }), "published");
+  for (let first = 0; first < 40_000; first += 200) {
+    const results = Array.from({ length: 200 }, (_, index) => send(`changes/${first + index}`, reading));
+    assert.deepEqual(new Set(await Promise.all(results)), new Set(["published"]));
+  }
+  assert.equal(await send("changes/0", reading), "dropped");
+}
+
+/**
+ * Sends each rule `TEST_RULE_MESSAGES` messages from 1,000 devices.
+ * @param isGrowable false for a module whose tables have a fixed size
+ */
+export async function checkOrdinaryRules(
+  wasm: string,
+  { isGrowable }: { readonly isGrowable: boolean },
+): Promise<void> {
   const trial = await RuleTrial.load([{ module: "akasa:rule", from: ".", options: { wasm } }]);
   try {
     for (const [rule, reference] of Object.entries(references)) {
@@ -71,6 +93,7 @@ export async function checkOrdinaryRules(wasm: string): Promise<void> {
         assertPayload(outcome.message.payload.toString(), expected?.payload ?? reading);
       }
     }
+    if (isGrowable) await checkLargeInput(trial);
   } finally {
     trial.close();
   }

@@ -74,7 +74,7 @@ describe("a bad message does not change the results of its neighbors", () => {
     assert.deepEqual(programs.warnings, []);
   });
 
-  it("in a WebAssembly module, which reports that the trap cost its state", async () => {
+  it("in a WebAssembly module, which keeps its state after the trap", async () => {
     // Passes only its first message, and traps on any call that includes an "x".
     const text = `(local $index i32)
       (loop $next
@@ -90,7 +90,8 @@ describe("a bad message does not change the results of its neighbors", () => {
     const steps = programs.open([{ wasm: "./first.wasm" }]);
     assert.deepEqual(await run(steps, ["a"]), ["a"]);
     assert.deepEqual(await run(steps, ["b", "x"], 2), []);
-    assert.deepEqual(programs.warnings, ["WebAssembly module of a flow failed; restarting it without its state"]);
+    assert.deepEqual(await run(steps, ["c"], 4), []);
+    assert.deepEqual(programs.warnings, []);
   });
 });
 

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 
 import { decodeForwardedProperties } from "../../../foundation/codec/mod.ts";
-import { fuelPerByteDefault, type GuestMessage, LiveGuest, type LiveGuestOptions } from "../../rules/mod.ts";
+import { fuelPerByteDefault, LiveGuest, type LiveGuestOptions } from "../../rules/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { ModuleCallResult, StepModule, ModuleDependencies } from "./step-module.ts";
 import type { StepMessage } from "./step-message.ts";
@@ -25,9 +25,6 @@ const fuelPerCallMax = 640_000_000;
 
 const [messagesMax, bytesMax] = [64, 4 * 1024 * 1024];
 
-/** The minimum time between two warnings about lost state: a module may fail on every other message. */
-const warningMilliseconds = 60_000;
-
 const output = { messages: 32_767, bytes: 64 * 1024 * 1024 };
 
 /** The runtime options of a step's module. */
@@ -45,18 +42,12 @@ export class WasmStep implements StepModule {
   readonly together: StepModule["together"];
   readonly #guest: LiveGuest;
   readonly #dependencies: ModuleDependencies;
-  readonly #path: string;
-  /** True if the current instance has processed a message, and so may hold state. */
-  #isUsed = false;
-  #resets = 0;
-  #nextWarningAt = -Infinity;
 
-  private constructor(guest: LiveGuest, path: string, fuel: number, dependencies: ModuleDependencies) {
+  private constructor(guest: LiveGuest, fuel: number, dependencies: ModuleDependencies) {
     const messages = Math.max(1, Math.min(messagesMax, Math.floor(fuelPerCallMax / fuel)));
     // Retry one by one: with bisection, an endless loop would burn the fuel of half a batch at each level.
     this.together = { messages, bytes: bytesMax, triesEach: true };
     this.#guest = guest;
-    this.#path = path;
     this.#dependencies = dependencies;
   }
 
@@ -72,7 +63,7 @@ export class WasmStep implements StepModule {
     const guest = await LiveGuest.open(guestOptions({ wasm, fuel, memory_mb }, dependencies.directory));
     await guest.watch(dependencies);
     if (state instanceof Uint8Array) guest.takeOver(state);
-    return new WasmStep(guest, wasm, fuel ?? fuelDefault, dependencies);
+    return new WasmStep(guest, fuel ?? fuelDefault, dependencies);
   }
 
   get version(): string {
@@ -96,35 +87,12 @@ export class WasmStep implements StepModule {
         retain,
       };
     });
-    const results = this.#runGuest(inputs);
+    const results = this.#guest.run(inputs, this.#dependencies);
     for (const { properties } of results ?? []) {
       // Validate the properties now, because later code assumes that they are well-formed.
       if (properties !== null) decodeForwardedProperties(Buffer.from(properties), 0, properties.length);
     }
     return results;
-  }
-
-  #runGuest(inputs: readonly GuestMessage[]): ModuleCallResult {
-    try {
-      const results = this.#guest.run(inputs, this.#dependencies);
-      this.#isUsed = true;
-      return results;
-    } catch (error) {
-      if (this.#isUsed) this.#reportReset();
-      this.#isUsed = false;
-      throw error;
-    }
-  }
-
-  /** A trap can leave the instance's memory inconsistent, so the instance is replaced. */
-  #reportReset(): void {
-    const { clock, logger } = this.#dependencies;
-    this.#resets++;
-    if (clock.now() < this.#nextWarningAt) return;
-    const fields = { module: this.#path, times: this.#resets };
-    logger.warn("WebAssembly module of a flow failed; restarting it without its state", fields);
-    this.#resets = 0;
-    this.#nextWarningAt = clock.now() + warningMilliseconds;
   }
 
   reload(): Promise<void> {

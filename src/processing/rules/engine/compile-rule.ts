@@ -229,8 +229,8 @@ function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
   if (typeof thread !== "boolean") throw new OptionError("thread", "thread: expected true or false");
   const limits = {
     fuel: fuel === undefined ? null : numberOption("fuel", fuel, [1000, thread ? 100_000_000_000 : 1_000_000_000], 0),
-    memoryMegabytes: numberOption("memory_mb", memory_mb, [1, 4096], thread ? 256 : 16),
-    hasThread: thread,
+    memoryMegabytes: numberOption("memory_mb", memory_mb, [1, 4096], thread ? 256 : 64),
+    hasThread: options.thread ?? null,
   };
   if (wasm === undefined) {
     const alone = (["fuel", "memory_mb", "shadow", "data", "thread"] as const).find(

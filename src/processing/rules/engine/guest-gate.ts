@@ -1,3 +1,5 @@
+import { stat } from "node:fs/promises";
+
 import { assert, type Clock, errorDetail, errorSummary, pause } from "../../../foundation/base/mod.ts";
 import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
 import type { GuestMessage } from "../wasm/guest-message.ts";
@@ -21,7 +23,8 @@ export interface GuestGateOptions {
   /** A fixed limit per message; null for the default. */
   readonly fuel: number | null;
   readonly memoryMegabytes: number;
-  readonly hasThread: boolean;
+  /** Null: only a large module has a thread. */
+  readonly hasThread: boolean | null;
   /** Present if the file is an ONNX model. */
   readonly model?: Omit<ModelOptions, "file" | "memoryMegabytes">;
 }
@@ -29,11 +32,20 @@ export interface GuestGateOptions {
 /** A module's state for its next version. A module in a thread hands it over after its waiting messages. */
 export type GuestState = Uint8Array | null | Promise<Uint8Array | null>;
 
+/** A module of this size has a runtime, like a Go program, whose garbage collection would block clients. */
+const largeModuleBytes = 1024 * 1024;
+
 /** The default fuel of a module in its own thread, where an endless loop delays only the rule's own messages. */
-const threadFuelDefault = { fuel: 2_000_000_000, isWeighted: true };
+const threadFuelDefault = { ...ruleFuelDefault, fuel: 2_000_000_000 };
 
 /** The default time limits in a thread. A model can take far longer, so they do not apply with a data file. */
-const threadTimeDefault: TimeLimits = { message: 50, perKibibyte: 2, messageMax: 1000, other: 10_000 };
+const threadTimeDefault: TimeLimits = {
+  message: 50,
+  perKibibyte: 5,
+  perGrownMebibyte: 20,
+  messageMax: 3000,
+  other: 10_000,
+};
 
 /** Loading a model parses and optimizes it, and often runs it once. */
 const threadStartFuel = 10_000_000_000;
@@ -57,17 +69,16 @@ const bytesPerMessage = 1024;
 /** The result for a message that the circuit breaker excludes while the message waits for a thread. */
 export const disabled: GuestTrap = new GuestTrap("disabled", "the rule's module is disabled after repeated failures");
 
-/**
- * Runs a WebAssembly module on one message at a time, with a circuit breaker for repeated failures. After a failure,
- * other messages wait for the next instance, and so pause their publishers.
- */
+/** Runs a WebAssembly module on one message at a time, with a circuit breaker for repeated failures. */
 export class GuestGate {
   readonly options: GuestGateOptions;
   readonly #guest: LiveGuest | RuleThread | LiveModel;
   #breaker = new FailureBreaker();
   /** The version that the breaker has counted. A new version is used immediately. */
   #breakerDigest = "";
-  /** The messages that wait for the next instance. */
+  /** Null unless a module without a thread waits for the state of a version that had a thread. */
+  #stateArrival: Promise<void> | null = null;
+  /** The messages that wait for that state. */
   readonly #line = new WaitingLine();
   /** The messages of a disabled size class, which first wait for the breaker's pause. */
   readonly #pacedLine = new WaitingLine();
@@ -89,7 +100,7 @@ export class GuestGate {
       return new GuestGate(options, await LiveModel.open({ ...options.model, file, memoryMegabytes }, expressions));
     }
     const source = { file, dataFile, name: "rule module" };
-    if (hasThread) {
+    if (hasThread ?? (await isLarge(file))) {
       const limits = {
         ...(fuel === null ? threadFuelDefault : { fuel }),
         ...(fuel === null && dataFile === undefined && { time: threadTimeDefault }),
@@ -141,11 +152,11 @@ export class GuestGate {
   }
 
   /** Starts watching the file. */
-  start({ clock, logger }: HookBroker): Promise<void> {
-    return this.#guest.watch({ clock, logger });
+  start({ clock, logger }: HookBroker, rule: string): Promise<void> {
+    return this.#guest.watch({ clock, logger, logFields: { rule } });
   }
 
-  /** Resolves when the next instance and its memory are ready. */
+  /** Resolves when the spare memory is ready, or the thread has handled its waiting messages. */
   ready(): Promise<void> {
     return this.#guest.ready();
   }
@@ -160,11 +171,10 @@ export class GuestGate {
     return this.#breaker.disabledFor(message, clock.now());
   }
 
-  /** True if running the module on this message now would block clients. A module in a thread never does. */
+  /** True if the message must go through {@link wait}. A module in a thread has its own queue. */
   mustWait(message: Message, broker: HookBroker): boolean {
-    const guest = this.#guest;
-    if (!(guest instanceof LiveGuest)) return false;
-    return !this.#line.isEmpty || guest.nextInstance !== null || this.disabledFor(message, broker) === "size";
+    if (this.hasThread) return false;
+    return !this.#line.isEmpty || this.#stateArrival !== null || this.disabledFor(message, broker) === "size";
   }
 
   /**
@@ -172,9 +182,7 @@ export class GuestGate {
    * reason. Rejects with a GuestTrap if too many bytes are waiting.
    */
   async wait<Result>(message: Message, broker: HookBroker, task: () => Result | Promise<Result>): Promise<Result> {
-    const guest = this.#guest;
-    assert(guest instanceof LiveGuest, "a module in a thread has its own queue");
-    const whenReady = (): Promise<Result> => this.#line.enter(() => guest.nextInstance, task);
+    const whenReady = (): Promise<Result> => this.#line.enter(() => this.#stateArrival, task);
     const isPaced = this.disabledFor(message, broker) === "size";
     const bytes = this.#admit(inputOf(message, broker));
     try {
@@ -211,7 +219,6 @@ export class GuestGate {
       if (this.#breaker.mayBeDisabled) this.#breaker.countSuccess(message);
       return verdict;
     } catch (error) {
-      guest.discard();
       throw this.#failure(error, message, begin, broker);
     }
   }
@@ -256,7 +263,7 @@ export class GuestGate {
   }
 
   #withRemedy(trap: GuestTrap): GuestTrap {
-    const remedy = remedyFor(trap.reason, this.options);
+    const remedy = remedyFor(trap.reason, { ...this.options, hasThread: this.hasThread });
     return new GuestTrap(trap.reason, `${trap.message}; ${remedy}`, `${errorSummary(trap)}; ${remedy}`);
   }
 
@@ -265,13 +272,22 @@ export class GuestGate {
    * fails.
    */
   handOver(): GuestState {
-    return this.#guest.handOver();
+    if (this.#stateArrival === null && this.#line.isEmpty) return this.#guest.handOver();
+    return this.#line.enter(
+      () => this.#stateArrival,
+      () => this.#guest.handOver(),
+    );
   }
 
-  /** A module on the clients' thread cannot wait for the state of a module in a thread, and starts without it. */
   takeOver(state: GuestState): void {
-    if (!(this.#guest instanceof LiveGuest)) this.#guest.takeOver(state);
-    else if (!(state instanceof Promise)) this.#guest.takeOver(state);
+    const guest = this.#guest;
+    if (!(guest instanceof LiveGuest)) guest.takeOver(state);
+    else if (!(state instanceof Promise)) guest.takeOver(state);
+    else {
+      this.#stateArrival ??= state
+        .then((arrived) => guest.takeOver(arrived))
+        .finally(() => (this.#stateArrival = null));
+    }
   }
 
   #countFailure(message: BreakerMessage, begin: number, { clock }: HookBroker): void {
@@ -282,6 +298,14 @@ export class GuestGate {
   }
 }
 
+/** False for a file that cannot be read, which loading it then reports. */
+function isLarge(file: string): Promise<boolean> {
+  return stat(file).then(
+    ({ size }) => size >= largeModuleBytes,
+    () => false,
+  );
+}
+
 function senderOf({ publisherId, tenant, payloadStart, payloadEnd }: ThreadMessage): BreakerMessage {
   return { publisherId, tenant: tenant === "" ? undefined : tenant, payloadBytes: payloadEnd - payloadStart };
 }
@@ -289,12 +313,14 @@ function senderOf({ publisherId, tenant, payloadStart, payloadEnd }: ThreadMessa
 function remedyFor(reason: TrapReason, { fuel, memoryMegabytes, hasThread, model }: GuestGateOptions): string {
   switch (reason) {
     case "fuel":
-      return fuel === null && !hasThread
+      return fuel === null && hasThread !== true
         ? "look for an endless loop, or set `thread: true` for an expensive module"
         : `look for an endless loop, or raise \`fuel\` (now ${fuel ?? threadFuelDefault.fuel})`;
     case "time":
       if (model !== undefined) return "raise `timeout_milliseconds` for a slow model";
-      return `look for an endless loop, or set ${hasThread ? "`fuel`" : "`thread: true`"} for an expensive module`;
+      return hasThread === true
+        ? "look for an endless loop, or set `fuel` for an expensive module"
+        : "look for an endless loop, or set `thread: true` for an expensive module";
     case "memory":
     case "room":
       return `raise \`memory_mb\` (now ${memoryMegabytes})`;

@@ -112,7 +112,7 @@ export class RuleHooks implements CountingHooks {
 
   async start(broker: HookBroker): Promise<void> {
     const source = this.#source;
-    await this.#version.start(broker);
+    await this.#version.start(broker, this.#name);
     if (source !== null) {
       const options = {
         path: source.path,
@@ -136,7 +136,7 @@ export class RuleHooks implements CountingHooks {
   async #reload(source: ExpressionsFile, broker: HookBroker): Promise<RuleVersion> {
     const before = this.#version;
     const next = await RuleVersion.ofFile(readExpressionsFile(source), source.path, before);
-    await next.start(broker, before);
+    await next.start(broker, this.#name, before);
     if (this.#isStopped) {
       next.stop(before);
       return before;

@@ -54,9 +54,9 @@ export class RuleVersion {
   }
 
   /** Starts the modules that do not already run for `before`. @throws AkasaError */
-  async start(broker: HookBroker, before: RuleVersion | null = null): Promise<void> {
+  async start(broker: HookBroker, name: string, before: RuleVersion | null = null): Promise<void> {
     try {
-      for (const gate of this.gates(before)) await gate.start(broker);
+      for (const gate of this.gates(before)) await gate.start(broker, name);
     } catch (error) {
       this.stop(before);
       throw error;

@@ -11,10 +11,10 @@ import {
   FaultLogger,
   nextTurn,
   systemClock,
-  type WatchedFileDependencies,
 } from "../../../foundation/base/mod.ts";
 import { PendingCalls } from "../../../foundation/async/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
+import type { GuestServices } from "../wasm/live-guest.ts";
 import {
   bodyBytes,
   type Outcome,
@@ -61,7 +61,7 @@ export class RuleThread {
   readonly #options: RuleThreadOptions;
   readonly #calls = new PendingCalls<ThreadResponse | GuestTrap>();
   #digests: Pick<RuleThreadOptions, "digest" | "dataDigest">;
-  #services: WatchedFileDependencies | null = null;
+  #services: GuestServices | null = null;
   #worker: Worker | null = null;
   /** True once the worker has loaded its files. */
   #hasStarted = false;
@@ -86,7 +86,7 @@ export class RuleThread {
   }
 
   /** Starts the thread, which watches the files. @throws AkasaError if the thread fails to start */
-  async watch(services: WatchedFileDependencies): Promise<void> {
+  async watch(services: GuestServices): Promise<void> {
     this.#services = services;
     const response = await this.#enqueue(() => this.#send({ kind: "flush" }));
     if (response instanceof GuestTrap) {
@@ -217,7 +217,7 @@ export class RuleThread {
         this.#digests = event;
         this.#hasStarted = true;
       } else {
-        this.#services?.logger[event.level](event.text, event.fields);
+        this.#services?.logger[event.level](event.text, { ...this.#services.logFields, ...event.fields });
         this.#report(event.faults);
       }
     });

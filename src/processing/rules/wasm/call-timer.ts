@@ -24,11 +24,18 @@ function cpuMilliseconds(): number {
 /** Times the calls of one instance. It measures CPU time, so that a busy machine does not make a module fail. */
 export class CallTimer {
   #state: "begun" | "running" | "measured" | "late" = "begun";
+  readonly #limitFor: (inputBytes: number | null) => number;
+  #inputBytes: number | null = null;
   #limit = 0;
   /** The monotonic time at which the CPU time is read next. */
   #checkAt = 0;
   /** The thread's CPU time at which the call is late. */
   #lateAt = 0;
+
+  /** @param limitFor returns the milliseconds for the current call. Only a long call needs them. */
+  constructor(limitFor: (inputBytes: number | null) => number) {
+    this.#limitFor = limitFor;
+  }
 
   /** The limit that the last call has exceeded, in milliseconds, or null. */
   get exceeded(): number | null {
@@ -42,9 +49,9 @@ export class CallTimer {
   }
 
   /** Call before each call. The clock starts after the first slice of fuel, so that a short call costs nothing. */
-  begin(limitMilliseconds: number): void {
+  begin(inputBytes: number | null): void {
     this.#state = "begun";
-    this.#limit = limitMilliseconds;
+    this.#inputBytes = inputBytes;
   }
 
   #isLate(): boolean {
@@ -55,7 +62,10 @@ export class CallTimer {
     }
     if (now < this.#checkAt) return false;
     const used = cpuMilliseconds();
-    if (this.#state === "running") this.#lateAt = used + this.#limit - unmeasuredMilliseconds;
+    if (this.#state === "running") {
+      this.#limit = this.#limitFor(this.#inputBytes);
+      this.#lateAt = used + this.#limit - unmeasuredMilliseconds;
+    }
     this.#checkAt = now + this.#lateAt - used;
     this.#state = used >= this.#lateAt ? "late" : "measured";
     return this.#state === "late";

@@ -17,6 +17,9 @@ export type GuestExport = keyof typeof guestExports;
  */
 export const fuelExport = "akasa_fuel";
 
+/** The exported global with the fuel that is missing from the reserve. */
+export const debtExport = "akasa_debt";
+
 /** Name prefix of the exported globals whose values are part of an image. */
 export const globalExport = "akasa_global_";
 

@@ -28,6 +28,11 @@ export interface ImageExports {
   readonly [name: string]: unknown;
 }
 
+/** The globals that are part of a module's state. */
+export function globalsOf(exports: ImageExports): [name: string, global: WasmGlobal][] {
+  return Object.entries(exports).filter((entry): entry is [string, WasmGlobal] => entry[0].startsWith(globalExport));
+}
+
 export function takeImage(started: ImageExports): GuestImage {
   const memory = Buffer.from(started.memory.buffer);
   const nothing = Buffer.alloc(blockBytes);
@@ -39,9 +44,7 @@ export function takeImage(started: ImageExports): GuestImage {
   for (const [index, address] of addresses.entries()) {
     blocks.set(memory.subarray(address, address + blockBytes), index * blockBytes);
   }
-  const globals = Object.entries(started)
-    .filter(([name]) => name.startsWith(globalExport))
-    .map(([name, global]) => [name, (global as WasmGlobal).value] as const);
+  const globals = globalsOf(started).map(([name, { value }]) => [name, value] as const);
   return { memoryPages: memory.length / pageBytes, blocks, addresses, globals };
 }
 

@@ -1,10 +1,18 @@
 // One instance of a WebAssembly module (a guest): calls into it, manages its memory, and converts its failures to
 // traps.
-import { errorDetail, errorSummary, finishNow, type Steps, withSummary } from "../../../foundation/base/mod.ts";
+import {
+  errorDetail,
+  errorSummary,
+  finishNow,
+  type Steps,
+  systemClock,
+  withSummary,
+} from "../../../foundation/base/mod.ts";
 import { CallTimer } from "./call-timer.ts";
 import {
   askedExport,
   dataExport,
+  debtExport,
   fuelExport,
   memoryFullExport,
   pagesExport,
@@ -13,6 +21,7 @@ import {
   timerExport,
   warmUpExport,
 } from "./guest-exports.ts";
+import { GuestCheckpoint, type InputBuffer } from "./guest-checkpoint.ts";
 import { type GuestImage, type ImageExports, restoreImage, takeImage, touchMemory } from "./guest-image.ts";
 import { GuestMemory } from "./guest-memory.ts";
 import type { GuestMessage, GuestResult, OutputLimits } from "./guest-message.ts";
@@ -42,7 +51,7 @@ export type TrapReason =
   | "refuse_unless"
   | "drop_unless";
 
-/** A call into a module failed. The instance must be discarded, because its state may be inconsistent. */
+/** A call into a module failed. The state of the instance may be inconsistent. */
 export class GuestTrap extends Error {
   override readonly name = "GuestTrap";
   readonly reason: TrapReason;
@@ -67,9 +76,10 @@ export class GuestTrap extends Error {
 
 interface Exports extends ImageExports {
   readonly [fuelExport]: GuestFuel;
+  readonly [debtExport]: GuestFuel;
   readonly [pagesExport]: { readonly value: number };
   readonly [askedExport]: { value: number };
-  readonly [tablesExport]: { readonly value: number };
+  readonly [tablesExport]: { value: number };
   readonly [memoryFullExport]: { readonly value: number };
   readonly [timerExport]: { set(index: number, check: unknown): void };
   readonly [dataExport]?: () => void;
@@ -94,7 +104,7 @@ const [readyPagesMin, readyPagesMax] = [16, 1024];
 /** Maximum size of the state that a module hands over to its next version. */
 export const stateBytesMax: number = 16 * 1024 * 1024;
 
-/** A running instance of a module. It must not be used after a {@link GuestTrap}. */
+/** A running instance of a module. After a {@link GuestTrap}, it must be rolled back or discarded. */
 export class Guest {
   readonly #exports: Exports;
   readonly #memory: GuestMemory;
@@ -102,18 +112,25 @@ export class Guest {
   readonly #result: BigInt64Array = new BigInt64Array(1);
   readonly #resultHalves: Uint32Array = new Uint32Array(this.#result.buffer);
   readonly #memoryPagesMax: number;
-  readonly #timer = new CallTimer();
+  readonly #timer = new CallTimer((bytes) => this.#millisecondsFor(bytes));
   readonly #time: TimeLimits | undefined;
   /** Bytes of memory that have been prefaulted. */
   #readyBytes = 0;
-  #inputAddress = 0;
-  #inputCapacity = 0;
+  #input: InputBuffer = { address: 0, capacity: 0 };
+  readonly #host: HostFunctions;
+  /** Null if the instance cannot be rolled back. */
+  #checkpoint: GuestCheckpoint | null = null;
+  #checkpointPagesMax = 0;
+  /** The memory size before the module has grown it. */
+  readonly #initialPages: number;
 
   /** Instantiates the module without loading its data or starting it. */
   private constructor(program: GuestModule, services: GuestDependencies, output: OutputLimits) {
     this.#memoryPagesMax = program.memoryPagesMax;
     const host = new HostFunctions(services);
     this.#exports = instanceOf(program, host);
+    this.#host = host;
+    this.#initialPages = this.#exports[pagesExport].value;
     this.#memory = new GuestMemory(this.#exports.memory);
     this.#output = new OutputReader(this.#memory, output);
     host.memory = this.#memory;
@@ -189,6 +206,49 @@ export class Guest {
     return program.hasImage && this.#exports[tablesExport].value === 0 ? takeImage(this.#exports) : null;
   }
 
+  /** Makes {@link rollBack} possible, for as long as the module uses at most `bytesMax` of memory. */
+  enableRollback({ hasImage }: GuestModule, bytesMax: number): void {
+    this.#checkpoint = hasImage ? new GuestCheckpoint(this.#exports) : null;
+    this.#checkpointPagesMax = bytesMax / pageBytes;
+    this.#saveCheckpoint();
+  }
+
+  #saveCheckpoint(): void {
+    if (this.#exports[pagesExport].value > this.#checkpointPagesMax) this.#checkpoint = null;
+    try {
+      this.#checkpoint?.save(this.#input);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      this.#checkpoint = null;
+    }
+    this.#exports[tablesExport].value = 0;
+    this.#host.tape.clear();
+  }
+
+  /** Returns to the state before the failed call of {@link run}. Returns false if the instance must be discarded. */
+  rollBack(): boolean {
+    const checkpoint = this.#checkpoint;
+    if (checkpoint === null || this.#exports[tablesExport].value !== 0) return false;
+    const { askedPages } = this;
+    this.#input = checkpoint.restore();
+    this.#host.tape.rewind();
+    this.#exports[debtExport].value = 0n;
+    try {
+      for (const { address, capacity, input } of checkpoint.calls()) {
+        if (this.#inputBufferFor(capacity) !== address) return false;
+        this.#memory.now.bytes.set(input, address);
+        this.#call(() => this.#exports.akasa_1_run(address, input.length));
+      }
+    } catch (error) {
+      if (error instanceof GuestTrap) return false;
+      throw error;
+    }
+    this.#exports[debtExport].value = 0n;
+    this.#host.tape.clear();
+    this.expectPages(askedPages);
+    return true;
+  }
+
   /** The number of pages to have allocated, including `bytes` of additional input from the host. */
   #wantedPages(bytes = 0): number {
     const { value: pages } = this.#exports[pagesExport];
@@ -241,13 +301,22 @@ export class Guest {
    * @throws GuestTrap
    */
   run(messages: readonly GuestMessage[]): readonly GuestResult[] | null {
+    if (this.#checkpoint !== null && (this.#checkpoint.isDue || this.#host.tape.isFull)) this.#saveCheckpoint();
+    const begin = systemClock.now();
     const address = this.#inputBufferFor(inputBytes(messages));
-    const result = this.#run(address, writeInput(this.#memory.now, address, messages));
+    const bytes = writeInput(this.#memory.now, address, messages);
+    this.#checkpoint?.beginCall(this.#memory.bytes, this.#input, bytes);
+    const results = this.#resultsOf(this.#run(address, bytes), messages.length);
+    this.#checkpoint?.endCall(systemClock.now() - begin);
+    return results;
+  }
+
+  #resultsOf(result: bigint, inputs: number): readonly GuestResult[] | null {
     if (result === -1n) return null;
     if (result === 0n) return [];
     try {
       const [at, size] = this.#rangeOf(result);
-      return this.#output.read(at, size, messages.length);
+      return this.#output.read(at, size, inputs);
     } catch (error) {
       throw new GuestTrap("output", errorDetail(error), invalidOutput);
     }
@@ -255,17 +324,23 @@ export class Guest {
 
   /** Like `#call`, but without allocating a closure, because it runs for every message. */
   #run(at: number, bytes: number): bigint {
-    this.#timer.begin(this.#millisecondsFor(bytes));
+    this.#timer.begin(bytes);
     try {
       return this.#exports.akasa_1_run(at, bytes);
     } catch (error) {
       throw this.#trapOf(error);
+    } finally {
+      this.#host.flush();
     }
   }
 
-  #millisecondsFor(bytes: number): number {
+  /** @param bytes the size of the input; null for a call without a new message */
+  #millisecondsFor(bytes: number | null): number {
     const time = this.#time;
-    return time === undefined ? 0 : Math.min(time.message + time.perKibibyte * (bytes >>> 10), time.messageMax);
+    if (time === undefined || bytes === null) return time?.other ?? 0;
+    const grownMebibytes = (this.#exports[pagesExport].value - this.#initialPages) >>> 4;
+    const added = time.perKibibyte * (bytes >>> 10) + time.perGrownMebibyte * grownMebibytes;
+    return Math.min(time.message + added, time.messageMax);
   }
 
   /** The state for the next version, or null if the module has none. @throws GuestTrap */
@@ -288,11 +363,12 @@ export class Guest {
     const at = this.#inputBufferFor(state.length);
     this.#memory.now.bytes.set(state, at);
     this.#call(() => takeOver(at, state.length));
+    this.#saveCheckpoint();
   }
 
   /** Returns the address of an input buffer of at least this size. */
   #inputBufferFor(bytes: number): number {
-    if (bytes <= this.#inputCapacity) return this.#inputAddress;
+    if (bytes <= this.#input.capacity) return this.#input.address;
     const size = Math.max(inputBytesMin, bytes);
     // The host grows the memory for a large message, so that the module is not charged for it.
     if (size > inputBytesMin) this.#growTo(this.#wantedPages(size));
@@ -306,14 +382,13 @@ export class Guest {
   }
 
   #allocate(size: number): number {
-    const at = this.#call(() => this.#exports.akasa_1_alloc(size), this.#millisecondsFor(size)) >>> 0;
+    const at = this.#call(() => this.#exports.akasa_1_alloc(size), size) >>> 0;
     return checked(() => {
       // Preallocated memory beyond the module's own pages does not count.
       if (at === 0 || at + size > this.#exports[pagesExport].value * pageBytes) {
         throw new RangeError(`akasa_1_alloc failed to allocate ${size} bytes`);
       }
-      this.#inputAddress = at;
-      this.#inputCapacity = size;
+      this.#input = { address: at, capacity: size };
       return at;
     });
   }
@@ -324,12 +399,14 @@ export class Guest {
     return [this.#resultHalves[1] as number, this.#resultHalves[0] as number];
   }
 
-  #call<Result>(run: () => Result, milliseconds = this.#time?.other ?? 0): Result {
-    this.#timer.begin(milliseconds);
+  #call<Result>(run: () => Result, bytes: number | null = null): Result {
+    this.#timer.begin(bytes);
     try {
       return run();
     } catch (error) {
       throw this.#trapOf(error);
+    } finally {
+      this.#host.flush();
     }
   }
 

@@ -1,4 +1,12 @@
-import { assert, type Clock, type Logger, type Random, withSummary } from "../../../foundation/base/mod.ts";
+import {
+  assert,
+  type Clock,
+  type LogFields,
+  type Logger,
+  type Random,
+  withSummary,
+} from "../../../foundation/base/mod.ts";
+import { HostTape } from "./guest-checkpoint.ts";
 import type { GuestMemory } from "./guest-memory.ts";
 import { ModuleError } from "./wasm-bytes.ts";
 import { type CompiledModule, type ModuleImports, WebAssembly } from "./web-assembly.ts";
@@ -8,6 +16,8 @@ export interface GuestDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Identifies the module in its log entries. */
+  readonly logFields?: LogFields;
 }
 
 /** Maximum log lines per module and minute. Further lines are dropped. */
@@ -15,6 +25,9 @@ export const logLinesMax = 100;
 
 /** Longer log lines are truncated. */
 const lineBytesMax = 1000;
+
+/** The standard error of a call is truncated to this length, which fits the stack trace of a panic. */
+const errorCharactersMax = 4000;
 
 /** Maximum random bytes per call, so that a call cannot block the shard. */
 const randomBytesMax = 65_536;
@@ -39,6 +52,9 @@ type HostFunction = (...parameters: never[]) => number | bigint | void;
  * WASI preview 1 that runtimes need to start. File and network functions return "not supported".
  */
 export class HostFunctions {
+  readonly tape: HostTape = new HostTape();
+  /** The standard error of the current call. Go writes a panic in dozens of pieces. */
+  #errorText = "";
   readonly #services: GuestDependencies;
   #memory: GuestMemory | null = null;
   #fuel: GuestFuel | null = null;
@@ -49,10 +65,11 @@ export class HostFunctions {
   constructor(services: GuestDependencies) {
     this.#services = services;
     const { clock, random } = services;
+    const now = (): number => this.tape.pass(clock.wallTime());
     this.#own = {
       akasa_1: {
         log: (level: number, at: number, bytes: number) => this.#log(level, this.#text(at, bytes)),
-        now: () => clock.wallTime(),
+        now,
       },
       env: {
         abort: (message: number, file: number, line: number) => {
@@ -61,8 +78,8 @@ export class HostFunctions {
         },
         [nameOf("console", "log")]: (at: number) => this.#log(1, this.#utf16Text(at)),
         trace: (at: number) => this.#log(0, this.#utf16Text(at)),
-        seed: () => random.below(2 ** 32),
-        [nameOf("Date", "now")]: () => clock.wallTime(),
+        seed: () => this.tape.pass(random.below(2 ** 32)),
+        [nameOf("Date", "now")]: now,
       },
       wasi_snapshot_preview1: this.#wasi(),
     };
@@ -99,6 +116,13 @@ export class HostFunctions {
     return imports;
   }
 
+  /** Logs the standard error of a call as one entry. Call after each call into the module. */
+  flush(): void {
+    if (this.#errorText === "") return;
+    if (this.#errorText.trim() !== "") this.#log(2, this.#errorText.slice(0, errorCharactersMax), "stderr");
+    this.#errorText = "";
+  }
+
   /** Host code is not metered, so calls are charged here. If the fuel runs out, the module traps at its next check. */
   #charge(units: number): void {
     if (this.#fuel !== null) this.#fuel.value -= BigInt(units);
@@ -127,16 +151,18 @@ export class HostFunctions {
   }
 
   #log(level: number, text: string, stream: "log" | "stderr" = "log"): void {
+    if (this.tape.isReplaying) return;
     const minute = Math.floor(this.#services.clock.now() / 60_000);
     if (minute !== this.#minute) {
       this.#minute = minute;
       this.#lines = 0;
     }
     if (++this.#lines > logLinesMax) return;
-    const { logger } = this.#services;
+    const { logger, logFields } = this.#services;
     // Runtimes write panics to standard error, and a panic may quote the payload.
-    if (stream === "stderr") logger.warn("guest: wrote to standard error", { restrictedDetail: text.trimEnd() });
-    else logger[levels[level] ?? "info"](`guest: ${text.trimEnd()}`);
+    if (stream === "stderr")
+      logger.warn("guest: wrote to standard error", { ...logFields, restrictedDetail: text.trimEnd() });
+    else logger[levels[level] ?? "info"](`guest: ${text.trimEnd()}`, logFields);
   }
 
   #wasi(): Readonly<Record<string, HostFunction>> {
@@ -149,7 +175,7 @@ export class HostFunctions {
     };
     return {
       clock_time_get: (id: number, _precision: bigint, at: number) => {
-        const milliseconds = id === 0 ? clock.wallTime() : clock.now();
+        const milliseconds = this.tape.pass(id === 0 ? clock.wallTime() : clock.now());
         this.#view.setBigUint64(at >>> 0, BigInt(Math.round(milliseconds * 1000)) * 1000n, true);
         return Errno.success;
       },
@@ -161,7 +187,7 @@ export class HostFunctions {
         if (bytes >>> 0 > randomBytesMax) return Errno.invalid;
         this.#charge(bytes);
         const target = new Uint8Array(this.#view.buffer, at >>> 0, bytes >>> 0);
-        for (let index = 0; index < target.length; index++) target[index] = random.below(256);
+        for (let index = 0; index < target.length; index++) target[index] = this.tape.pass(random.below(256));
         return Errno.success;
       },
       fd_write: (descriptor: number, pieces: number, count: number, written: number) => {
@@ -191,7 +217,8 @@ export class HostFunctions {
       text += this.#text(view.getUint32(at, true), bytes);
       total += bytes;
     }
-    if (text.trim() !== "") this.#log(1, text, descriptor === 2 ? "stderr" : "log");
+    if (descriptor === 1 && text.trim() !== "") this.#log(1, text);
+    if (descriptor === 2 && this.#errorText.length < errorCharactersMax) this.#errorText += text;
     view.setUint32(written >>> 0, total, true);
     return Errno.success;
   }

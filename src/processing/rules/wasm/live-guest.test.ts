@@ -100,6 +100,7 @@ describe("a guest in a file", () => {
     const fail = async (): Promise<void> => {
       const before = threads.length;
       assert.throws(() => guest.run([message], { clock, logger: silentLogger }));
+      guest.discard();
       // Of a thread the process hears a moment later, and the next one would begin when this one is done.
       await new Promise((resolve) => setImmediate(resolve));
       if (threads.length > before) await threads.at(-1);
@@ -140,7 +141,7 @@ describe("a guest in a file", () => {
     assert.notEqual(numbers(), first);
   });
 
-  it("has an instance ready for its first message, and for the next one after a failure", async (t) => {
+  it("has an instance ready for its first message, and needs no other after a failure", async (t) => {
     const fails = "(if (i32.eq (i32.load offset=36 (local.get $at)) (i32.const 1)) (then (unreachable)))";
     const guest = await open(textModule({ memory: "4", more: data, run: `${fails} (i64.const 0)` }));
     const services = { clock: new ManualClock(), logger: silentLogger };
@@ -149,10 +150,6 @@ describe("a guest in a file", () => {
     const none = (): void => assert.equal(instances.mock.callCount(), 0);
     assert.deepEqual(guest.run([message], services), []);
     none();
-    while (instances.mock.callCount() === 0) await new Promise((resolve) => setImmediate(resolve));
-    // What is left of making it are some steps, one in each turn.
-    for (let turn = 0; turn < 100; turn++) await new Promise((resolve) => setImmediate(resolve));
-    instances.mock.resetCalls();
     assert.throws(() => guest.run([{ ...message, payload: Buffer.from("x"), payloadEnd: 1 }], services));
     assert.deepEqual(guest.run([message], services), []);
     none();
@@ -200,24 +197,6 @@ describe("a guest in a file", () => {
     assert.equal(guest.run([message], { clock: new ManualClock(), logger: silentLogger }), null);
   });
 
-  it("asks messages to wait for its next instance, if it has failed and takes long to copy", async () => {
-    const fill = `(func $begin (memory.fill (i32.const 0) (i32.const 1) (i32.const 8000000))) (start $begin)`;
-    const file = join(temporaryFolder("guest"), "rule.wasm");
-    writeFileSync(file, textModule({ memory: "128", more: fill, run: "unreachable" }));
-    const large = { ...limits, startFuel: 300_000_000 };
-    const guest = await LiveGuest.open({ file, name: "module", limits: large, output, isOnClientPath: true });
-    const services = { clock: new ManualClock(), logger: silentLogger };
-    await guest.watch(services);
-    assert.throws(() => guest.run([message], services), { reason: "trap" });
-    // Not until a thread has started it anew: there is an image to go on from.
-    for (let count = 0; count < 3; count++) {
-      await (guest.nextInstance ?? assert.fail("no instance is being prepared"));
-      assert.equal(guest.nextInstance, null);
-      assert.throws(() => guest.run([message], services), { reason: "trap" });
-    }
-    guest.close();
-  });
-
   it("is refused with the reason, wherever it is compiled", async () => {
     for (const more of [data, ""]) {
       const broken = textModule({ memory: "4", more: `(func $begin (unreachable)) (start $begin) ${more}` });
@@ -226,5 +205,65 @@ describe("a guest in a file", () => {
         message: /rule\.wasm failed to start: unreachable$/,
       });
     }
+  });
+});
+
+/**
+ * Counts its calls in a global, sums their times and first payload bytes in memory, and returns the three numbers. It
+ * then overwrites its input. After all that, the payload `t` traps, `l` loops and `g` takes 5 MiB.
+ */
+const summing = textModule({
+  alloc: "(select (i32.const 1024) (i32.const 9000) (i32.le_u (local.get $size) (i32.const 4096)))",
+  memory: "2",
+  more: `(import "akasa_1" "now" (func $now (result f64))) (global $calls (mut f64) (f64.const 0))`,
+  run: `(local $byte i32)
+    (local.set $byte (i32.load8_u (i32.load offset=32 (local.get $at))))
+    (global.set $calls (f64.add (global.get $calls) (f64.const 1)))
+    (f64.store (i32.const 16) (global.get $calls))
+    (f64.store (i32.const 24) (f64.add (f64.load (i32.const 24)) (call $now)))
+    (f64.store (i32.const 32) (f64.add (f64.load (i32.const 32)) (f64.convert_i32_u (local.get $byte))))
+    (i32.store8 (i32.load offset=32 (local.get $at)) (i32.const 0))
+    (if (i32.eq (local.get $byte) (i32.const 116)) (then (drop (memory.grow (i32.const 1))) (unreachable)))
+    (if (i32.eq (local.get $byte) (i32.const 108)) (then (loop $forever (br $forever))))
+    (if (i32.eq (local.get $byte) (i32.const 103))
+      (then (if (i32.lt_s (memory.grow (i32.const 80)) (i32.const 0)) (then (unreachable)))))
+    (i32.store (i32.const 8192) (i32.const 1)) (i32.store8 (i32.const 8200) (i32.const 1))
+    (i32.store (i32.const 8212) (i32.const 16)) (i32.store (i32.const 8216) (i32.const 24))
+    (i64.or (i64.shl (i64.const 8192) (i64.const 32)) (i64.const 44))`,
+});
+
+async function openSumming() {
+  const file = join(temporaryFolder("guest"), "rule.wasm");
+  writeFileSync(file, summing);
+  const guest = await LiveGuest.open({ file, name: "module", limits: { ...limits, pageFuel: 1 }, output });
+  const [clock, warnings] = [new ManualClock(), [] as string[]];
+  const logger = { ...silentLogger, warn: (line: string) => void warnings.push(line) };
+  const send = (text: string): number[] => {
+    const results = guest.run([{ ...message, payload: Buffer.from(text), payloadEnd: text.length }], { clock, logger });
+    return [0, 8, 16].map((at) => results?.[0]?.payload?.readDoubleLE(at) ?? Number.NaN);
+  };
+  return { send, clock, warnings };
+}
+
+describe("the state of a module", () => {
+  it("is as if the failed messages had never arrived", async () => {
+    const { send, clock, warnings } = await openSumming();
+    let times = 0;
+    for (let calls = 1; calls <= 500; calls++) {
+      clock.advance(1000);
+      times += clock.wallTime();
+      // The messages outgrow the input buffer, and fill the log between two failures.
+      assert.deepEqual(send("a".repeat(calls * 100)), [calls, times, calls * 97]);
+      if (calls % 13 < 2) for (const bad of "tltt") assert.throws(() => send(bad), { name: "GuestTrap" });
+    }
+    assert.deepEqual(warnings, []);
+  });
+
+  it("is discarded with a warning if it makes every message fail", async () => {
+    const { send, warnings } = await openSumming();
+    for (const calls of [1, 2, 3]) assert.equal(send("g")[0], calls);
+    for (const _ of [1, 2]) assert.throws(() => send("g"), { reason: "memory" });
+    for (const calls of [1, 2]) assert.equal(send("g")[0], calls);
+    assert.deepEqual(warnings, ["WebAssembly module failed; restarting it without its state"]);
   });
 });

@@ -1,5 +1,6 @@
 import {
   errorSummary,
+  type LogFields,
   nextTurn,
   type Steps,
   unpredictableRandom,
@@ -21,24 +22,30 @@ export interface LiveGuestOptions extends ModuleSource {
 /** Minimum interval between two images. Each needs a thread, which a constantly failing module would keep busy. */
 const renewalMilliseconds = 30_000;
 
-/** Off the client path, no standby instance is kept for an image larger than this. */
-const spareBytesMax = 16 * 1024 * 1024;
+/** On the client path, a larger memory gets no checkpoints, because copying it would block clients for too long. */
+const checkpointBytesMax = 64 * 1024 * 1024;
 
-/** Restoring a larger image synchronously would block clients for too long. */
-const syncRestoreBytesMax = 256 * 1024;
+/** After this many failures in a row, the state may be their cause. For example, it may fill the memory. */
+const suspectFailures = 3;
 
 /** The spare memory is checked after this many payload bytes. Each call counts as {@link callBytes} more. */
 const memoryCheckBytes = 64 * 1024;
 const callBytes = 2048;
 
-/** A standby instance. */
-interface Spare {
+/** The dependencies of a {@link LiveGuest}. */
+export interface GuestServices extends WatchedFileDependencies {
+  /** Identifies the owner of the module in log entries. */
+  readonly logFields?: LogFields;
+}
+
+/** The first instance of a version. */
+interface Prepared {
   readonly version: ModuleVersion;
   readonly guest: Guest;
 }
 
 /**
- * A hot-reloadable WebAssembly module. After a trap, the instance may be inconsistent, so it is replaced by a new one.
+ * A hot-reloadable WebAssembly module. A call that fails is rolled back, so the module keeps its earlier state.
  * When the file changes, the new version takes over between two calls, with the state of the old version.
  */
 export class LiveGuest {
@@ -51,11 +58,14 @@ export class LiveGuest {
   #image: GuestImage | null;
   /** Earliest time for the next image. */
   #renewsAt = -Infinity;
-  /** The standby instance. It is created in the background, because that takes several milliseconds. */
-  #spare: Spare | null = null;
-  /** Resolves when the standby instance is ready; null if none is being created. */
-  #preparing: Promise<void> | null = null;
-  #isRenewing = false;
+  /** Created while its version loads, because that takes several milliseconds. */
+  #prepared: Prepared | null = null;
+  #logFields: LogFields;
+  /** True if the instance has completed a call, or has taken over a state. */
+  #mayHaveState = false;
+  #failuresInRow = 0;
+  /** Earliest time for the next warning about a lost state. */
+  #warnsAt = -Infinity;
   /**
    * The page count that an instance of this version requested but lacked fuel for. Preallocated for the next instance.
    */
@@ -68,6 +78,7 @@ export class LiveGuest {
   /** @param version the result of `readModule`, which may come from another thread */
   constructor(options: LiveGuestOptions, version: ModuleVersion) {
     this.#options = options;
+    this.#logFields = { file: options.file };
     this.#version = version;
     this.#image = version.image;
     this.#askedPages = version.askedPages;
@@ -79,8 +90,9 @@ export class LiveGuest {
   }
 
   /** Starts watching the module and its data file. */
-  async watch(services: WatchedFileDependencies, onChange: () => void = () => {}): Promise<void> {
+  async watch(services: GuestServices, onChange: () => void = () => {}): Promise<void> {
     const { dataFile } = this.#options;
+    this.#logFields = { ...services.logFields, ...this.#logFields };
     const options = {
       path: this.#options.file,
       otherPaths: dataFile === undefined ? [] : [dataFile],
@@ -99,7 +111,7 @@ export class LiveGuest {
   async #read(services: WatchedFileDependencies): Promise<ModuleVersion> {
     const version = await readModule(this.#options, this.#newest);
     if (version !== this.#newest || this.#watched === null) {
-      this.#spare = (await this.#spareOf(version, version.image, services)) ?? this.#spare;
+      this.#prepared = await this.#prepare(version, services);
     }
     return version;
   }
@@ -125,21 +137,9 @@ export class LiveGuest {
   }
 
   /**
-   * Null if {@link run} would not block clients. Otherwise the next instance of a large module is being prepared, and
-   * messages should wait for this promise.
-   */
-  get nextInstance(): Promise<void> | null {
-    const newest = this.#newest;
-    const isCurrent = newest === this.#version;
-    if ((isCurrent && this.#guest !== null) || this.#spare?.version === newest) return null;
-    const image = isCurrent ? this.#image : newest.image;
-    return (image?.blocks.length ?? 0) > syncRestoreBytesMax ? this.#preparing : null;
-  }
-
-  /**
    * Runs the module on a batch of messages. If no instance is ready, it creates one synchronously.
    * @returns null if all messages pass unchanged
-   * @throws GuestTrap if the module fails, which loses its state
+   * @throws GuestTrap if the module fails
    */
   run(messages: readonly GuestMessage[], services: WatchedFileDependencies): readonly GuestResult[] | null {
     const newest = this.#newest;
@@ -156,11 +156,48 @@ export class LiveGuest {
       void this.#prepareMemory(guest);
     }
     try {
-      return guest.run(messages);
+      const results = guest.run(messages);
+      this.#mayHaveState = true;
+      this.#failuresInRow = 0;
+      return results;
     } catch (error) {
-      this.discard();
-      throw error;
+      if (!guest.rollBack()) {
+        this.#warnOfReset(error, services);
+        this.discard();
+        throw error;
+      }
+      void this.#prepareMemory(guest);
+      if (!this.#mayHaveState || ++this.#failuresInRow % suspectFailures !== 0) throw error;
+      return this.#retryWithoutState(messages, error, services);
     }
+  }
+
+  /** Replaces the instance, but only if a new instance succeeds on the same messages. @throws `failure` otherwise */
+  #retryWithoutState(
+    messages: readonly GuestMessage[],
+    failure: unknown,
+    services: WatchedFileDependencies,
+  ): readonly GuestResult[] | null {
+    try {
+      const fresh = this.#create(services);
+      const results = fresh.run(messages);
+      this.#warnOfReset(failure, services);
+      this.#guest = this.#withRollback(fresh, this.#version);
+      this.#failuresInRow = 0;
+      void this.#renewImage(services);
+      return results;
+    } catch (error) {
+      throw error instanceof GuestTrap ? failure : error;
+    }
+  }
+
+  #warnOfReset(cause: unknown, { clock, logger }: WatchedFileDependencies): void {
+    if (!this.#mayHaveState || clock.now() < this.#warnsAt) return;
+    this.#warnsAt = clock.now() + 60_000;
+    logger.warn("WebAssembly module failed; restarting it without its state", {
+      ...this.#logFields,
+      cause: errorSummary(cause),
+    });
   }
 
   #note(messages: readonly GuestMessage[]): void {
@@ -171,18 +208,14 @@ export class LiveGuest {
     }
   }
 
-  /** Discards the current instance after a failure. */
+  /** Discards the current instance and its state. */
   discard(): void {
-    const asked = this.#guest?.askedPages ?? 0;
+    this.#askedPages = Math.max(this.#askedPages, this.#guest?.askedPages ?? 0);
     this.#guest = null;
-    if (asked <= this.#askedPages) return;
-    this.#askedPages = asked;
-    if (this.#spare?.version === this.#version) void this.#prepareMemory(this.#spare.guest);
   }
 
-  /** Resolves when the standby instance and the spare memory are ready. */
+  /** Resolves when the spare memory is ready. */
   async ready(): Promise<void> {
-    await this.#preparing;
     if (this.#guest !== null) await this.#prepareMemory(this.#guest);
   }
 
@@ -219,60 +252,28 @@ export class LiveGuest {
   }
 
   /**
-   * Prepares a fresh image and standby instance. Each instance should have its own image, because a module may seed
-   * random numbers at startup. Instances share an image only until the next one is ready.
+   * Prepares a fresh image. Each instance should have its own image, because a module may seed random numbers at
+   * startup. Instances share an image only until the next one is ready.
    */
-  async #renew(services: WatchedFileDependencies): Promise<void> {
+  async #renewImage({ clock }: WatchedFileDependencies): Promise<void> {
     const version = this.#version;
-    const now = services.clock.now();
-    const { isOnClientPath = false, output } = this.#options;
-    // Create a standby from the existing image first, because messages wait until there is an instance.
-    if (isOnClientPath) await this.#prepareSpare(services);
-    if (this.#isRenewing) return;
-    this.#isRenewing = true;
+    if (this.#image === null || clock.now() < this.#renewsAt) return;
+    this.#renewsAt = clock.now() + renewalMilliseconds;
     // Let the current message run first.
     await nextTurn();
-    let isOutdated = !isOnClientPath;
-    if (this.#image !== null && now >= this.#renewsAt) {
-      this.#renewsAt = now + renewalMilliseconds;
-      try {
-        const image = await newImage({ program: version.program, output });
-        if (image !== null && version === this.#version) {
-          this.#image = image;
-          isOutdated = true;
-        }
-      } catch {
-        // Keep the previous image, which is known to work.
-      }
+    try {
+      const image = await newImage({ program: version.program, output: this.#options.output });
+      if (image !== null && version === this.#version) this.#image = image;
+    } catch {
+      // Keep the previous image, which is known to work.
     }
-    if (isOutdated) await this.#prepareSpare(services);
-    this.#isRenewing = false;
   }
 
-  /** Creates the standby instance, unless that is already in progress. */
-  #prepareSpare(services: WatchedFileDependencies): Promise<void> {
-    this.#preparing ??= this.#makeSpare(services).finally(() => {
-      this.#preparing = null;
-    });
-    return this.#preparing;
-  }
-
-  async #makeSpare(services: WatchedFileDependencies): Promise<void> {
-    await nextTurn();
-    const version = this.#version;
-    const spare = await this.#spareOf(version, this.#image, services);
-    // Do not replace a standby of a newer version that appeared meanwhile.
-    if (spare !== null && (this.#spare === null || this.#spare.version === version)) this.#spare = spare;
-  }
-
-  /** Returns null if no standby is needed, or if there is no memory for it. */
-  async #spareOf(
-    version: ModuleVersion,
-    image: GuestImage | null,
-    services: WatchedFileDependencies,
-  ): Promise<Spare | null> {
+  /** Returns null if the first message can as well create the instance, or if there is no memory for it. */
+  async #prepare(version: ModuleVersion, services: WatchedFileDependencies): Promise<Prepared | null> {
     const { isOnClientPath = false, output } = this.#options;
-    if (!isOnClientPath && (image === null || image.blocks.length > spareBytesMax)) return null;
+    const { image } = version;
+    if (!isOnClientPath && image === null) return null;
     const dependencies = this.#dependencies(services);
     try {
       const guest =
@@ -281,7 +282,7 @@ export class LiveGuest {
           : await inTurns(Guest.resumeInSteps(version.program, dependencies, output, image));
       guest.expectPages(version.askedPages);
       await this.#prepareMemory(guest);
-      return { version, guest };
+      return { version, guest: this.#withRollback(guest, version) };
     } catch (error) {
       if (error instanceof GuestTrap) return null;
       throw error;
@@ -289,15 +290,17 @@ export class LiveGuest {
   }
 
   #dependencies({ clock, logger }: WatchedFileDependencies): GuestDependencies {
-    return { clock, logger, random: this.#random };
+    return { clock, logger, random: this.#random, logFields: this.#logFields };
+  }
+
+  #withRollback(guest: Guest, { program }: ModuleVersion): Guest {
+    guest.enableRollback(program, this.#options.isOnClientPath === true ? checkpointBytesMax : Infinity);
+    return guest;
   }
 
   /** Returns a started instance. */
-  #next(services: WatchedFileDependencies): Guest {
-    const [version, image, spare] = [this.#version, this.#image, this.#spare];
-    // Always clear the standby: an outdated one would waste memory and block its replacement.
-    this.#spare = null;
-    if (spare?.version === version) return spare.guest;
+  #create(services: WatchedFileDependencies): Guest {
+    const [version, image] = [this.#version, this.#image];
     const dependencies = this.#dependencies(services);
     const { output } = this.#options;
     const guest =
@@ -309,10 +312,13 @@ export class LiveGuest {
   }
 
   #begin(services: WatchedFileDependencies): Guest {
-    const guest = this.#next(services);
-    if (this.#image !== null || this.#options.isOnClientPath === true) void this.#renew(services);
-    const state = this.#state;
+    const [version, prepared, state] = [this.#version, this.#prepared, this.#state];
+    const guest = prepared?.version === version ? prepared.guest : this.#withRollback(this.#create(services), version);
+    void this.#renewImage(services);
+    this.#prepared = null;
     this.#state = null;
+    this.#mayHaveState = state !== null;
+    this.#failuresInRow = 0;
     try {
       if (state !== null) guest.takeOver(state);
       this.#guest = guest;
@@ -320,9 +326,8 @@ export class LiveGuest {
     } catch (error) {
       if (!(error instanceof GuestTrap)) throw error;
       // Start without the state, rather than failing the current messages.
-      const { file } = this.#options;
       services.logger.warn("WebAssembly module rejected the previous version's state; starting without it", {
-        file,
+        ...this.#logFields,
         problem: errorSummary(error),
         restrictedDetail: error.message,
       });

@@ -77,10 +77,17 @@ const closing: ReadonlySet<number> = new Set([Opcode.end, Opcode.delegate]);
 /** Maximum cost of one segment. Shorter segments add overhead; longer ones charge for code that does not run. */
 const segmentCostMax = 64;
 
+/**
+ * With a time limit, fuel need not be exact. A segment that has reached its maximum cost then takes this many further
+ * instructions without a surcharge for free, which saves most checks in code with many branches.
+ */
+const freeInstructionsMax = 256;
+
 /** A segment of instructions that is charged in advance by the code inserted at `at`. */
 interface Segment {
   readonly at: number;
   cost: number;
+  freeInstructions: number;
 }
 
 /** A bulk instruction, which is charged by its length. */
@@ -120,7 +127,7 @@ function branchCode({ checkTime }: Meter): WasmWriter {
 
 /**
  * Instruments one function with fuel checks: on entry, in each loop iteration, and after every few dozen instructions.
- * Every instruction is paid for before it runs, whichever branches are taken.
+ * Every segment is paid for before it runs, whichever branches are taken.
  * @returns the offsets of the branches to the time check, from the start of the body
  */
 export function meterFunction(reader: WasmReader, meter: Meter, output: WasmWriter): number[] {
@@ -155,19 +162,22 @@ type Addition = Segment | BulkCharge | Replaced;
 
 /** The insertions and replacements for a function, in order. */
 function additionsTo(reader: WasmReader, end: number, meter: Meter): Addition[] {
-  let current: Segment = { at: reader.at, cost: 0 };
+  const freeInstructions = meter.checkTime === null ? 0 : freeInstructionsMax;
+  let current: Segment = { at: reader.at, cost: 0, freeInstructions };
   const additions: Addition[] = [current];
   const blocks: Segment[] = [];
   const begin = (at: number, cost = 0): void => {
-    current = { at, cost };
+    current = { at, cost, freeInstructions };
     additions.push(current);
   };
   for (;;) {
     if (reader.at >= end) throw new ModuleError("has a function without an end");
     const { at } = reader;
-    if (current.cost >= segmentCostMax) begin(at);
     const opcode = readInstruction(reader);
-    current.cost += 1 + ((meter.isWeighted ? weightedSurcharges : surcharges).get(opcode) ?? 0);
+    const cost = 1 + ((meter.isWeighted ? weightedSurcharges : surcharges).get(opcode) ?? 0);
+    if (current.cost < segmentCostMax) current.cost += cost;
+    else if (cost === 1 && current.freeInstructions > 0) current.freeInstructions--;
+    else begin(at, cost);
     const isTableChange = changingTables.has(opcode);
     if (charged.has(opcode)) additions.push({ at, charger: isTableChange ? meter.chargeEntries : meter.chargeBytes });
     if (isTableChange) {

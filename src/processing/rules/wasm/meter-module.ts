@@ -2,6 +2,7 @@ import { Opcode, readInstruction } from "./instruction.ts";
 import {
   askedExport,
   dataExport,
+  debtExport,
   fuelExport,
   globalExport,
   type GuestExport,
@@ -126,8 +127,8 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
       content.raw(0x7e, 1, 0x42, 0, 0x0b).raw(0x7f, 1, 0x41, 0, 0x0b).raw(0x7e, 1, 0x42, 0, 0x0b);
     } else if (id === Section.export) {
       const shown = globals.flatMap(({ isMutable, type }, index) => (isMutable && numbers.has(type) ? [index] : []));
-      // Plus the memory, the added table and five of the added globals.
-      content.u32(added.filter(({ name }) => name !== null).length + 7 + shown.length);
+      // Plus the memory, the added table and six of the added globals.
+      content.u32(added.filter(({ name }) => name !== null).length + 8 + shown.length);
       content.name(timerExport).raw(1).u32(tables);
       writeExports(content, added, meter, exported.get("memory"));
       for (const index of shown)
@@ -382,7 +383,7 @@ function wrapperFor(index: number, name: string, meter: Meter, limits: ModuleLim
     // Fuel is per message. The input begins with the message count.
     body.raw(0x20, 0, 0x35, 2, 0, 0x42, ...signed(fuel), 0x7e);
     // Add min(input size, fueledBytesMax) * fuelPerByte: i32.lt_u, select, i64.extend_i32_u, i64.mul, i64.add.
-    const bytesAndMax = [0x20, 1, 0x41, ...signed(fueledBytesMax(fuelPerByte))];
+    const bytesAndMax = [0x20, 1, 0x41, ...signed(fueledBytesMax)];
     body.raw(...bytesAndMax, ...bytesAndMax, 0x49, 0x1b, 0xad, 0x42, ...signed(fuelPerByte), 0x7e, 0x7c);
   } else body.raw(0x42, ...signed(name === "akasa_1_alloc" ? fuel : once));
   if (usesReserve) addReserve(body, meter, count);
@@ -421,6 +422,7 @@ function writeExports(
   if (memory === undefined) throw new ModuleError(`exports no memory: expected an export named "memory"`);
   content.name("memory").raw(2).u32(memory);
   content.name(fuelExport).raw(3).u32(meter.fuel);
+  content.name(debtExport).raw(3).u32(meter.debt);
   content.name(pagesExport).raw(3).u32(meter.pages);
   content.name(askedExport).raw(3).u32(meter.askedPages);
   content.name(memoryFullExport).raw(3).u32(meter.memoryFull);

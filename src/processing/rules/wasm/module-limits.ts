@@ -26,16 +26,23 @@ export interface ModuleLimits {
 
 /** Limits on the CPU time of one call, in milliseconds. */
 export interface TimeLimits {
-  /** For a message. Each KiB of input adds `perKibibyte`, up to a total of `messageMax`. */
+  /** For a message. Input adds time, and so does grown memory for its garbage collection, up to `messageMax`. */
   readonly message: number;
   readonly perKibibyte: number;
+  readonly perGrownMebibyte: number;
   readonly messageMax: number;
   /** For starting the module, and for handing over or taking over its state. */
   readonly other: number;
 }
 
 /** The default time limits of a rule on the clients' thread. */
-export const ruleTimeDefault: TimeLimits = { message: 20, perKibibyte: 2, messageMax: 50, other: 1000 };
+export const ruleTimeDefault: TimeLimits = {
+  message: 20,
+  perKibibyte: 2,
+  perGrownMebibyte: 4,
+  messageMax: 300,
+  other: 1000,
+};
 
 /** The `fuelPerByte` of a flow step without a configured `fuel`. */
 export const fuelPerByteDefault = 100;
@@ -44,15 +51,13 @@ export const fuelPerByteDefault = 100;
  * The capacity of a token bucket that unused fuel refills. It pays for rare work, such as garbage collection or the
  * growth of a hash table, and bounds the longest call. That work grows with the heap, so the capacity does too.
  */
-export const fuelReserve = { base: 10_000_000, perPage: 150_000, pagesMax: 256 } as const;
+export const fuelReserve = { base: 10_000_000, perPage: 1_000_000, pagesMax: 1024 } as const;
 
 /** The default limits of a rule. Common JSON libraries use up to 8,000 units per byte, at about 10 units per ns. */
-export const ruleFuelDefault = { fuel: 1_000_000, fuelPerByte: 10_000, hasReserve: true, isWeighted: true } as const;
+export const ruleFuelDefault = { fuel: 1_000_000, fuelPerByte: 20_000, hasReserve: true, isWeighted: true } as const;
 
-/** Returns the input size beyond which no fuel is added, which bounds the duration of an endless loop. */
-export function fueledBytesMax(fuelPerByte: number): number {
-  return Math.min(512 * 1024, Math.floor(200_000_000 / fuelPerByte));
-}
+/** The input size beyond which no fuel is added, which bounds the duration of an endless loop. */
+export const fueledBytesMax: number = 512 * 1024;
 
 /** A page causes 16 page faults, each taking about as long as 200 instructions. */
 export const pageFuelDefault = 3200;
