@@ -137,7 +137,7 @@ export class ConnectionContext {
   readonly arrivals: WeakMap<ClientWriter, Arrival> = new WeakMap();
   /** The connections with a SUBSCRIBE that waits for the store. */
   readonly waitingSubscribes: WeakMap<Connection, WaitingSubscribes> = new WeakMap();
-  /** The connections that have published to a rule with a thread. */
+  /** The connections whose input has waited behind an asynchronous hook or rule. */
   readonly lookaheads: WeakMap<Connection, RuleLookahead> = new WeakMap();
   /** Connections with acknowledgements that wait for a commit. */
   readonly waitingForCommit: Set<Connection> = new Set();

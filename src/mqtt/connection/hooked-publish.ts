@@ -43,14 +43,14 @@ export function publishThroughHooks(
   preview: PublishPreview,
 ): PacketSteps | null {
   const { live, dependencies, turn, hookBudget, lookaheads } = connection.context;
-  const early = lookaheads.get(connection)?.take();
-  if (early !== undefined) return checkAndFinish(connection, session, frame, early.message, topic, early.verdict);
+  const lookahead = lookaheads.get(connection);
+  const early = lookahead?.take();
+  if (early !== undefined)
+    return checkAndFinish(connection, session, frame, early.message.show(live), topic, early.verdict);
   const { hooks } = dependencies;
   const message = new HookMessage(live, new ConnectedClient(session.clientId, connection));
   const begin = turn.elapsed;
-  const point = hooks.batchPointFor(message);
-  const verdict =
-    point === null ? runHooks(hooks, message) : RuleLookahead.of(connection, preview).decide(point, message);
+  const verdict = lookahead?.decide(message, preview) ?? runHooks(hooks, message);
   hookBudget.use(turn.elapsed - begin);
   if (!(verdict instanceof Promise)) return checkAndFinish(connection, session, frame, message, topic, verdict);
   message.keep();
@@ -66,7 +66,11 @@ function* finishLater(
   topic: Topic,
   verdict: Promise<PublishVerdict>,
 ): PacketSteps {
-  const rest = checkAndFinish(connection, session, origin, message, topic, yield* awaitResult(verdict));
+  const result = yield* awaitResult(verdict);
+  const { lookaheads } = connection.context;
+  if (connection.partial !== null && !lookaheads.has(connection))
+    lookaheads.set(connection, new RuleLookahead(connection));
+  const rest = checkAndFinish(connection, session, origin, message, topic, result);
   if (rest !== null) yield* rest;
 }
 

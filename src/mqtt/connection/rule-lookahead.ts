@@ -21,21 +21,12 @@ const shareMax = { messages: 256, milliseconds: 50 } as const;
 /** The verdicts on the unhandled messages of one connection. */
 export class RuleLookahead {
   readonly #connection: Connection;
-  readonly #preview: PublishPreview;
   /** By the value that `Connection.messagesIn` has while the message is handled. */
   readonly #decisions = new Map<number, MessageDecision>();
   #share = 1;
 
-  private constructor(connection: Connection, preview: PublishPreview) {
-    this.#preview = preview;
+  constructor(connection: Connection) {
     this.#connection = connection;
-  }
-
-  static of(connection: Connection, preview: PublishPreview): RuleLookahead {
-    const { lookaheads } = connection.context;
-    const lookahead = lookaheads.get(connection) ?? new RuleLookahead(connection, preview);
-    lookaheads.set(connection, lookahead);
-    return lookahead;
   }
 
   /** Returns the decision on the current PUBLISH, if the rules have already seen it. */
@@ -46,23 +37,32 @@ export class RuleLookahead {
     return decision;
   }
 
-  /** Decides on the current message and the messages behind it. Resolves with the verdict on the current message. */
-  async decide(point: HookPoint<"beforePublish">, message: HookMessage): Promise<MessageDecision["verdict"]> {
-    const { hooks, loop } = this.#connection.context.dependencies;
+  /** Decides on the current message and the messages behind it. Returns null if a batch would gain nothing. */
+  decide(message: HookMessage, preview: PublishPreview): Promise<MessageDecision["verdict"]> | null {
+    const point = this.#connection.context.dependencies.hooks.batchPointFor(message);
+    return point === null ? null : this.#decideAll(point, message, preview);
+  }
+
+  async #decideAll(
+    point: HookPoint<"beforePublish">,
+    message: HookMessage,
+    preview: PublishPreview,
+  ): Promise<MessageDecision["verdict"]> {
+    const { hooks } = this.#connection.context.dependencies;
     const current: MessageDecision = { message, verdict: null };
-    const begin = loop.now();
+    const begin = hooks.broker.clock.now();
     this.#decisions.clear();
     await hooks.decideAll(point, () => {
-      this.#peek(message);
+      this.#peek(message, preview);
       return [current, ...this.#decisions.values()];
     });
-    const millisecondsEach = (loop.now() - begin) / (1 + this.#decisions.size);
+    const millisecondsEach = (hooks.broker.clock.now() - begin) / (1 + this.#decisions.size);
     this.#share = Math.min(shareMax.messages, shareMax.milliseconds / millisecondsEach);
     return current.verdict;
   }
 
   /** Copies the following messages, up to the first packet that the rules might not get to see. */
-  #peek({ client }: HookMessage): void {
+  #peek({ client }: HookMessage, preview: PublishPreview): void {
     const connection = this.#connection;
     const { partial, context } = connection;
     // Packets must pass the rate limits first. A connection that was taken over has a limiter too.
@@ -72,9 +72,9 @@ export class RuleLookahead {
       const type = first >> 4;
       if (type !== PacketType.publish) return type >= PacketType.puback && type <= PacketType.pubcomp;
       if (++ordinal - connection.messagesIn >= this.#share) return false;
-      const found = this.#preview(connection, first, bytes, start, end);
+      const found = preview(connection, first, bytes, start, end);
       if (found !== "hooked") return found === "unhooked";
-      const message = new HookMessage(context.live, client);
+      const message = new HookMessage(context.live.keepPooled(), client);
       message.keep();
       this.#decisions.set(ordinal, { message, verdict: null });
       return true;

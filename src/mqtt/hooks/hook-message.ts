@@ -222,6 +222,12 @@ export class HookMessage implements Message {
     if (this.#isLent && this.#newView !== null) this.takePayload(Buffer.from(this.#newView));
   }
 
+  /** Makes this message a view of another publication with the same content, so that {@link applyTo} can change it. */
+  show(publication: Publication): this {
+    this.#source = publication;
+    return this;
+  }
+
   /** True while this message is a view of the given publication, not a copy. */
   shows(publication: Publication): boolean {
     return this.#source === publication;

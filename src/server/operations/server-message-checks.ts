@@ -29,12 +29,18 @@ export class ServerMessageChecks {
     if (this.#waiting.length >= this.#waitingMax) return { kind: "busy" };
     const decision: MessageDecision = { message: new HookMessage(publication, null), verdict: null };
     decision.message.keep();
+    const { clock } = this.#context.dependencies.hooks.broker;
+    const begin = clock.now();
     // Never run a rule immediately: the caller may be a hook whose message still borrows the memory of a module.
     if (this.#waiting.push(decision) === 1) this.#lastBatch = this.#lastBatch.then(() => this.#decide());
     await this.#lastBatch;
     const { verdict, message } = decision;
     if (verdict?.kind === "refused") return { kind: "refused", reason: verdict.summary ?? verdict.reason ?? "" };
     if (verdict !== null) return { kind: "dropped", reason: "a rule has dropped the message" };
+    // A command must not be sent after its caller has timed out.
+    const expirySeconds = publication.messageExpiryInterval;
+    if (expirySeconds > 0 && clock.now() - begin >= expirySeconds * 1000)
+      return { kind: "refused", reason: "the message has expired while it waited for the rules" };
     const { topic, payload, properties } = message;
     return { kind: "passed", message: { ...given, topic, payload, properties } };
   }

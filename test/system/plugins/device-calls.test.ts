@@ -211,12 +211,15 @@ it("an at-most-once command that has timed out does not arrive after a reconnect
   const calls = [once, { ...once, clientId: "valve" }, { payload: "status" }].map((more) =>
     call(api, { topic: "valve", timeoutSeconds: 1, ...more }),
   );
-  for (const _ of calls) await valve.expect("publish");
+  for (const _ of calls) await valve.take("publish");
   for (const { outcome } of await Promise.all(calls)) assert.equal(outcome, "timedOut");
   await valve.cut();
   const again = await RawClient.connected(api.admin, 4, { clientId: "valve", cleanStart: false });
   assert.equal((await again.receive()).payload.toString(), "status");
   await again.expectNothing();
+  const response = call(api, { topic: "valve", replyTopic: "valve/out", ...once });
+  again.publish("valve/out", (await again.receive()).payload);
+  assert.equal((await response)["payload"], "open");
   for (const more of [{ expirySeconds: 60 }, { waitFor: "ack", clientId: "valve" }]) {
     const body = { topic: "valve", ...once, ...more };
     assert.equal((await api.request("/requests", { method: "POST", body })).status, 400);

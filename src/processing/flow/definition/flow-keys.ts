@@ -79,7 +79,7 @@ export const flowSchema: KeySchema = section("A flow.", {
           ...positiveInteger,
           minimum: 1000,
           maximum: 1_000_000_000,
-          description: "Fuel limit per message. Default: 10,000,000, plus 100 per byte up to 512 KiB.",
+          description: "Fuel limit per message. Default: 10,000,000, plus 10,000 per byte up to 128 KiB.",
         },
         memory_mb: {
           ...positiveInteger,

@@ -41,7 +41,7 @@ const threadFuelDefault = { ...ruleFuelDefault, fuel: 2_000_000_000 };
 /** The default time limits in a thread. A model can take far longer, so they do not apply with a data file. */
 const threadTimeDefault: TimeLimits = {
   message: 50,
-  perKibibyte: 5,
+  perKibibyte: 10,
   perGrownMebibyte: 20,
   messageMax: 3000,
   other: 10_000,

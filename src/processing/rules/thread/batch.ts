@@ -16,13 +16,13 @@ export type Outcome = GuestResult | "dropped" | null | GuestTrap;
 
 /** A request to a rule's thread. Except for `reload`, only one request is in flight. */
 export type ThreadRequest =
-  | { readonly kind: "run"; readonly batch: Packed<MessageRow> }
+  | { readonly kind: "run"; readonly batch: Packed }
   | { readonly kind: "takeOver"; readonly state: Uint8Array | null }
   | { readonly kind: "handOver" | "reload" | "flush" };
 
 /** The response to a {@link ThreadRequest}. */
 export type ThreadResponse =
-  | { readonly kind: "outcomes"; readonly batch: Packed<OutcomeRow> }
+  | { readonly kind: "outcomes"; readonly batch: Packed }
   | { readonly kind: "state"; readonly state: Uint8Array | null }
   | { readonly kind: "done" };
 
@@ -39,8 +39,9 @@ export type ThreadEvent =
       readonly faults: readonly Fault[];
     };
 
-interface Packed<Row> {
-  readonly rows: readonly Row[];
+interface Packed {
+  /** In JSON, which is faster than a structured clone. */
+  readonly rows: string;
   readonly bytes: ArrayBuffer;
 }
 
@@ -90,19 +91,19 @@ function packBodies(bodies: readonly (GuestMessage | GuestResult)[]): ArrayBuffe
   return bytes.buffer;
 }
 
-export function packMessages(messages: readonly ThreadMessage[]): Packed<MessageRow> {
+export function packMessages(messages: readonly ThreadMessage[]): Packed {
   const rows = messages.map((message): MessageRow => {
     const { at, topic, publisherId, userName, tenant, qos, retain, expirySeconds, properties } = message;
     const payloadBytes = message.payloadEnd - message.payloadStart;
     return [at, topic, publisherId, userName, tenant, qos, retain, expirySeconds, payloadBytes, properties.length];
   });
-  return { rows, bytes: packBodies(messages) };
+  return { rows: JSON.stringify(rows), bytes: packBodies(messages) };
 }
 
-export function unpackMessages({ rows, bytes }: Packed<MessageRow>): ThreadMessage[] {
+export function unpackMessages({ rows, bytes }: Packed): ThreadMessage[] {
   const payload = Buffer.from(bytes);
   let end = 0;
-  return rows.map((row) => {
+  return (JSON.parse(rows) as MessageRow[]).map((row) => {
     const [at, topic, publisherId, userName, tenant, qos, retain, expirySeconds, payloadBytes, propertiesBytes] = row;
     const payloadStart = end;
     const payloadEnd = payloadStart + payloadBytes;
@@ -126,7 +127,7 @@ export function unpackMessages({ rows, bytes }: Packed<MessageRow>): ThreadMessa
   });
 }
 
-export function packOutcomes(outcomes: readonly Outcome[]): Packed<OutcomeRow> {
+export function packOutcomes(outcomes: readonly Outcome[]): Packed {
   const results: GuestResult[] = [];
   const rows = outcomes.map((outcome): OutcomeRow => {
     if (outcome === null || outcome === "dropped") return outcome;
@@ -136,13 +137,13 @@ export function packOutcomes(outcomes: readonly Outcome[]): Packed<OutcomeRow> {
     results.push(outcome);
     return [kind, qos, retain, reasonCode, topic, payload && payloadEnd - payloadStart, properties?.length ?? null];
   });
-  return { rows, bytes: packBodies(results) };
+  return { rows: JSON.stringify(rows), bytes: packBodies(results) };
 }
 
-export function unpackOutcomes({ rows, bytes }: Packed<OutcomeRow>): Outcome[] {
+export function unpackOutcomes({ rows, bytes }: Packed): Outcome[] {
   const memory = Buffer.from(bytes);
   let end = 0;
-  return rows.map((row) => {
+  return (JSON.parse(rows) as OutcomeRow[]).map((row) => {
     if (row === null || row === "dropped") return row;
     if (row[0] === "trap") return new GuestTrap(row[1], row[2], row[3]);
     const [kind, qos, retain, reasonCode, topic, payloadBytes, propertiesBytes] = row;

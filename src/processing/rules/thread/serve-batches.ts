@@ -73,8 +73,9 @@ async function handle(
   services: WatchedFileDependencies,
 ): Promise<ThreadResponse> {
   if (request.kind === "run") {
-    const outcomes = await runner.run(unpackMessages(request.batch), services);
-    assert(outcomes.length > 0 && outcomes.length <= request.batch.rows.length, "a batch must make progress");
+    const messages = unpackMessages(request.batch);
+    const outcomes = await runner.run(messages, services);
+    assert(outcomes.length > 0 && outcomes.length <= messages.length, "a batch must make progress");
     return { kind: "outcomes", batch: packOutcomes(outcomes) };
   }
   if (request.kind === "handOver") return { kind: "state", state: runner.handOver?.() ?? null };

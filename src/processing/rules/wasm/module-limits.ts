@@ -38,14 +38,14 @@ export interface TimeLimits {
 /** The default time limits of a rule on the clients' thread. */
 export const ruleTimeDefault: TimeLimits = {
   message: 20,
-  perKibibyte: 2,
-  perGrownMebibyte: 4,
-  messageMax: 300,
+  perKibibyte: 4,
+  perGrownMebibyte: 8,
+  messageMax: 500,
   other: 1000,
 };
 
 /** The `fuelPerByte` of a flow step without a configured `fuel`. */
-export const fuelPerByteDefault = 100;
+export const fuelPerByteDefault = 10_000;
 
 /**
  * The capacity of a token bucket that unused fuel refills. It pays for rare work, such as garbage collection or the
@@ -57,7 +57,7 @@ export const fuelReserve = { base: 10_000_000, perPage: 1_000_000, pagesMax: 102
 export const ruleFuelDefault = { fuel: 1_000_000, fuelPerByte: 20_000, hasReserve: true, isWeighted: true } as const;
 
 /** The input size beyond which no fuel is added, which bounds the duration of an endless loop. */
-export const fueledBytesMax: number = 512 * 1024;
+export const fueledBytesMax: number = 128 * 1024;
 
 /** A page causes 16 page faults, each taking about as long as 200 instructions. */
 export const pageFuelDefault = 3200;
