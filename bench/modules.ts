@@ -12,6 +12,7 @@ import { connectAsync } from "mqtt";
 
 import { freePort, stopChild, untilReady } from "./broker-process.ts";
 import { Bystander, latencyLine } from "./bystander/bystander.ts";
+import { hostShare } from "./module-tasks/host-share.ts";
 import { payloads } from "./module-tasks/payloads.ts";
 
 const usage = `node bench/modules.ts [--rounds 9] [--publishers 4] [--window 250] [--seconds 4] [--main FILE]
@@ -153,6 +154,7 @@ if (options.help === true || !existsSync(wasm)) {
   process.stdout.write(usage);
   process.exitCode = options.help === true ? 0 : 1;
 } else {
+  for (const task of Object.keys(payloads)) process.stdout.write(await hostShare(wasm, task));
   await using stack = new AsyncDisposableStack();
   const brokers: Broker[] = [];
   for (const [name, hooks] of Object.entries(setups)) brokers.push(await start(name, hooks, stack));

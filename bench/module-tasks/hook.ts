@@ -71,10 +71,14 @@ function json(payload: Buffer): object {
 }
 
 /** The last topic level selects the task. */
+export function transform(topic: string, payload: Buffer): string {
+  if (topic.endsWith("/spectrum")) return JSON.stringify(spectrum(payload));
+  return JSON.stringify(topic.endsWith("/frame") ? frame(payload) : json(payload));
+}
+
+/** Replaces each payload with the result of its task. */
 export const hooks: Hooks = {
   beforePublish(message) {
-    const { topic, payload } = message;
-    if (topic.endsWith("/spectrum")) message.payload = JSON.stringify(spectrum(payload));
-    else message.payload = JSON.stringify(topic.endsWith("/frame") ? frame(payload) : json(payload));
+    message.payload = transform(message.topic, message.payload);
   },
 };
