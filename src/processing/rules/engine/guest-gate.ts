@@ -153,7 +153,8 @@ export class GuestGate {
 
   /** Starts watching the file. */
   start({ clock, logger }: HookBroker, rule: string): Promise<void> {
-    return this.#guest.watch({ clock, logger, logFields: { rule } });
+    const services = { clock, logger, logFields: { rule } };
+    return this.#guest.watch(services);
   }
 
   /** Resolves when the spare memory is ready, or the thread has handled its waiting messages. */
