@@ -15,15 +15,17 @@ export type PublishPreview = (
   end: number,
 ) => "hooked" | "unhooked" | "unknown";
 
-/** A publisher's share of a batch. The time keeps a slow rule fair: each publisher then has one waiting message. */
-const shareMax = { messages: 256, milliseconds: 50 } as const;
+/** A publisher's share of a batch. The CPU time keeps a slow rule fair: each publisher then has one waiting message. */
+const shareMax = { messages: 256, milliseconds: 20 } as const;
+
+/** No further messages are copied while a shard has this many copies, which fill the batches anyway. */
+const undecidedMax = 2048;
 
 /** The verdicts on the unhandled messages of one connection. */
 export class RuleLookahead {
   readonly #connection: Connection;
   /** By the value that `Connection.messagesIn` has while the message is handled. */
   readonly #decisions = new Map<number, MessageDecision>();
-  #share = 1;
 
   constructor(connection: Connection) {
     this.#connection = connection;
@@ -39,8 +41,9 @@ export class RuleLookahead {
 
   /** Decides on the current message and the messages behind it. Returns null if a batch would gain nothing. */
   decide(message: HookMessage, preview: PublishPreview): Promise<MessageDecision["verdict"]> | null {
-    const point = this.#connection.context.dependencies.hooks.batchPointFor(message);
-    return point === null ? null : this.#decideAll(point, message, preview);
+    const { hooks } = this.#connection.context.dependencies;
+    if (hooks.messageChecks === null || hooks.threadMillisecondsFor(message) === null) return null;
+    return this.#decideAll(hooks.messageChecks, message, preview);
   }
 
   async #decideAll(
@@ -50,14 +53,11 @@ export class RuleLookahead {
   ): Promise<MessageDecision["verdict"]> {
     const { hooks } = this.#connection.context.dependencies;
     const current: MessageDecision = { message, verdict: null };
-    const begin = hooks.broker.clock.now();
     this.#decisions.clear();
     await hooks.decideAll(point, () => {
-      this.#peek(message, preview);
+      if (hooks.undecided < undecidedMax) this.#peek(message, preview);
       return [current, ...this.#decisions.values()];
     });
-    const millisecondsEach = (hooks.broker.clock.now() - begin) / (1 + this.#decisions.size);
-    this.#share = Math.min(shareMax.messages, shareMax.milliseconds / millisecondsEach);
     return current.verdict;
   }
 
@@ -67,14 +67,17 @@ export class RuleLookahead {
     const { partial, context } = connection;
     // Packets must pass the rate limits first. A connection that was taken over has a limiter too.
     if (partial === null || connection.rateLimiter !== null) return;
+    let milliseconds = 0;
     let ordinal = connection.messagesIn;
     peekFrames(partial, connection.packetSizeMax, (first, bytes, start, end) => {
       const type = first >> 4;
       if (type !== PacketType.publish) return type >= PacketType.puback && type <= PacketType.pubcomp;
-      if (++ordinal - connection.messagesIn >= this.#share) return false;
+      if (++ordinal - connection.messagesIn >= shareMax.messages) return false;
       const found = preview(connection, first, bytes, start, end);
       if (found !== "hooked") return found === "unhooked";
       const message = new HookMessage(context.live.keepPooled(), client);
+      milliseconds += context.dependencies.hooks.threadMillisecondsFor(message) ?? 0;
+      if (milliseconds > shareMax.milliseconds) return false;
       message.keep();
       this.#decisions.set(ordinal, { message, verdict: null });
       return true;

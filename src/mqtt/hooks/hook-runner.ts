@@ -154,6 +154,7 @@ export class HookRunner {
   #publishRules: readonly CountingHooks[] | null = null;
   /** The rules, if only message checks decide on a PUBLISH. Other hooks expect one message of a client at a time. */
   #batchRules: readonly CountingHooks[] = [];
+  #undecided = 0;
   #observing = 0;
   readonly dropLog: DropLog;
 
@@ -239,11 +240,19 @@ export class HookRunner {
     return false;
   }
 
-  /** Returns the point for {@link decideAll} if that saves round trips to the thread of a rule; otherwise null. */
-  batchPointFor(message: HookMessage): HookPoint<"beforePublish"> | null {
-    for (const rule of this.#batchRules)
-      if (rule.hasThread && rule.matchesTopic(message.topic)) return this.messageChecks;
-    return null;
+  /** The CPU time that the threads of rules need for a message; null if {@link decideAll} cannot save round trips. */
+  threadMillisecondsFor({ topic }: HookMessage): number | null {
+    let sum: number | null = null;
+    for (const rule of this.#batchRules) {
+      const { threadMilliseconds } = rule;
+      if (threadMilliseconds !== null && rule.matchesTopic(topic)) sum = (sum ?? 0) + threadMilliseconds;
+    }
+    return sum;
+  }
+
+  /** The number of messages in {@link decideAll}. */
+  get undecided(): number {
+    return this.#undecided;
   }
 
   /**
@@ -254,8 +263,11 @@ export class HookRunner {
   async decideAll(point: HookPoint<"beforePublish">, collect: () => readonly MessageDecision[]): Promise<void> {
     const { clock } = this.#services;
     point.generation.enter();
+    let decisions: readonly MessageDecision[] = [];
     try {
-      const decisions = await Promise.resolve().then(collect);
+      await Promise.resolve();
+      decisions = collect();
+      this.#undecided += decisions.length;
       for (const call of point.calls) {
         const pending: Promise<void>[] = [];
         let sliceEnd = clock.now() + sliceMilliseconds;
@@ -269,6 +281,7 @@ export class HookRunner {
         await Promise.all(pending);
       }
     } finally {
+      this.#undecided -= decisions.length;
       point.generation.leave();
     }
   }

@@ -39,8 +39,8 @@ export interface CountingHooks extends Hooks {
   countIn(counts: RuleCounts): void;
   /** True if the rule's filters match the topic. */
   matchesTopic(topic: string): boolean;
-  /** True if the rule runs in its own thread, where a batch of messages costs little more than one message. */
-  readonly hasThread: boolean;
+  /** The recent CPU time per message in the rule's own thread; null without a thread. */
+  readonly threadMilliseconds: number | null;
   /** How the current version of the rule changes topics. */
   readonly topicChanges: TopicChanges;
   /** Called when the results of {@link matchesTopic} may have changed. */

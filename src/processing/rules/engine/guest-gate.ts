@@ -137,6 +137,11 @@ export class GuestGate {
     return this.#guest instanceof LiveModel ? this.#guest : null;
   }
 
+  /** The recent CPU time per message in the module's thread; null without a thread. */
+  get threadMilliseconds(): number | null {
+    return this.#guest instanceof LiveGuest ? null : this.#guest.messageMilliseconds;
+  }
+
   /** The memory that the waiting messages take. */
   get waitingBytes(): number {
     return this.#waitingBytes;

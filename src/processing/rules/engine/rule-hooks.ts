@@ -200,8 +200,8 @@ export class RuleHooks implements CountingHooks {
     return false;
   }
 
-  get hasThread(): boolean {
-    return this.#version.gate?.hasThread === true;
+  get threadMilliseconds(): number | null {
+    return this.#version.gate?.threadMilliseconds ?? null;
   }
 
   reportAll(): void {

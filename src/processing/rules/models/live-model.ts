@@ -66,6 +66,10 @@ export class LiveModel {
     return this.#version.digest;
   }
 
+  get messageMilliseconds(): number {
+    return this.#thread.messageMilliseconds;
+  }
+
   get dataDigest(): string {
     return "";
   }

@@ -22,7 +22,7 @@ export type ThreadRequest =
 
 /** The response to a {@link ThreadRequest}. */
 export type ThreadResponse =
-  | { readonly kind: "outcomes"; readonly batch: Packed }
+  | { readonly kind: "outcomes"; readonly batch: Packed; readonly cpuMilliseconds: number }
   | { readonly kind: "state"; readonly state: Uint8Array | null }
   | { readonly kind: "done" };
 

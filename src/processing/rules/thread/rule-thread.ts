@@ -69,6 +69,8 @@ export class RuleThread {
   #lastTask: Promise<unknown> = Promise.resolve();
   /** The messages of the latest task, while further messages can join them. */
   #waiting: WaitingMessage[] | null = null;
+  /** Sums over the batches, in which each batch counts twice as much as the batch before. They begin with a guess. */
+  readonly #recent = { milliseconds: 1, messages: 1 };
   #pendingCount = 0;
   #isClosed = false;
 
@@ -83,6 +85,11 @@ export class RuleThread {
 
   get dataDigest(): string {
     return this.#digests.dataDigest;
+  }
+
+  /** The recent CPU time per message. */
+  get messageMilliseconds(): number {
+    return this.#recent.milliseconds / this.#recent.messages;
   }
 
   /** Starts the thread, which watches the files. @throws AkasaError if the thread fails to start */
@@ -164,7 +171,10 @@ export class RuleThread {
     deadline?.cancel();
     if (response instanceof GuestTrap) return response;
     assert(response.kind === "outcomes", "a batch has outcomes");
-    return unpackOutcomes(response.batch);
+    const outcomes = unpackOutcomes(response.batch);
+    this.#recent.milliseconds = this.#recent.milliseconds / 2 + response.cpuMilliseconds;
+    this.#recent.messages = this.#recent.messages / 2 + outcomes.length;
+    return outcomes;
   }
 
   #enqueue<Result>(task: () => Promise<Result>): Promise<Result> {

@@ -9,6 +9,7 @@ import {
   type WatchedFileDependencies,
 } from "../../../foundation/base/mod.ts";
 import { lowerThreadPriority } from "../../../foundation/async/mod.ts";
+import { cpuMilliseconds } from "../wasm/call-timer.ts";
 import {
   type Outcome,
   packOutcomes,
@@ -73,10 +74,11 @@ async function handle(
   services: WatchedFileDependencies,
 ): Promise<ThreadResponse> {
   if (request.kind === "run") {
+    const begin = cpuMilliseconds();
     const messages = unpackMessages(request.batch);
     const outcomes = await runner.run(messages, services);
     assert(outcomes.length > 0 && outcomes.length <= messages.length, "a batch must make progress");
-    return { kind: "outcomes", batch: packOutcomes(outcomes) };
+    return { kind: "outcomes", batch: packOutcomes(outcomes), cpuMilliseconds: cpuMilliseconds() - begin };
   }
   if (request.kind === "handOver") return { kind: "state", state: runner.handOver?.() ?? null };
   if (request.kind === "takeOver") runner.takeOver?.(request.state);

@@ -16,7 +16,8 @@ function adapterBytes(): Uint8Array {
   return module.result();
 }
 
-function cpuMilliseconds(): number {
+/** The CPU time of the calling thread. */
+export function cpuMilliseconds(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1000;
 }
