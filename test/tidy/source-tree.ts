@@ -20,7 +20,7 @@ export interface Import {
 const root = join(import.meta.dirname, "../..");
 
 /** Folders of tools and of whoever works here; the second line is what .gitignore names. */
-const notOurs = new Set([".git", "node_modules", "dist", "coverage", "akasa-data", ".build"]);
+const notOurs = new Set([".git", "node_modules", "dist", "coverage", "akasa-data", ".build", "target"]);
 
 /** All files that are text and written by us, or generated into the repository. */
 export function sourceFiles(): SourceFile[] {

@@ -168,9 +168,12 @@ const preview: PublishPreview = (connection, first, bytes, start, end) => {
   const frame = context.publishFrame;
   decodePublish(frame, first, bytes, start, end, connection.version);
   checkOffered(connection, frame);
-  const setsAlias = frame.topicAlias > 0 && frame.topicEnd > frame.topicStart;
-  if (setsAlias || (frame.qos === 2 && (frame.dup || session?.hasReceived(frame.packetId) !== false))) return "unknown";
+  if (frame.qos === 2 && (frame.dup || session?.hasReceived(frame.packetId) !== false)) return "unknown";
+  const { topicAlias } = frame;
+  // An alias is set only in its packet's turn.
+  if (frame.topicEnd > frame.topicStart) frame.topicAlias = 0;
   const topic = topicOf(connection, frame);
+  frame.topicAlias = topicAlias;
   if (!isHooked(context.dependencies.hooks, topic)) return "unhooked";
   if (refusalOf(connection, topic) !== null) return "unknown";
   if (permissions !== null && permissions.mayPublish(topic.name) !== allowed) return "unknown";

@@ -67,6 +67,7 @@ export class RuleLookahead {
     const { partial, context } = connection;
     // Packets must pass the rate limits first. A connection that was taken over has a limiter too.
     if (partial === null || connection.rateLimiter !== null) return;
+    const changedAliases = new Set<number>();
     let milliseconds = 0;
     let ordinal = connection.messagesIn;
     peekFrames(partial, connection.packetSizeMax, (first, bytes, start, end) => {
@@ -74,6 +75,9 @@ export class RuleLookahead {
       if (type !== PacketType.publish) return type >= PacketType.puback && type <= PacketType.pubcomp;
       if (++ordinal - connection.messagesIn >= shareMax.messages) return false;
       const found = preview(connection, first, bytes, start, end);
+      const { topicAlias, topicStart, topicEnd } = context.publishFrame;
+      if (topicStart === topicEnd && changedAliases.has(topicAlias)) return false;
+      if (topicStart < topicEnd && topicAlias > 0) changedAliases.add(topicAlias);
       if (found !== "hooked") return found === "unhooked";
       const message = new HookMessage(context.live.keepPooled(), client);
       milliseconds += context.dependencies.hooks.threadMillisecondsFor(message) ?? 0;

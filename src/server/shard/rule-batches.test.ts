@@ -28,8 +28,8 @@ async function start(t: TestContext, ...rules: readonly RuleOptions[]) {
   subscriber.subscribe("#");
   await broker.settled();
   /** Publishes numbered messages without waiting. Returns the topic and the number of each delivered message. */
-  const send = async (topics: readonly string[]): Promise<string[]> => {
-    for (const [index, topic] of topics.entries()) publisher.publish(topic, String(index), { qos: 1 });
+  const send = async (topics: readonly string[], properties = {}): Promise<string[]> => {
+    for (const [index, topic] of topics.entries()) publisher.publish(topic, String(index), { qos: 1, properties });
     for (let acks = 0; acks < topics.length; acks += publisher.take().filter(({ type }) => type === "puback").length)
       await broker.settled();
     return subscriber
@@ -63,6 +63,21 @@ it("one publisher's messages share batches, and a later rule and the subscriber 
 it("a module sees no message of a batch that is refused before the rules", async (t) => {
   const { send } = await start(t, { filter: ["a", "$SYS/#"], wasm: moduleFile(countingModule("n")), thread: true });
   assert.deepEqual(await send(["a", "a", "b", "a", "$SYS/a", "a"]), ["n1 0", "n2 1", "b 2", "n3 3", "n4 5"]);
+});
+
+it("a rule sees the right topic while a batch changes a topic alias", async (t) => {
+  const { send } = await start(
+    t,
+    { filter: "a", wasm: moduleFile(countingModule("n")), thread: true },
+    { filter: "b", drop_unless: "false" },
+  );
+  assert.deepEqual(await send(["a", "", "", "b", "", "a", ""], { topicAlias: 1 }), [
+    "n1 0",
+    "n2 1",
+    "n3 2",
+    "n4 5",
+    "n5 6",
+  ]);
 });
 
 it("the circuit breaker applies within a batch", async (t) => {
