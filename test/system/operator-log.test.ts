@@ -84,6 +84,17 @@ scenario("check-config rejects the paths that the start cannot open", async () =
   }
 });
 
+scenario("check-config rejects two listeners on one address, but not on one port", async () => {
+  using folder = new UserFolder();
+  const taken = { addr: "127.0.0.2:8881" };
+  configure(folder, { listeners: { mqtt: { addr: "127.0.0.1:8881" }, ws: taken, http: taken } });
+  const { exitCode, errors } = await folder.spawn(["check-config", "akasa.yaml"]).finished;
+  assert.deepEqual(
+    [exitCode, errors],
+    [78, `akasa: listeners: ${taken.addr} and ${taken.addr} overlap; change one address\n`],
+  );
+});
+
 scenario("check-config changes nothing, before the first start and beside a running broker", async () => {
   using folder = new UserFolder();
   const socket = { addr: "unix:akasa-data/mqtt.sock" };

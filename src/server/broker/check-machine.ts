@@ -22,7 +22,8 @@ import { checkSocketPath } from "./check-socket-path.ts";
  */
 export function machineChecks(config: Config, logger: Logger, providedFolder: string | null): (() => unknown)[] {
   const { listeners, cluster } = config;
-  const http = listeners.http === null ? [] : [{ addr: listeners.http.addr, interface: null }];
+  const http = listeners.http === null ? [] : [{ ...listeners.http, interface: null }];
+  const sockets: readonly SocketSettings[] = [...clientListeners(listeners).map(({ settings }) => settings), ...http];
   const checkListener = async (addr: string, networkInterface: string | null): Promise<void> => {
     const address = parseListenerAddress(addr);
     if (address === null) return;
@@ -36,11 +37,35 @@ export function machineChecks(config: Config, logger: Logger, providedFolder: st
   const tls = cluster?.tls ?? null;
   return [
     () => checkData(config),
-    ...[...clientListeners(listeners).map(({ settings }) => settings), ...http].map(
-      (settings) => () => checkListener(settings.addr, settings.interface),
-    ),
+    () => checkOverlaps(sockets),
+    ...sockets.map((settings) => () => checkListener(settings.addr, settings.interface)),
     ...(tls === null ? [] : [tls.ca_file, tls.cert_file, tls.key_file]).map((file) => () => readPemFile(file)),
   ];
+}
+
+interface SocketSettings {
+  readonly addr: string;
+  readonly interface: string | null;
+  readonly reuse_port: boolean;
+}
+
+function checkOverlaps(sockets: readonly SocketSettings[]): void {
+  for (const one of sockets) {
+    const other = sockets.find((candidate) => candidate !== one && occupies(one, candidate));
+    if (other !== undefined)
+      throw new AkasaError("address_in_use", `listeners: ${one.addr} and ${other.addr} overlap; change one address`);
+  }
+}
+
+/** True if a listener certainly takes the address of another listener. */
+function occupies(one: SocketSettings, other: SocketSettings): boolean {
+  const [taken, wanted] = [parseListenerAddress(one.addr), parseListenerAddress(other.addr)];
+  if (taken?.kind !== "tcp" || wanted?.kind !== "tcp") return one.addr === other.addr;
+  const mayShare = (one.reuse_port && other.reuse_port) || one.interface !== other.interface;
+  if (taken.port === 0 || taken.port !== wanted.port || mayShare) return false;
+  // Other systems let a specific address be bound beside a wildcard.
+  const covers = taken.host === "::" || (taken.host === "0.0.0.0" && !wanted.host.includes(":"));
+  return taken.host === wanted.host || (covers && process.platform === "linux");
 }
 
 async function checkData({ data_dir: path, durability, managed_files, cluster }: Config): Promise<void> {

@@ -51,8 +51,13 @@ scenario("the overview shows every problem with its remedy, until the problems e
   for (const [index, { summary, remedy }] of alerts.entries()) {
     assert.ok(shown[index]?.startsWith(summary) && shown[index].includes(remedy.replaceAll("`", "")), summary);
   }
-  json.alerts = [];
+  const loss = alerts.find(({ kind }) => kind === "messagesDropped");
+  Object.assign(json, { alerts: [], recentAlerts: [{ ...loss, count: 4464, until: "2026-01-01T00:01:00Z" }] });
   await page.getByText("All systems healthy.").waitFor();
+  await page
+    .locator(".overview-recent")
+    .getByText(/dropped.*4,464/)
+    .waitFor();
 });
 
 scenario(
