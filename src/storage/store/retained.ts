@@ -120,7 +120,7 @@ export interface RetainedLimits {
 /** Memory that a topic level takes. Topics that begin with the same levels share them. */
 export const levelBytes = 100;
 
-/** A smaller store has no {@link PackedMessage}: it would save under 3 MB, and its messages tend to be replayed often. */
+/** A smaller store has no {@link PackedMessage}: it would save under 3 MB, and its messages are replayed often. */
 export const packedFromCount = 4096;
 
 /** Up to this size, a message takes less of the V8 heap as a string than its buffer objects would take. */

@@ -18,7 +18,7 @@ const writesPerMark = 64;
 
 /**
  * An fsync that changes a file's size also commits the file system's journal, which costs more than a small record.
- * After such a record, the file therefore grows by zeros that later records overwrite: by its size, up to `pieces` writes.
+ * After such a record, the file grows by zeros that later records overwrite: by its size, up to `pieces` writes.
  */
 const preallocation = { batchBytesMax: 16_000, pieces: 16 } as const;
 

@@ -2,7 +2,7 @@
 export interface LogFile {
   /** Writes all parts, one after the other. After a rejection, any prefix of them may have been written. */
   write(parts: readonly Buffer[], position: number): Promise<void>;
-  /** Like {@link write} and then {@link sync}, but earlier writes may stay unsynced. Absent if it would be no faster. */
+  /** Like {@link write} and then {@link sync}, but earlier writes may stay unsynced. Only Linux has it. */
   readonly writeThrough?: LogFile["write"];
   /** After a rejection, the data since the last successful call may never become durable unless it is rewritten. */
   sync(): Promise<void>;
