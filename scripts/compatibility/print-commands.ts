@@ -31,7 +31,7 @@ function* surfaceUnder(name: string, command: Command): Generator<[string, Surfa
   }
   // Without a verb, the arguments and flags go to the default command. Commander has no getter for its name.
   const implied = command.commands.find((one) => one.name() === Reflect.get(command, "_defaultCommandName"));
-  if (implied !== undefined) yield* surfaceUnder(name, implied).drop(1);
+  if (implied !== undefined) yield* [...surfaceUnder(name, implied)].slice(1);
   for (const subcommand of command.commands) yield* commandSurface(subcommand, name);
 }
 
