@@ -1,6 +1,6 @@
 // Shared groups: one member gets each message, and the unsent messages belong to the group.
 import { isConfirmed, mayRepeat } from "./check-loss.ts";
-import { type DropLedger, mayDrop } from "./drop-ledger.ts";
+import { type DropLedger, mayDrop, mayWait } from "./drop-ledger.ts";
 import { groups } from "./history.ts";
 import { matches, overlaps, type ReferenceBroker } from "./reference-broker.ts";
 import type { Session, Subscription } from "./reference-sessions.ts";
@@ -125,7 +125,8 @@ class Job {
   #isKeptFromIdleMember(): boolean {
     const { trace } = this.#broker;
     const [first] = this.#deliveries;
-    if (first === undefined || (first.dup && first.qos === 2)) return false;
+    // A QoS 0 message does not wait in the backlog, but at its member.
+    if (first === undefined || first.qos === 0 || (first.dup && first.qos === 2)) return false;
     const routedAt = this.#broker.routingOf(this.#message).to;
     return trace.settled.some((to) => {
       const from = to - patienceMilliseconds;
@@ -160,10 +161,20 @@ class Job {
       const level = Math.min(qos, granted);
       if (level === 2) return end.from < Infinity && connections.some((each) => each.end === "reset");
       if (level === 1 || (qos === 0 && possible.from > to)) return false;
-      const until = qos === 0 && trace.setup.settings.queue_qos0_messages !== true ? to : Infinity;
+      const until =
+        qos === 0 && trace.setup.settings.queue_qos0_messages !== true && !mayWait(this.#broker, session, this.#message)
+          ? to
+          : Infinity;
       const hasLeft = connections.some(({ leftAt }) => leftAt > since && leftAt < until);
       return hasLeft || this.#available(since, until).length === 0;
     });
+  }
+
+  /** Returns true if the job waited when its only member unsubscribed, and that member's session still lives. */
+  #isReserved(at: number): boolean {
+    const [member, ...others] = this.#members.filter(({ possible }) => possible.from < at);
+    if (member === undefined || others.length > 0 || this.#deliveries.length > 0) return false;
+    return member.qos > 0 && member.session.end.from > at && this.#message.qos > 0;
   }
 
   #mayDrop(drop: Drop): boolean {
@@ -173,7 +184,12 @@ class Job {
     const allows = ({ session }: Member): boolean => mayDrop(this.#broker, session, message, drop);
     switch (drop.reason) {
       case "session_ended":
-        return !this.#members.some(({ certain, qos }) => certain.from < from && certain.to >= to && qos > 0);
+        return (
+          !this.#isReserved(to) &&
+          !this.#members.some(({ certain, qos }) => certain.from < from && certain.to >= to && qos > 0)
+        );
+      case "slow_consumer":
+        return this.#members.some((member) => allows(member) && Math.min(member.qos, message.qos) === 0);
       case "too_large":
       case "queue_full":
         return (

@@ -1,5 +1,6 @@
 // Runs a history, compares the trace with the reference broker, and shrinks a history that fails.
 import { checkGroups } from "./check-groups.ts";
+import { checkJobOrder } from "./check-job-order.ts";
 import { checkDeliveries, checkLoss, checkQos0Continues, checkResponses } from "./check-loss.ts";
 import { checkOrder, checkTurns } from "./check-order.ts";
 import { checkRetained } from "./check-retained.ts";
@@ -27,6 +28,7 @@ export function violationsOf(trace: Trace): Violation[] {
     ...checkGroups(broker, ledger),
     ...checkQos0Continues(broker),
     ...checkOrder(broker),
+    ...checkJobOrder(broker),
     ...checkTurns(broker),
     ...checkRetained(broker),
   ];

@@ -1,5 +1,5 @@
 // Loss and duplicates outside shared groups, and the responses to publishers.
-import { type DropLedger, isOverflowVictim, mayBeFull, mayDrop, mayReplay } from "./drop-ledger.ts";
+import { type DropLedger, isOverflowVictim, mayBeFull, mayDrop, mayReplay, mayWait } from "./drop-ledger.ts";
 import { type Copy, matches, type ReferenceBroker } from "./reference-broker.ts";
 import { type Delivery, isResponsive, type Message, nameOf, stops, type Trace, type Violation } from "./trace.ts";
 
@@ -17,6 +17,7 @@ export function* checkLoss(broker: ReferenceBroker, ledger: DropLedger): Generat
         drop.client === session.client &&
         // An acknowledged message is never refused afterwards.
         (drop.reason !== "store_refused" || copy.qosMin === 0 || message.isWill) &&
+        (drop.reason !== "slow_consumer" || copy.qosMin === 0) &&
         (drop.reason !== "queue_full" || isOverflowVictim(broker, copy, drop.at)) &&
         mayDrop(broker, session, message, drop),
     );
@@ -38,7 +39,11 @@ function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, qosMax,
   if (qosMin === 0) {
     const queuesQos0 = trace.setup.settings.queue_qos0_messages === true;
     const dueAt =
-      qosMax > 0 || queuesQos0 || mayReplay(trace, session, routing) || broker.isNewestValue(message.topic)
+      qosMax > 0 ||
+      queuesQos0 ||
+      mayWait(broker, session, message) ||
+      mayReplay(trace, session, routing) ||
+      broker.isNewestValue(message.topic)
         ? until
         : routing.to;
     if (connections.some(({ acceptedAt, leftAt }) => acceptedAt < routing.from && leftAt > dueAt)) return dueAt;
@@ -67,6 +72,7 @@ export function* checkQos0Continues(broker: ReferenceBroker): Generator<Violatio
   } of broker.copies) {
     if (!isCertain || message.qos > 0 || message.isWill || broker.isNewestValue(message.topic)) continue;
     if (delivery === undefined || delivery.at < routing.from + 3000 || mayReplay(trace, session, routing)) continue;
+    if (mayWait(broker, session, message)) continue;
     const since = trace.settledBefore(routing.from);
     if (trace.changes.some(({ connection, sentAt }) => connection === message.connection && sentAt > since)) continue;
     if (isResponsive(delivery.connection, since, delivery.at) && message.connection.acceptedAt < since)
@@ -139,7 +145,7 @@ function mayMeetFullQueue(broker: ReferenceBroker, message: Message): boolean {
   const drop = trace.drops.find(
     (each) => each.message === message && each.client === null && each.reason === "queue_full",
   );
-  if (trace.setup.settings.when_queue_full !== "refuse" || drop === undefined) return false;
+  if (broker.policyOf(message) !== "refuse" || drop === undefined) return false;
   const since = trace.settledBefore(drop.at);
   return broker.sessions.some(
     (session) =>

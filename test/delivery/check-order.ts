@@ -37,9 +37,10 @@ function ruleOf(early: Identified, late: Identified): string {
 
 function mayPass(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
   const isNewest = broker.isNewestValue(early.topic);
-  // A failing store holds up neither QoS 0, nor wills, nor the messages for sessions that are not stored.
+  // Between shards, a failing store holds up neither QoS 0, nor wills, nor messages for sessions that are not stored.
   const isUnstored = early.connection.options.expirySeconds === 0 && late.message.acknowledgedAt > early.at;
   if (
+    broker.trace.shardsMax > 1 &&
     (early.qos === 0 || early.message.isWill || isUnstored) &&
     broker.trace.had(["failing"], late.message.sentAt, early.at)
   )
@@ -50,11 +51,8 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
   // A topic that changes during a replay is listed with its new value. The live copy follows in its place.
   if (early.retain && early.topic !== late.topic && mayReplay(broker.trace, session, broker.routingOf(early.message)))
     return true;
-  // A newest value takes the place of the value that it replaces, and QoS 0 does not enter the queue.
-  if (!isNewest && early.qos > 0) return false;
-  const isQueued = late.qos > 0 || broker.isNewestValue(late.topic) || broker.trace.setup.settings.queue_qos0_messages;
-  // QoS 0 also waits behind a stored QoS 2 value, whose place a newer value can take.
-  return (isQueued === true || (isNewest && broker.trace.setup.durable)) && mayHaveWaited(broker, session, early, late);
+  // A newest value takes the place of the value that it replaces.
+  return isNewest && mayHaveWaited(broker, session, late);
 }
 
 /** Returns true if the session subscribed while a failing store held the retained value on its way between shards. */
@@ -75,7 +73,7 @@ function areWillsOfOneShutdown({ trace }: ReferenceBroker, early: Message, late:
 }
 
 /** Returns true if a broker with one shard might not have sent the message immediately. */
-function mayHaveWaited(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+function mayHaveWaited(broker: ReferenceBroker, session: Session, late: Identified): boolean {
   const { trace } = broker;
   const { options, acceptedAt, sessionPresent } = late.connection;
   const since = trace.settledBefore(late.message.sentAt);
@@ -87,9 +85,6 @@ function mayHaveWaited(broker: ReferenceBroker, session: Session, early: Identif
   // A 3.1.1 client has a smaller window for QoS 2.
   if (options.client === legacyClient && open.filter(({ qos }) => qos === 2).length >= 20) return true;
   if (!trace.setup.durable || session.connections.every((each) => each.options.expirySeconds === 0)) return false;
-  // QoS 0 waits for the commit of a QoS 2 delivery, unless the queue continues on disk.
-  const maySpill = trace.setup.settings.max_in_mem_pending_messages !== undefined;
-  if (!broker.isNewestValue(early.topic) && !maySpill) return false;
   const dropped = trace.drops.filter(({ client, at }) => client === session.client && at > since && at < late.at);
   return open.some(({ qos }) => qos === 2) || dropped.some(({ message }) => (message?.qos ?? 2) === 2);
 }

@@ -62,11 +62,33 @@ export function mayDrop(broker: ReferenceBroker, session: Session, message: Mess
         ) ||
           retainedCopies(broker, session, at).includes(message.topic))
       );
+    case "slow_consumer": {
+      const hasLeft = session.connections.some(({ leftAt }) => leftAt <= at + 1 && at < trace.settledAfter(leftAt));
+      return hasLeft || (!message.isWill && at >= message.sentAt + 4998 && mayWait(broker, session, message));
+    }
     case "store_refused":
       return trace.had(storeFaults, trace.settledBefore(at), at);
     default:
       return false;
   }
+}
+
+/** Returns true if a QoS 0 delivery may follow an unsent message of its publisher, or of an unknown publisher. */
+export function mayWait(broker: ReferenceBroker, session: Session, message: Message): boolean {
+  const { from, to } = broker.routingOf(message);
+  return broker.trace.messages.some((other) => {
+    const isUnknown = session.connections.some(({ acceptedAt }) => acceptedAt > other.sentAt && acceptedAt < to);
+    const isOwn = other.connection.options.client === message.connection.options.client;
+    if (other === message || other.sentAt > to || !(isOwn || isUnknown || other.topic.startsWith("job/"))) return false;
+    return session.subscriptions.some(({ filter, possible }) => {
+      if (possible.from > to || !matches(filter, other.topic)) return false;
+      const group = groups.includes(filter) ? filter : null;
+      return !session.deliveries.some(
+        (each) =>
+          each.message === other && each.group === group && each.acknowledgedAt < broker.trace.settledBefore(from),
+      );
+    });
+  });
 }
 
 /** Returns true if the session's queue may have been full of other messages that had not expired. */
@@ -98,7 +120,7 @@ export function mayBeFull(broker: ReferenceBroker, session: Session, message: Me
 /** Returns true if `when_queue_full` selects this copy from a full queue. */
 export function isOverflowVictim(broker: ReferenceBroker, copy: Copy, at: number): boolean {
   const { message, session, routing, qosMin } = copy;
-  const { when_queue_full: policy = "drop_newest" } = broker.trace.setup.settings;
+  const policy = broker.policyOf(message);
   if (policy === "refuse") return qosMin === 0;
   if (policy === "drop_newest") return at < routing.to || mayReplay(broker.trace, session, routing);
   // A newest value may have an older position.
@@ -109,6 +131,7 @@ export function isOverflowVictim(broker: ReferenceBroker, copy: Copy, at: number
       group === null &&
       first !== undefined &&
       first.qos > 0 &&
+      broker.policyOf(older) === policy &&
       !first.dup &&
       first.at > broker.trace.settledAfter(at) &&
       broker.precedes(older, message),

@@ -209,6 +209,25 @@ history("QoS 0 does not overtake a value that has replaced a QoS 2 value", { new
   publish("t/0", { qos: 0 }),
 ]);
 
+history("jobs keep their places while the worker's own queue is read from the store", {}, [
+  subscriber("a", pool),
+  subscribe("a", "t/0"),
+  { do: "disconnect", client: "a" },
+  settle,
+  repeat(2, publish("job/0"), publish("t/0")),
+  settle,
+  connect("a", { receiveMaximum: 5 }),
+]);
+
+history("a retained replay, a queue and a backlog do not wait for each other", {}, [
+  subscriber("a", pool, slow),
+  subscribe("a", "t/0"),
+  settle,
+  repeat(3, publish("job/0"), publish("t/0", { retain: true })),
+  settle,
+  subscribe("a", "t/0"),
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

@@ -61,7 +61,7 @@ export interface History {
 }
 
 /** The shared subscriptions. The position, from 1, is the Subscription Identifier that marks their deliveries. */
-export const groups: readonly string[] = ["$share/pool/job/+", "$share/other/job/0"];
+export const groups: readonly string[] = ["$share/pool/job/+", "$share/other/job/0", "$share/other/job/1"];
 
 /** A Session Expiry Interval that outlasts every history. */
 export const longSeconds = 100_000;

@@ -14,6 +14,8 @@ const featurePercent = {
   newest: 30,
   slow: 60,
   backlogs: 45,
+  broadcasts: 40,
+  worker: 30,
   packetLimit: 25,
   queueLimit: 45,
   rateLimit: 12,
@@ -26,6 +28,10 @@ const featurePercent = {
 type Feature = keyof typeof featurePercent;
 
 const strategies = ["Random", "round_robin", "least_inflight", "sticky", "HashClientId", "HashTopicName"] as const;
+const mixedPolicies = [
+  { filter: "+/0", policy: "refuse" as const },
+  { filter: "t/#", policy: "drop_oldest" as const },
+];
 const newestTopics = ["newest/0", "newest/1", "newest/2"];
 
 /** Returns the history of a seed. */
@@ -48,7 +54,13 @@ class HistoryGenerator {
     for (const [name, percent] of Object.entries(featurePercent)) if (this.#chance(percent)) this.#features.add(name);
     this.#clients = ["a", "b", "c", legacyClient, "d"].slice(0, this.#pick([3, 4, 5]));
     this.#persistent = this.#clients.filter(() => this.#chance(65));
-    const setup = { shards: 1 + (seed % 3), durable: seed % 4 > 0, settings: this.#settings(seed), schedule: seed };
+    const setup = {
+      shards: 1 + (seed % 3),
+      durable: seed % 4 > 0,
+      settings: this.#settings(seed),
+      schedule: seed,
+      ...(this.#uses("broadcasts") && { broadcastAbove: 1 }),
+    };
     for (const client of this.#clients) this.#connect(client);
     for (const client of this.#clients) if (this.#chance(80)) this.#subscribe(client);
     this.#steps.push({ do: "settle" });
@@ -80,8 +92,8 @@ class HistoryGenerator {
       ...(this.#uses("newest") && { newest_value_only: ["newest/#"] }),
       ...(this.#uses("queueLimit") && {
         max_in_mem_pending_messages: this.#pick([2, 4, 12]),
-        max_in_db_pending_messages: this.#pick([0, 0, 6, 1000]),
-        ...(this.#chance(60) && { when_queue_full: this.#pick(["drop_oldest", "refuse"]) }),
+        max_in_db_pending_messages: this.#pick([0, 0, 6, 1000, 1000]),
+        ...(this.#chance(60) && { when_queue_full: this.#pick(["drop_oldest", "refuse", mixedPolicies]) }),
       }),
       ...(this.#uses("expiry", 35) && {
         message_expiry: [
@@ -107,6 +119,7 @@ class HistoryGenerator {
     else if (this.#uses("slow", 18)) steps.push({ do: this.#pick(["hang", "acknowledge", "resume"]), client });
     else if (this.#uses("newest", 8)) this.#publishRounds(client);
     else if (this.#uses("backlogs", 25)) this.#buildBacklog(client);
+    else if (this.#uses("worker", 25)) this.#loadWorker(client);
     else this.#publishBurst(client);
   }
 
@@ -223,6 +236,33 @@ class HistoryGenerator {
       event();
       if (this.#chance(70)) steps.push({ do: "settle" });
     }
+  }
+
+  /** A worker with two groups and an ordinary subscription falls behind or restarts. */
+  #loadWorker(publisher: string): void {
+    const steps = this.#steps;
+    const client = "w";
+    const connect = (): number =>
+      steps.push({
+        do: "connect",
+        client,
+        shard: this.#random.below(6),
+        expirySeconds: longSeconds,
+        receiveMaximum: this.#pick([1, 2, 5]),
+      });
+    connect();
+    for (const filter of [...groups.slice(1), "t/+"])
+      steps.push({ do: "subscribe", client, filter, qos: Math.max(1, this.#qos()) });
+    const pause = this.#pick(["hang", "disconnect"]);
+    steps.push({ do: "settle" }, { do: pause, client }, { do: "settle" });
+    for (let left = this.#pick([6, 12, 20]); left > 0; left--) {
+      steps.push({ do: "publish", client: publisher, topic: this.#pick(["job/0", "job/1", "t/0"]), qos: this.#qos() });
+      if (this.#chance(15)) steps.push({ do: "acknowledge", client }, { do: "run", passes: 5 });
+    }
+    steps.push({ do: "settle" });
+    if (this.#chance(20)) steps.push({ do: "unsubscribe", client, filter: groups[2] as string });
+    if (pause === "disconnect" || this.#chance(30)) connect();
+    else steps.push({ do: "resume", client });
   }
 
   /** Updates all newest-value topics faster than slow clients acknowledge. */

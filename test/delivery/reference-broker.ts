@@ -54,6 +54,12 @@ export class ReferenceBroker {
     return this.isPublishedBefore(one, other) || this.routingOf(one).to < this.routingOf(other).from;
   }
 
+  policyOf({ topic }: Message): string {
+    const { when_queue_full: setting = "drop_newest" } = this.trace.setup.settings;
+    if (typeof setting === "string") return setting;
+    return setting.find(({ filter }) => matches(filter, topic))?.policy ?? "drop_newest";
+  }
+
   isNewestValue(topic: string): boolean {
     return this.trace.setup.settings.newest_value_only?.some((filter) => matches(filter, topic)) === true;
   }
@@ -76,6 +82,11 @@ export class ReferenceBroker {
     if (message.acknowledgedAt < Infinity) return { from, to, accepted: "yes" };
     const isRead = connection.leftAt > to || connection.end === "disconnect" || connection.end === "close";
     if (trace.mayBePaused(connection, from)) return { from, to, accepted: "maybe" };
+    // A takeover leaves unacknowledged messages to a client that resumes its session, unless it has sent DISCONNECT.
+    const isResumed = laterConnections(trace, connection).some(
+      (next) => next.openedAt < to && next.options.cleanStart !== true,
+    );
+    if (qos > 0 && connection.end === "close" && isResumed) return { from, to, accepted: "maybe" };
     const mayBeRefused =
       qos > 0 &&
       (mayBeSent ||

@@ -1,6 +1,15 @@
 // Runs a history against Akasa. At the end, all clients return and empty their queues, so that no message is "still
 // queued", and a new client on each shard reads the retained messages.
-import { type ConnectStep, type History, longSeconds, type Setup, type Step, type StoreState } from "./history.ts";
+import {
+  type ConnectStep,
+  groups,
+  type History,
+  legacyClient,
+  longSeconds,
+  type Setup,
+  type Step,
+  type StoreState,
+} from "./history.ts";
 import { MemoryDatabase } from "../fixtures/store/memory-database.ts";
 import { ScriptedClient } from "./scripted-client.ts";
 import { SimulatedBroker } from "../fixtures/shard/simulated-broker.ts";
@@ -177,7 +186,20 @@ class HistoryRun {
       if (state !== "offline") await this.#step({ do: "resume", client });
       else this.#connect({ do: "connect", client, shard: connection.options.shard, expirySeconds: longSeconds });
     }
+    await this.#step({ do: "settle" });
+    // Jobs stay after the last UNSUBSCRIBE, until a member takes them.
+    for (const filter of groups.filter((group) =>
+      this.trace.changes.some((each) => each.filter === group && each.options === null),
+    )) {
+      this.#connect({ do: "connect", client: `worker${groups.indexOf(filter)}`, shard: 0, expirySeconds: 0 });
+      await this.#step({ do: "subscribe", client: `worker${groups.indexOf(filter)}`, filter, qos: 1 });
+    }
     await this.#step({ do: "wait", seconds: 4 });
+    // A refusal of a resent message closes a 3.1.1 connection again.
+    if (this.#clients.get(legacyClient)?.state === "offline") {
+      this.#connect({ do: "connect", client: legacyClient, shard: 0, expirySeconds: longSeconds });
+      await this.#step({ do: "wait", seconds: 4 });
+    }
     const readers = this.trace.messages.some(({ retain }) => retain === true) ? this.#broker.setup.shards : 0;
     for (let shard = 0; shard < readers; shard++) {
       this.#connect({ do: "connect", client: `reader${shard}`, shard, expirySeconds: 0 });

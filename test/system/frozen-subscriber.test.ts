@@ -54,16 +54,17 @@ scenario(
     const count = 30;
     for (let number = 0; number < count; number += 1) publisher.publish("load/small", `${number}`);
     await publisher.ping();
+    assert.equal((await dropped(broker, "slow_consumer")) - before, count);
     for (const reader of readers) {
       for (let number = 0; number < count; number += 1) {
         assert.equal((await reader.next("publish")).payload.toString(), `${number}`);
       }
     }
-    assert.equal((await dropped(broker, "slow_consumer")) - before, count);
     // It is slow, not gone: when it reads again it gets what was on its way, and new messages.
     frozen.resumeReading();
-    await frozen.ping();
-    frozen.drain();
+    // PINGRESP passes the messages that wait.
+    do await frozen.ping();
+    while (frozen.drain().length > 0);
     publisher.publish("load/small", "back again");
     assert.equal((await frozen.receive()).payload.toString(), "back again");
   },

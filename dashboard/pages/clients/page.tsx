@@ -1,4 +1,4 @@
-import { Activity, ListOrdered, ShieldX, Snail, Split, Users } from "lucide-preact";
+import { Activity, Layers, ListOrdered, ShieldX, Snail, Split, Users } from "lucide-preact";
 import { useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
 import { call, inTenant, type Page } from "../../api/client.ts";
@@ -9,6 +9,7 @@ import { Card } from "../../ui/card.tsx";
 import { PageHeader } from "../../ui/page-header.tsx";
 import { SplitView } from "../../ui/split-view.tsx";
 import { Tabs } from "../../ui/tabs.tsx";
+import { Backlogs } from "./backlogs.tsx";
 import { Busiest } from "./busiest.tsx";
 import { ClientDetails } from "./client-details.tsx";
 import { ClientList } from "./client-list.tsx";
@@ -18,7 +19,15 @@ import { Conflicts } from "./conflicts.tsx";
 import { Refused } from "./refused.tsx";
 import { texts } from "./texts.ts";
 
-const icons = { all: Users, busiest: Activity, queues: ListOrdered, slow: Snail, refused: ShieldX, conflicts: Split };
+const icons = {
+  all: Users,
+  busiest: Activity,
+  queues: ListOrdered,
+  backlogs: Layers,
+  slow: Snail,
+  refused: ShieldX,
+  conflicts: Split,
+};
 const views = Object.keys(icons) as (keyof typeof icons)[];
 
 /** The Clients page. */
@@ -53,6 +62,7 @@ export function ClientsPage() {
           {(view === "all" || view === "queues" || view === "slow") && (
             <ClientList key={view} view={view} changes={changes} />
           )}
+          {view === "backlogs" && <Backlogs />}
           {view === "busiest" && <Busiest />}
           {view === "refused" && <Refused />}
           {view === "conflicts" && <Conflicts conflicts={conflicts} />}

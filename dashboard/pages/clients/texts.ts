@@ -4,7 +4,9 @@ export const texts = defineTexts({
   en: {
     clients: "Clients",
     views: "Views",
+    backlog: { group: "Shared subscription", waiting: "Waiting messages", members: "Connected members" },
     view: {
+      backlogs: "Backlogs",
       all: "All",
       busiest: "Busiest",
       queues: "Longest queues",
@@ -13,6 +15,7 @@ export const texts = defineTexts({
       conflicts: "ID conflicts",
     },
     about: {
+      backlogs: "Shared subscriptions whose messages wait for a member.",
       all: "Connected clients and offline sessions.",
       busiest: "The clients with the most traffic in the last two seconds.",
       queues: "Clients for which messages are queued, longest queue first.",
@@ -21,6 +24,7 @@ export const texts = defineTexts({
       conflicts: "Client identifiers that several devices use. Each device disconnects the other when it connects.",
     },
     none: {
+      backlogs: "No shared subscription has waiting messages.",
       all: "No clients connected yet.",
       busiest: "No traffic in the last two seconds.",
       queues: "All queues are empty.",
@@ -135,7 +139,9 @@ export const texts = defineTexts({
   zh: {
     clients: "客户端",
     views: "视图",
+    backlog: { group: "共享订阅", waiting: "积压消息", members: "在线成员" },
     view: {
+      backlogs: "共享积压",
       all: "全部",
       busiest: "最繁忙",
       queues: "最长队列",
@@ -144,6 +150,7 @@ export const texts = defineTexts({
       conflicts: "标识符冲突",
     },
     about: {
+      backlogs: "有消息正在等待成员接收的共享订阅。",
       all: "在线客户端和离线会话。",
       busiest: "最近两秒内流量最大的客户端。",
       queues: "有消息排队的客户端，队列最长的排在前面。",
@@ -152,6 +159,7 @@ export const texts = defineTexts({
       conflicts: "被多台设备同时使用的客户端标识符。每台设备连接时都会把另一台挤下线。",
     },
     none: {
+      backlogs: "没有共享订阅存在积压消息。",
       all: "还没有客户端连接。",
       busiest: "最近两秒内没有流量。",
       queues: "所有队列都是空的。",

@@ -449,6 +449,14 @@ export interface ApiSchemas {
     readonly queuedMessages: number;
     readonly queuedBytes: number;
   };
+  readonly GroupBacklog: {
+    readonly filter: string;
+    readonly queuedMessages: number;
+    readonly queuedBytes: number;
+    readonly members: number;
+    readonly connectedMembers: number;
+    readonly tenant?: string;
+  };
   readonly Tenant: {
     readonly tenant: string;
     readonly state?: "active" | "suspended" | "deleting";

@@ -63,6 +63,9 @@ function queueFilterProblems(config: Config): Problem[] {
     isTopicFilter(filter) && !/^\$(?:share|stream|queue)\//.test(filter) ? [] : [{ path, message }];
   return [
     ...config.newest_value_only.flatMap((filter, index) => check(filter, "newest_value_only", String(index))),
+    ...(typeof config.when_queue_full === "string" ? [] : config.when_queue_full).flatMap(({ filter }, index) =>
+      check(filter, "when_queue_full", String(index), "filter"),
+    ),
     ...config.message_expiry.flatMap(({ filter }, index) => check(filter, "message_expiry", String(index), "filter")),
   ];
 }

@@ -1,6 +1,6 @@
 import type { ClientMeter } from "../admission/mod.ts";
 import { type AuthenticationResult, nobody, type Permissions } from "../../security/authentication/mod.ts";
-import type { ClaimedNames, SpareBuffers, WheelEntry } from "../../foundation/base/mod.ts";
+import { assert, type ClaimedNames, type SpareBuffers, type WheelEntry } from "../../foundation/base/mod.ts";
 import {
   ackSizeMax,
   encodeAck,
@@ -14,13 +14,13 @@ import {
 import { PacketType, type ProtocolVersion, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription, Topic } from "../router/mod.ts";
 import {
-  DropReason,
+  type ClientWriter,
   dropUnhandled,
   Limit,
-  type ClientWriter,
   PublishFlag,
   SendResult,
   type Session,
+  type Successor,
 } from "../session/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { type Channel, type ChannelOwner, drainReportedAbove } from "../../network/transport/mod.ts";
@@ -37,7 +37,6 @@ import { notifyDisconnected } from "./hooked-connect.ts";
 import type { CredentialExpiry } from "./identity.ts";
 import { type InputLimiter, limiterOf } from "./input-limiter.ts";
 import { LeftoverInput } from "./leftover-input.ts";
-import { quietMilliseconds } from "./unread-input.ts";
 import type { RateLimiter } from "./rate-limiter.ts";
 import type { LiveMessages } from "./live-messages.ts";
 import { type PendingAck, PendingAcks, PlainAck } from "./pending-acks.ts";
@@ -45,13 +44,13 @@ import { retainSeen } from "./retain-seen.ts";
 import { PublisherPace } from "./publisher-pace.ts";
 import { pump } from "./pump.ts";
 import type { PendingRetained } from "./pending-retained.ts";
-import { sendLater } from "./send-later.ts";
-import { Hold, type Phase } from "./state.ts";
+import { accepting, Hold, type Input, type Phase } from "./state.ts";
 import type { ReceivedAliases } from "./received-aliases.ts";
 import type { SentAliases } from "./sent-aliases.ts";
 import type { Consumers } from "./stream-subscriptions.ts";
 import type { Namespace } from "./namespace.ts";
 import type { PublishRefusal } from "./temporary-refusals.ts";
+import { quietMilliseconds } from "./unread-input.ts";
 import type { WaitingPings } from "./waiting-pings.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
@@ -62,6 +61,9 @@ const readAheadBytes = 32 * 1024;
 
 /** A client that has just published this much may have more messages in its socket. */
 const burst = { messages: 128, bytes: 32 * 1024 } as const;
+
+/** For this long, QoS 0 is written beyond the output limit. Written messages cannot age, and delay a PINGRESP. */
+const burstMilliseconds = 500;
 
 /** The reasons for which a client's messages wait, apart from rate limits. */
 const messageHolds = Hold.publish | Hold.shards | Hold.turn;
@@ -86,7 +88,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Live messages buffered during a retained message replay; null otherwise. */
   live: LiveMessages | null = null;
   /** The reasons why reading is paused: a bit set of {@link Hold} values. */
-  held = 0;
+  #held = 0;
   sendQuota = 0;
   /** PUBLISH packets to and from the client, and their payload bytes. */
   messagesOut = 0;
@@ -99,10 +101,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   partial: PartialFrame | null = null;
   /** Null without an inbound rate limit, unless a takeover has made packets wait. */
   rateLimiter: InputLimiter | null = null;
-  /** Null unless the connection was taken over while its input waited. {@link session} then holds only the will. */
-  leftover: LeftoverInput | null = null;
-  /** Null unless a 3.x client must resend a message. None of its later messages is accepted on this connection. */
-  publishRefusal: PublishRefusal | null = null;
+  #input: Input = accepting;
   #acks: PendingAcks | null = null;
   #pace: PublisherPace | null = null;
   /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
@@ -148,6 +147,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   wheelPrevious: WheelEntry | null = null;
   wheelSlot = -1;
   wheelDue = -1;
+  /** Since when the output has exceeded its limit, in monotonic milliseconds; -1 after it has drained. */
+  #behindSince = -1;
   /** True while scheduled to continue in the next turn. */
   #continuing = false;
   /** The deferred close handler, if the channel closed or ended while input was waiting to be handled. */
@@ -166,6 +167,26 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     context.pendingConnections.enter(this);
   }
 
+  get held(): number {
+    return this.#held;
+  }
+
+  get input(): Input {
+    return this.#input;
+  }
+
+  get leftover(): LeftoverInput | null {
+    return this.#input.leftover;
+  }
+
+  /** Accepts no further message on this connection. */
+  refuseInput(refusal: PublishRefusal): void {
+    assert(this.version !== 5 && this.#input.refusal === null, "only the first refusal of a 3.x client ends its input");
+    const { leftover } = this;
+    this.#input =
+      leftover === null ? { state: "refusing", refusal, leftover } : { state: "leftover", refusal, leftover };
+  }
+
   get packetSizeMax(): number {
     const { packetSizeMax } = this.limits;
     return this.session === null ? Math.min(packetSizeMax, connectSizeMax) : packetSizeMax;
@@ -182,7 +203,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** True while a successful CONNACK waits for a commit. No other packet may precede it [MQTT-3.2.0-1]. */
   get connackWaits(): boolean {
-    return (this.held & Hold.connack) !== 0;
+    return (this.#held & Hold.connack) !== 0;
   }
 
   get congested(): boolean {
@@ -194,18 +215,23 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     return this.version === 5 ? 0xffff : this.limits.qos2Quota;
   }
 
-  get dropsQos0(): boolean {
-    return this.outRates?.isThrottled === true || !this.context.reserve.lend(this);
+  admitQos0(): "burst" | "wait" | "slow" | "throttled" {
+    const { reserve, settings, turn } = this.context;
+    if (this.outRates?.isThrottled === true) return "throttled";
+    // The buffer of a retained replay takes the message if it has room.
+    if (this.live?.state === "holding" || !reserve.lend(this)) return "slow";
+    if (this.#behindSince < 0 || this.channel.waitingBytes <= settings.outputBytesMax) this.#behindSince = turn.now;
+    return this.connackWaits || turn.now - this.#behindSince > burstMilliseconds ? "wait" : "burst";
   }
 
   /** True while the output backlog exceeds the per-client limit. */
   get overfull(): boolean {
-    return this.outputBytes > this.context.settings.outputBytesMax;
+    return this.channel.waitingBytes + this.channel.outBytes > this.context.settings.outputBytesMax;
   }
 
   /** Bytes that wait to be sent. */
   get outputBytes(): number {
-    return this.channel.waitingBytes + this.channel.outBytes;
+    return this.channel.waitingBytes + this.channel.outBytes + (this.session?.waitingBytes ?? 0);
   }
 
   /** Number of QoS 1 messages with a pending PUBACK, which count towards the Receive Maximum. */
@@ -260,30 +286,30 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** True while the client waits for its authentication and has sent nothing since CONNECT: see `Hold.login`. */
   get #watchesLogin(): boolean {
-    return (this.held & Hold.login) !== 0 && this.partial === null && !this.isOver;
+    return (this.#held & Hold.login) !== 0 && this.partial === null && !this.isOver;
   }
 
   /** True while the channel is read although packets have to wait. */
   get readsAhead(): boolean {
     if (this.leftover !== null || this.#watchesLogin) return true;
-    return (this.held & ~(Hold.publish | Hold.shards)) === 0 && (this.partial?.length ?? 0) < readAheadBytes;
+    return (this.#held & ~(Hold.publish | Hold.shards)) === 0 && (this.partial?.length ?? 0) < readAheadBytes;
   }
 
   /** Pauses reading if enough input waits behind a PUBLISH, or any input behind a login. */
   #endReadAhead(): void {
-    if ((this.held & (Hold.login | Hold.publish | Hold.shards)) === 0) return;
+    if ((this.#held & (Hold.login | Hold.publish | Hold.shards)) === 0) return;
     if (!this.readsAhead && !this.isOver) this.channel.pause();
   }
 
   /** True while input is buffered instead of parsed. Leftover input is always parsed, into the backlog. */
   get #buffersInput(): boolean {
-    return (this.held & ~(Hold.output | Hold.store)) !== 0 && this.leftover === null;
+    return (this.#held & ~(Hold.output | Hold.store)) !== 0 && this.leftover === null;
   }
 
   /** True while received messages wait, or the will has to wait for the messages of an earlier connection. */
   get hasWaitingInput(): boolean {
     if (this.isOver) return false;
-    if ((this.held & messageHolds) !== 0 || this.#hasBacklog) return true;
+    if ((this.#held & messageHolds) !== 0 || this.#hasBacklog) return true;
     return this.rateLimiter?.followsLeftover === true && this.session !== null && this.session.will !== null;
   }
 
@@ -298,29 +324,27 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** True while no further packet may be handled, not even a packet from the rate limiter's backlog. */
   get isBusy(): boolean {
-    return (this.held & ~(Hold.output | Hold.store | Hold.rate)) !== 0;
+    return (this.#held & ~(Hold.output | Hold.store | Hold.rate)) !== 0;
   }
 
   /** Pauses reading until {@link release} is called with the same reason. */
   hold(reason: Hold): void {
-    if ((this.held & reason) === reason) return;
-    this.held |= reason;
+    if ((this.#held & reason) === reason) return;
+    this.#held |= reason;
     if (!this.readsAhead) this.channel.pause();
   }
 
   /** Clears one reason for pausing. Reading resumes when no reason is left. */
   release(reason: Hold): void {
-    if ((this.held & reason) === 0) return;
-    this.held &= ~reason;
+    if ((this.#held & reason) === 0) return;
+    this.#held &= ~reason;
     if (reason !== Hold.output && reason !== Hold.store) this.#resumeInput();
-    else if (this.held === 0 && !this.isOver) this.channel.resume();
+    else if (this.#held === 0 && !this.isOver) this.channel.resume();
   }
 
   /** Called after a deferred CONNACK is sent. Sends queued messages, then handles buffered input. */
   connackSent(): void {
-    this.held &= ~Hold.connack;
-    // Queued messages must not overtake the QoS 0 messages that have waited for CONNACK.
-    for (let ack = this.#acks?.take(0); ack; ack = this.#acks?.take(0)) this.#write(ack);
+    this.#held &= ~Hold.connack;
     this.pump();
     this.#resumeInput();
   }
@@ -332,7 +356,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // The pause does not count towards the client's Keep Alive.
     this.lastReceived = this.context.turn.now;
     if (this.#deferredClose !== null) this.pumpLater();
-    else if (this.held === 0) this.channel.resume();
+    else if (this.#held === 0) this.channel.resume();
     try {
       resume(this);
       this.#endReadAhead();
@@ -343,6 +367,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   onDrained(): void {
+    this.#behindSince = -1;
     guarded(this, () => {
       this.#releaseOutputHold();
       this.pump();
@@ -376,7 +401,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
    */
   get #defersClose(): boolean {
     if (this.hasWaitingInput || (this.leftover !== null && !this.isOver)) return true;
-    if (this.isOver || this.#watchesLogin || (this.held & (Hold.packet | Hold.connack)) === 0) return false;
+    if (this.isOver || this.#watchesLogin || (this.#held & (Hold.packet | Hold.connack)) === 0) return false;
     if (this.#deferredClose !== null) return true;
     if (this.partial === null) return false;
     // A postponed CONNECT is still in the buffer.
@@ -415,7 +440,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     if (meter === null) return false;
     if (leftover !== null) {
       context.dependencies.loop.wheel.cancel(leftover);
-      if ((this.held & Hold.publish) !== 0) dropUnhandled(context.dependencies, this.clientId, 1);
+      if ((this.#held & Hold.publish) !== 0) dropUnhandled(context.dependencies, this.clientId, 1);
     }
     this.meter = null;
     this.outRates?.cancel();
@@ -443,7 +468,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // Release the topic, so that it and its route can be garbage collected.
     this.lastTopic = null;
     // Time during which the broker pauses reading does not count.
-    const isPaused = this.#buffersInput || this.#hasBacklog || this.#isAckQueueFull || (this.held & Hold.store) !== 0;
+    const isPaused = this.#buffersInput || this.#hasBacklog || this.#isAckQueueFull || (this.#held & Hold.store) !== 0;
     const due = (isPaused ? this.context.turn.now : this.lastReceived) + this.keepAliveTimeoutMilliseconds;
     if (this.context.turn.now < due) {
       this.context.dependencies.loop.wheel.schedule(this, due);
@@ -453,17 +478,21 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     closeConnection(this, ReasonCode.keepAliveTimeout, "no packet within 1.5 times the keep alive");
   }
 
-  /** True if the client may have sent messages that have not been handled, including messages in its socket. */
+  /** True if the client has probably sent messages that have not been handled, including messages in its socket. */
   get #mayHaveInput(): boolean {
-    if (this.hasWaitingInput || (this.held & (Hold.store | Hold.packet)) !== 0) return true;
+    if (this.hasWaitingInput || (this.#held & (Hold.store | Hold.packet)) !== 0) return true;
     if (this.#buffersInput && this.partial !== null) return true;
     const isBurst = this.messagesIn >= burst.messages || this.bytesIn + this.waitingBytes >= burst.bytes;
     return isBurst && this.context.turn.now - this.lastReceived < quietMilliseconds;
   }
 
-  beforeTakeover({ cleanStart, isLate }: { readonly cleanStart: boolean; readonly isLate: boolean }): void {
+  beforeTakeover({ cleanStart, isLate, isClaim }: Successor): void {
     const { session, context } = this;
-    if (session === null || !this.#mayHaveInput) return;
+    // A claim from another thread can arrive before this socket is polled. In a cluster, leftover input would make
+    // each takeover wait for all nodes.
+    const mayBeUnread = isClaim === true && context.dependencies.journal.isReplicated !== true;
+    if (session === null || !(mayBeUnread || this.#mayHaveInput)) return;
+    assert(this.#input.state !== "leftover", "a connection loses its session once");
     const { sessions, connectionOrder, loop } = context.dependencies;
     const isResumed = !cleanStart && session.outlivesConnection;
     this.#sendPendingConnack();
@@ -471,16 +500,17 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     loop.wheel.cancel(this);
     limiterOf(this);
     const isKept = !isLate && context.departed.add(this);
-    this.leftover = new LeftoverInput(this, { isResumed });
-    this.held &= messageHolds;
+    const leftover = new LeftoverInput(this, { isResumed });
+    this.#input = { state: "leftover", refusal: this.#input.refusal, leftover };
+    this.#held &= messageHolds;
     try {
       resume(this);
     } catch {
       // A malformed packet ends the input. The messages before it are valid.
-      this.leftover.endInput();
+      leftover.endInput();
     }
     if (!isKept) return;
-    this.leftover.standIn = sessions.standInFor(session, { isResumed });
+    leftover.standIn = sessions.standInFor(session, { isResumed });
     connectionOrder.holdLater(this);
   }
 
@@ -569,14 +599,6 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     return writer.send(this.channel, publication);
   }
 
-  sendLater(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    if (this.outRates?.isThrottled === true && this.session !== null) {
-      this.session.drop(DropReason.rateLimited, publication);
-      return true;
-    }
-    return sendLater(this, this.#acks, publication, subscription, retain);
-  }
-
   holdLive(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     return (
       this.live !== null && this.session !== null && this.live.add(this.session, publication, subscription, retain)
@@ -645,7 +667,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
       acks.progressAt = this.context.turn.now;
       if (this.phase === "open") this.#write(ack);
     }
-    if ((this.held & Hold.output) !== 0) this.pumpLater();
+    if ((this.#held & Hold.output) !== 0) this.pumpLater();
     if (acks.size === 0) this.#acks = null;
     return this.#acks === null;
   }
@@ -697,11 +719,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // Clear this first: an error below closes the connection, which must not detach the session again.
     this.session = null;
     if (session.will !== null) this.context.rechecks?.guardWill(this, session.will);
-    if (session === this.leftover?.standIn) {
-      // The takeover has reported the end of the connection.
-      this.context.willChecks.recordSender(this, session);
-      return this.context.dependencies.sessions.wills.publish(session);
-    }
+    // The takeover has reported the end of the connection.
+    if (session === this.leftover?.standIn) return this.leftover.publishWill(session);
     recordEnd(this, session, end);
     notifyDisconnected(this, session, end);
     this.consumers?.leave(end);
@@ -729,7 +748,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   #pauseInput(): void {
     const { outputBytesHard } = this.context.settings;
-    if ((this.held & Hold.output) !== 0 || (this.outputBytes <= outputBytesHard && !this.#isAckQueueFull)) return;
+    if ((this.#held & Hold.output) !== 0 || (this.outputBytes <= outputBytesHard && !this.#isAckQueueFull)) return;
     // Messages from other publishers do not count towards pausing this client's input.
     const fanOutBytes = Math.max(this.context.reserve.lentTo(this), this.channel.large?.sharedBytes ?? 0);
     if (this.outputBytes - fanOutBytes <= outputBytesHard && !this.#isAckQueueFull) return;

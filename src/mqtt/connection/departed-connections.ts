@@ -1,5 +1,6 @@
 // Bounds the memory of connections whose input still waits after their client has closed or replaced them. Such a
 // connection counts here instead of towards the connection limits.
+import { willBytesOf } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 
 const mebibyte = 1024 * 1024;
@@ -20,7 +21,8 @@ export class DepartedConnections {
   /** Adds a connection with the input that it has buffered. Returns false if there is no room. */
   add(connection: Connection): boolean {
     if (this.#connections.has(connection)) return true;
-    if (!this.reserve(connection, connectionBytes + connection.waitingBytes)) return false;
+    const willBytes = willBytesOf(connection.session?.will ?? null);
+    if (!this.reserve(connection, connectionBytes + willBytes + connection.waitingBytes)) return false;
     connection.context.beginClosing(connection);
     return true;
   }

@@ -5,13 +5,13 @@ import type { Connection } from "./connection.ts";
 import { handleAuth, handleHandshake } from "./handle-auth.ts";
 import { handleConnect } from "./handle-connect.ts";
 import { handleDisconnect } from "./handle-disconnect.ts";
-import { beginPublish, handlePublish } from "./handle-publish.ts";
+import { handlePublish } from "./handle-publish.ts";
 import { handleSubscribe } from "./handle-subscribe.ts";
 import { handleUnsubscribe } from "./handle-unsubscribe.ts";
 import { sendPingresp } from "./send-packet.ts";
 import { Hold } from "./state.ts";
 import { keepAliveWhileWaiting } from "./waiting-pings.ts";
-import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { awaitResult, handleInSteps } from "./packet-steps.ts";
 
 /** `Router.effort` after which the clock is checked; takes less than a millisecond. */
 const effortPerClockCheck = 1024;
@@ -46,11 +46,6 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   }
   if (type === PacketType.publish) {
     const { claims, router } = connection.context.dependencies;
-    if (publishDelay(connection, session) !== null) {
-      const body = Buffer.from(bytes.subarray(start, end));
-      handleInSteps(connection, publishLater(connection, session, first, body), Hold.publish);
-      return;
-    }
     handlePublish(connection, session, first, bytes, start, end);
     if (claims !== null) waitForShards(connection, claims);
     if (router.effort >= effortPerClockCheck) yieldIfTurnIsLong(connection);
@@ -61,24 +56,6 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   if (connection.leftover !== null && type !== PacketType.disconnect) return;
   checkFlags(first, connection.version);
   handleOther(connection, session, type, bytes, start, end);
-}
-
-/**
- * Returns null if the client's PUBLISH can be handled now. It waits for the subscriptions that other nodes accepted
- * while this shard was paused, and for the wills of the client's earlier connections.
- */
-function publishDelay({ context }: Connection, session: Session): Promise<void> | null {
-  const { claims, sessions } = context.dependencies;
-  return claims?.caughtUp() ?? sessions.wills.beforePublish(session);
-}
-
-function* publishLater(connection: Connection, session: Session, first: number, body: Buffer): PacketSteps {
-  for (let wait = publishDelay(connection, session); wait !== null; wait = publishDelay(connection, session)) {
-    yield* awaitResult(wait);
-  }
-  const rest =
-    connection.session === null ? null : beginPublish(connection, connection.session, first, body, 0, body.length);
-  if (rest !== null) yield* rest;
 }
 
 /** Stops reading from the publisher while too much data is in transit to another shard. */

@@ -9,6 +9,7 @@ import { publishAndAcknowledge, type PublishOrigin, refusePublish } from "./ackn
 import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
 import { publishThroughHooks } from "./hooked-publish.ts";
+import { firstStop, gates, type Stop } from "./publish-gates.ts";
 import { ReceivedAliases } from "./received-aliases.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
@@ -41,19 +42,6 @@ export function handlePublish(
   start: number,
   end: number,
 ): void {
-  const rest = beginPublish(connection, session, first, bytes, start, end);
-  if (rest !== null) handleInSteps(connection, rest, Hold.publish);
-}
-
-/** Like {@link handlePublish}, but returns the remaining steps if authorization or a hook is asynchronous. */
-export function beginPublish(
-  connection: Connection,
-  session: Session,
-  first: number,
-  bytes: Buffer,
-  start: number,
-  end: number,
-): PacketSteps | null {
   const { context } = connection;
   const frame = context.publishFrame;
   decodePublish(frame, first, bytes, start, end, connection.version);
@@ -62,43 +50,58 @@ export function beginPublish(
   // An alias mapping takes effect even if the message is rejected below.
   const topic = topicOf(connection, frame);
   checkOffered(connection, frame);
-  if ((connection.leftover !== null || connection.publishRefusal !== null) && isSkipped(connection, first)) return null;
+  if (connection.input.state !== "accepting" && isSkipped(connection, first)) return;
   const { qos, packetId } = frame;
   // [MQTT-4.3.3-10] The packet identifier alone identifies a duplicate, regardless of DUP.
   if (qos === 2 && session.hasReceived(packetId)) {
     connection.acknowledgeAgain(PacketType.pubrec, packetId, ReasonCode.success);
-    return null;
+    return;
   }
   if (qos > 0) checkReceiveMaximum(connection, session, qos);
   const refusal = refusalOf(connection, topic);
   // An extension needs no permission, because it concerns only the jobs that this connection holds.
-  if (refusal === streamRefusal && qos === 0 && context.streams?.extend(connection, topic.name) === true) return null;
+  if (refusal === streamRefusal && qos === 0 && context.streams?.extend(connection, topic.name) === true) return;
   if (refusal !== null) {
     refuseTopic(connection, frame, topic, refusal);
-    return null;
+    return;
   }
-  let decision = connection.permissions === null ? allowed : connection.permissions.mayPublish(topic.name);
-  const { storeAdmission, broadcasts } = context.dependencies.dispatcher;
-  let wait = qos === 1 && !frame.retain ? storeAdmission.probe(topic) : null;
-  if (broadcasts.count > 0) wait ??= broadcasts.pendingOf(connection.clientId);
-  if (wait !== null) decision = afterWait(wait, decision);
-  let rest: PacketSteps | null;
-  if (decision === allowed) rest = publish(connection, session, frame, topic);
-  else if (decision instanceof Promise) {
-    rest = publishIfAllowedLater(connection, session, decision, keep(first, bytes, start, end));
-  } else rest = publishIfAllowed(connection, session, topic, decision);
-  return rest !== null && qos === 2 ? unlessSkipped(connection, first, rest) : rest;
+  const stop = firstStop(connection, topic);
+  const rest =
+    stop === null
+      ? publish(connection, session, frame, topic)
+      : passGates(connection, stop, topic, { first, body: bytes.subarray(start, end) });
+  if (rest !== null) handleInSteps(connection, qos > 0 ? unlessSkipped(connection, first, rest) : rest, Hold.publish);
 }
 
-/** Makes a PUBLISH wait for other shards, or for its client's broadcast, in the way that it waits for authorization. */
-async function afterWait(wait: Promise<void>, decision: Decision | Promise<Decision>): Promise<Decision> {
-  return (await Promise.all([wait, decision]))[1];
+/** Takes the PUBLISH in the scratch frame through the gate that has stopped it, and through the later gates. */
+function* passGates(
+  connection: Connection,
+  stop: Stop,
+  named: Topic,
+  { first, body }: { readonly first: number; readonly body: Buffer },
+): PacketSteps {
+  const frame = connection.context.publishFrame;
+  let topic = named;
+  let kept: Buffer | null = null;
+  for (const gate of gates.slice(gates.indexOf(stop.gate))) {
+    let result = gate === stop.gate ? stop.result : gate(connection, topic);
+    while (result instanceof Promise) {
+      kept ??= Buffer.from(body);
+      const later = yield* awaitResult(result);
+      decodePublish(frame, first, kept, 0, kept.length, connection.version);
+      topic = topicOf(connection, frame);
+      result = later === "again" ? gate(connection, topic) : (later ?? null);
+    }
+    if (result?.allowed === false) return deny(connection, topic, result);
+  }
+  const rest = connection.session === null ? null : publish(connection, connection.session, frame, topic);
+  if (rest !== null) yield* rest;
 }
 
-/** Returns true, and counts the message, if a takeover or a refusal has left it to the client's retransmission. */
-function isSkipped({ leftover, publishRefusal, context, clientId }: Connection, first: number): boolean {
-  if (publishRefusal === null && leftover?.skips(first) !== true) return false;
-  dropUnhandled(context.dependencies, clientId, 1, publishRefusal?.dropReason);
+/** Returns true if a takeover or a refusal has left the message to the client's retransmission. */
+function isSkipped({ input: { leftover, refusal }, context, clientId }: Connection, first: number): boolean {
+  if (refusal === null) return leftover?.skips(first) === true;
+  dropUnhandled(context.dependencies, clientId, 1, refusal.dropReason);
   return true;
 }
 
@@ -111,18 +114,8 @@ function* unlessSkipped(connection: Connection, first: number, steps: PacketStep
   }
 }
 
-/**
- * Publishes or rejects the packet in the scratch frame, according to the authorization decision.
- * @returns the remaining steps if a hook is asynchronous
- */
-function publishIfAllowed(
-  connection: Connection,
-  session: Session,
-  topic: Topic,
-  decision: Decision,
-): PacketSteps | null {
+function deny(connection: Connection, topic: Topic, decision: Extract<Decision, { allowed: false }>): void {
   const { publishFrame, statistics } = connection.context;
-  if (decision.allowed) return publish(connection, session, publishFrame, topic);
   // MQTT 3.1.1 could only acknowledge and discard the message. After a disconnect, the client sends it again.
   if (decision.isTemporary === true && publishFrame.qos > 0) {
     throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
@@ -130,7 +123,6 @@ function publishIfAllowed(
   statistics.denied[DeniedAction.publish] = (statistics.denied[DeniedAction.publish] as number) + 1;
   reportDenied(connection, "publish", localName(topic.name), ReasonCode.notAuthorized, decision.reason);
   refusePublish(connection, publishFrame, ReasonCode.notAuthorized, decision.reason);
-  return null;
 }
 
 function refuseTopic(connection: Connection, frame: PublishFrame, topic: Topic, refusal: TopicRefusal): void {
@@ -138,29 +130,6 @@ function refuseTopic(connection: Connection, frame: PublishFrame, topic: Topic, 
   if (reasonCode === ReasonCode.topicNameInvalid) connection.context.statistics.protocolErrors++;
   reportDenied(connection, "publish", localName(topic.name), reasonCode, reason);
   refusePublish(connection, frame, reasonCode, reason);
-}
-
-/** A copy of a PUBLISH that is waiting for authorization. */
-interface KeptPublish {
-  readonly first: number;
-  readonly body: Buffer;
-}
-
-function keep(first: number, bytes: Buffer, start: number, end: number): KeptPublish {
-  return { first, body: Buffer.from(bytes.subarray(start, end)) };
-}
-
-function* publishIfAllowedLater(
-  connection: Connection,
-  session: Session,
-  pendingDecision: Promise<Decision>,
-  { first, body }: KeptPublish,
-): PacketSteps {
-  const decision = yield* awaitResult(pendingDecision);
-  const frame = connection.context.publishFrame;
-  decodePublish(frame, first, body, 0, body.length, connection.version);
-  const rest = publishIfAllowed(connection, session, topicOf(connection, frame), decision);
-  if (rest !== null) yield* rest;
 }
 
 const preview: PublishPreview = (connection, first, bytes, start, end) => {

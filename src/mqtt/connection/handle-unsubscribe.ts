@@ -1,6 +1,5 @@
 import { decodeUnsubscribe, encodeUnsuback, unsubackSize } from "../../foundation/codec/mod.ts";
 import {
-  filterText,
   noProperties,
   PacketType,
   parseFilter,
@@ -85,11 +84,8 @@ export function unsubscribe(connection: Connection, session: Session, filter: st
   const routed = { ...target, filter: qualified(connection.namespace?.tenant, target.filter) };
   const subscription = session.subscriptions.get(routed);
   if (subscription === null) return ReasonCode.noSubscriptionExisted;
-  connection.context.dependencies.router.unsubscribe(subscription);
-  session.subscriptions.delete(subscription);
   connection.consumers?.unsubscribe(subscription);
-  session.recordUnsubscription(filterText(routed));
-  connection.context.dependencies.sessions.groups.returns.unsubscribed(session, subscription.group);
+  connection.context.dependencies.sessions.groups.returns.unsubscribe(session, subscription);
   cancelPendingRetained(connection, subscription);
   connection.context.events?.unsubscribed(connection, filter);
   return ReasonCode.success;

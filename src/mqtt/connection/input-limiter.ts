@@ -38,6 +38,8 @@ export function limiterOf(connection: Connection): InputLimiter {
  * backlog pauses reading.
  */
 export class InputLimiter extends RateLimiter {
+  /** True once a DISCONNECT has arrived behind waiting packets. */
+  hasDisconnect = false;
   /** Null while no packet waits. */
   #backlog: InputBacklog | null = null;
   /** The state of the oldest packet in the backlog. `refused`: `rate_exceeded` demands a disconnect. */
@@ -85,6 +87,7 @@ export class InputLimiter extends RateLimiter {
     // [MQTT-3.14.4-3] The will is discarded on receipt, even if the connection ends before the backlog.
     if (type === PacketType.disconnect && session !== null) {
       if (discardsWill(decodeDisconnect(bytes, start, end, version), session)) session.will = null;
+      this.hasDisconnect = true;
       leftover?.onDisconnect();
     }
     if (leftover?.keeps(type, packetBytes(end - start)) === false) {
@@ -170,6 +173,7 @@ export class InputLimiter extends RateLimiter {
     for (let count = 1; this.#backlog === backlog && !connection.isBusy; count++) {
       if (count === packetsPerTurnMax) connection.rest();
       const { first, bytes, start, end } = backlog;
+      if (connection.leftover?.postpones(first) === true) break;
       const isFree = this.#oldest === "new" && connection.leftover?.skips(first) === true;
       if (!isFree && !this.#pays(first >> 4, end - start)) break;
       backlog.shift();

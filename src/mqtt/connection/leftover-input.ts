@@ -36,6 +36,7 @@ export class LeftoverInput implements WheelEntry {
   readonly #connection: Connection;
   readonly #takenOverAt: number;
   readonly #isResumed: boolean;
+  readonly #wasStored: boolean;
   #state: State = { name: "probing", turns: 0 };
   /** After one dropped message, all later messages are dropped, because they may use its topic alias. */
   #isFull = false;
@@ -44,8 +45,20 @@ export class LeftoverInput implements WheelEntry {
   constructor(connection: Connection, takeover: { readonly isResumed: boolean }) {
     this.#connection = connection;
     this.#takenOverAt = connection.context.turn.now;
+    this.#wasStored = connection.session?.persistent === true;
     this.#isResumed = takeover.isResumed;
     if ((connection.held & (Hold.rate | Hold.store)) !== 0) this.onInput(0);
+  }
+
+  /** Publishes the will of {@link standIn}. */
+  publishWill(standIn: Session): void {
+    const { turn, dependencies, willChecks } = this.#connection.context;
+    const { sessions } = dependencies;
+    willChecks.recordSender(this.#connection, standIn);
+    sessions.wills.publish(standIn);
+    // No other shard can object while the next connection is known to wait for this connection.
+    const isAwaited = this.#wasStored || sessions.get(standIn.clientId)?.online === true;
+    if (isAwaited && turn.now - this.#takenOverAt < readingMillisecondsMax) sessions.wills.returned(standIn.clientId);
   }
 
   /** True once the client has been sent the end of the connection. */
@@ -55,11 +68,20 @@ export class LeftoverInput implements WheelEntry {
 
   /**
    * Returns true for a PUBLISH with this first byte that is left to the client's retransmission [MQTT-4.4.0-1]. Only
-   * the session can detect a duplicate at QoS 2, and repeated copies at QoS 1 would use up the client's rate limit.
+   * the session can detect a duplicate at QoS 2. A client that has sent DISCONNECT may never resend its QoS 1 messages.
    */
   skips(first: number): boolean {
     const marks = first & (PublishFlag.qos2 | PublishFlag.dup);
-    return this.#isResumed ? marks !== 0 : marks === (PublishFlag.qos2 | PublishFlag.dup);
+    if (!this.#isResumed) return marks === (PublishFlag.qos2 | PublishFlag.dup);
+    return (
+      marks !== 0 ||
+      ((first & PublishFlag.qos1) !== 0 && this.hasEnded && this.#connection.rateLimiter?.hasDisconnect !== true)
+    );
+  }
+
+  /** Returns true while it is unknown whether {@link skips} applies to a packet. */
+  postpones(first: number): boolean {
+    return this.#isResumed && !this.hasEnded && (first & PublishFlag.qos1) !== 0;
   }
 
   /** Returns true if a packet that was read after the takeover joins the backlog. */

@@ -41,8 +41,6 @@ const waitingMax = 16_384;
  * for an array.
  */
 export class PendingAcks {
-  /** Total bytes of the messages queued after a pending CONNACK. */
-  messageBytes = 0;
   /** The turn's time at which the first entry was added, or an entry was last sent. */
   progressAt = 0;
   #first: PendingAck | null = null;

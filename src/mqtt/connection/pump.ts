@@ -18,7 +18,7 @@ export function pump(connection: Connection): void {
   // The rest waits for an acknowledgement or a drain event, or for the next turn if neither will occur.
   const stuck = connection.overfull && connection.channel.waitingBytes <= drainReportedAbove;
   const waiting =
-    session.queued > 0 ||
+    session.hasUnsent ||
     hasBacklog ||
     connection.live !== null ||
     connection.consumers !== null ||

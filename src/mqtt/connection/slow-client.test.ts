@@ -174,3 +174,24 @@ test("a client that is closed while it does not read gets what was sent before, 
   const words = slow.words();
   assert.deepEqual([words.length, words[0], words.at(-1), slow.closed], [21, "m0 qos0", "disconnect 0x8e", true]);
 });
+
+test("a reader that stays behind gets recent QoS 0 messages, and its PINGRESP before them", async () => {
+  await using broker = new MemoryBroker({ max_output_bytes_per_connection: limit });
+  const [slow, fast] = [await subscribed(broker, "slow"), await subscribed(broker, "fast")];
+  const camera = await connected(broker, "camera");
+  slow.peer.stalled = true;
+  for (let second = 0; second < 20; second++) {
+    await broker.advance(1);
+    camera.publish("a", `${second}`.padEnd(limit));
+    await broker.settled();
+  }
+  slow.send({ type: "pingreq" });
+  await broker.settled();
+  slow.peer.drain();
+  for (let pass = 0; pass < 5; pass++) await broker.settled();
+  assert.deepEqual(
+    slow.words().map((words) => words.split(" ", 1)[0]),
+    ["0", "1", "pingresp", "15", "16", "17", "18", "19"],
+  );
+  assert.deepEqual([dropped(broker, DropReason.slowConsumer), fast.take().length], [13, 20]);
+});

@@ -1,3 +1,6 @@
+import type { LeftoverInput } from "./leftover-input.ts";
+import type { PublishRefusal } from "./temporary-refusals.ts";
+
 /**
  * The lifecycle of a connection.
  *
@@ -10,6 +13,20 @@
  * `leftover-input.ts`.
  */
 export type Phase = "connecting" | "open" | "closing" | "closed";
+
+/**
+ * What becomes of the client's messages. No state leads back to an earlier state of this list.
+ * * `accepting`: they are published and acknowledged.
+ * * `refusing`: a 3.x client must resend a message, so none of its later messages is accepted.
+ * * `leftover`: the connection was taken over, and its session holds only the will.
+ */
+export type Input =
+  | { readonly state: "accepting"; readonly refusal: null; readonly leftover: null }
+  | { readonly state: "refusing"; readonly refusal: PublishRefusal; readonly leftover: null }
+  | { readonly state: "leftover"; readonly refusal: PublishRefusal | null; readonly leftover: LeftoverInput };
+
+/** The input of a new connection. */
+export const accepting: Input = { state: "accepting", refusal: null, leftover: null };
 
 /**
  * Reasons for pausing reads from a client. Several can apply together, and the code that sets a reason also clears it.

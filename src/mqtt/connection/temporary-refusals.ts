@@ -87,8 +87,8 @@ export interface PublishRefusal {
  * Its other packets are still handled, because its own acknowledgements may be what a full queue is waiting for.
  */
 export function pausePublisher(connection: Connection, refusal: PublishRefusal): void {
-  if (connection.publishRefusal !== null) return;
-  connection.publishRefusal = refusal;
+  if (connection.input.refusal !== null) return;
+  connection.refuseInput(refusal);
   const { loop } = connection.context.dependencies;
   loop.after(pauseMilliseconds, () => {
     loop.wake();

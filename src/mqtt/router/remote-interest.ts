@@ -4,6 +4,8 @@ import type { RemoteRoute } from "./route.ts";
 import type { SharedGroup } from "./shared-group.ts";
 import { type GroupMembers, type OwnShard, CrossShardGroup } from "./cross-shard-group.ts";
 
+const endedGroupsMax = 256;
+
 /** Receives the interest of this shard, to announce it to the others. */
 export interface OwnInterest extends OwnShard {
   /** This shard has its first subscription to the filter. */
@@ -43,6 +45,7 @@ export class RemoteInterest {
   readonly #matched: RemoteNode[] = [];
   /** Shared groups by the number that this shard has given them. */
   readonly #groups = new Map<number, CrossShardGroup>();
+  readonly #ended: CrossShardGroup[] = [];
   /** The filters of each other shard, for {@link forget}. */
   readonly #wants = new Map<number, Set<TopicFilter>>();
   #lastGroup = 0;
@@ -203,12 +206,18 @@ export class RemoteInterest {
     return group;
   }
 
+  /** Like {@link group}, but also finds a group that has just ended, for the jobs that were in transit. */
+  recentGroup(id: number): CrossShardGroup | null {
+    return this.group(id) ?? this.#ended.findLast((each) => each.id === id) ?? null;
+  }
+
   #release(group: CrossShardGroup): void {
     if (!group.isEmpty) return;
     const node = this.#trie.obtain(group.filter);
     node.groups?.delete(group.shareName);
     if (node.groups?.size === 0) node.groups = null;
     this.#groups.delete(group.id);
+    if (this.#ended.push(group) > endedGroupsMax) this.#ended.shift();
     this.#trie.release(node);
   }
 }

@@ -71,7 +71,9 @@ export class MemoryBacklog implements Backlog {
   add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { session } = this;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
-    session.queue.openOutbox().enqueue(session.keep(publication), subscription, qos, retain);
+    const outbox = session.queue.openOutbox();
+    outbox.enqueue(session.keep(publication), subscription, qos, retain);
+    outbox.arrived(session.queue.arrivalOf(publication, subscription));
     return true;
   }
 

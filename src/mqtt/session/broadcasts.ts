@@ -2,12 +2,7 @@
 import type { Loop } from "../../foundation/base/mod.ts";
 import type { Subscription, Topic } from "../router/mod.ts";
 import type { Journal, Publication } from "../../storage/store/mod.ts";
-
-/** A message with more subscribers is a broadcast. */
-export const broadcastAbove: number = 16_384;
-
-/** Subscribers per turn and commit. */
-const sliceSubscribers = 8192;
+import type { SessionSettings } from "./settings.ts";
 
 /**
  * Each commit stores the body again, but the store has admitted only one copy. Up to this size, a copy is smaller than
@@ -28,6 +23,7 @@ interface Broadcast {
 }
 
 interface BroadcastDependencies {
+  readonly settings: Pick<SessionSettings, "broadcastAbove">;
   readonly journal: Journal;
   readonly workLater: Loop["workLater"];
   readonly deliver: (publication: Publication, subscription: Subscription) => void;
@@ -39,11 +35,14 @@ export class Broadcasts {
   count = 0;
   /** The message that the API is publishing, if its caller waits for {@link pendingOf}. */
   awaited: Publication | null = null;
+  /** A message with more subscribers is a broadcast, and reaches half this number per turn and commit. */
+  readonly above: number;
   readonly #running = new Set<Broadcast>();
   readonly #dependencies: BroadcastDependencies;
 
   constructor(dependencies: BroadcastDependencies) {
     this.#dependencies = dependencies;
+    this.above = dependencies.settings.broadcastAbove ?? 16_384;
   }
 
   /** Takes over a delivery, or returns false. The publisher's acknowledgement must wait for {@link pendingOf}. */
@@ -88,7 +87,7 @@ export class Broadcasts {
     if (!this.#running.has(broadcast)) return;
     workLater(() => {
       journal.begin();
-      this.#deliver(broadcast, sliceSubscribers);
+      this.#deliver(broadcast, Math.ceil(this.above / 2));
       // Without this wait, the slices would pile up behind a slow commit and make the next commit block the shard.
       if (this.#running.has(broadcast)) void journal.attempted().then(() => this.#continueLater(broadcast));
       return true;

@@ -15,6 +15,15 @@ export const SendResult = {
 /** One of {@link SendResult}'s values. */
 export type SendResult = (typeof SendResult)[keyof typeof SendResult];
 
+/** The connection that takes over a session. */
+export interface Successor {
+  readonly cleanStart: boolean;
+  /** True if the connection may have published by now, so that the old connection's messages count as dropped. */
+  readonly isLate: boolean;
+  /** True if the connection is on another shard. */
+  readonly isClaim?: boolean;
+}
+
 /** A session's interface to the connection that currently serves its client. */
 export interface ClientWriter {
   /** The result of authentication. Absent for an in-process client. */
@@ -25,8 +34,13 @@ export interface ClientWriter {
   readonly qos2Quota?: number;
   /** True while the output backlog is too large to add more. */
   readonly congested: boolean;
-  /** While congested: true if {@link sendLater} would drop a message. Default: false. */
-  readonly dropsQos0?: boolean;
+  /**
+   * What becomes of a QoS 0 message that cannot simply be sent. Default: `wait`, or `slow` while congested.
+   * * `burst`: the message may be sent although the writer is congested.
+   * * `wait`: there is memory for the message to wait.
+   * * `slow`, `throttled`: the message is dropped.
+   */
+  admitQos0?(): "burst" | "wait" | "slow" | "throttled";
   /** Returns false if {@link sendPublish} would not send the message. Default: true. */
   canSend?(publication: Publication, options: DeliveryOptions, qos: Qos): boolean;
   /**
@@ -35,13 +49,11 @@ export interface ClientWriter {
    * @param packetId 0 at QoS 0
    */
   sendPublish(publication: Publication, options: DeliveryOptions, flags: number, packetId: number): SendResult;
-  /** Sends or buffers a QoS 0 message despite congestion. Returns false if the backlog is too large. */
-  sendLater(publication: Publication, subscription: Subscription, retain: boolean): boolean;
   /**
-   * Buffers a live QoS 1 or 2 message until the client has received its pending retained messages, then passes it to
+   * Buffers a live message until the client has received its pending retained messages, then passes it to
    * `Session.deliverAdmitted`. Returns false if the message need not wait or the buffer is full.
    */
-  holdLive(publication: Publication, subscription: Subscription, retain: boolean): boolean;
+  holdLive?(publication: Publication, subscription: Subscription, retain: boolean): boolean;
   /** The buffer of {@link holdLive}. Call `leave` before the session loses this writer. */
   readonly live?: { leave(session: Session): void } | null;
   /** Pumps the session in a later turn, when output space or data from the store is available. */
@@ -52,11 +64,10 @@ export interface ClientWriter {
   readonly isUncounted?: boolean;
   /** When the client was accepted, in milliseconds since 1970. */
   readonly connectedAt?: number;
-  /**
-   * Call directly before a takeover, so that the messages that the client has already sent are still published.
-   * `isLate`: the new connection may have published by now, so these messages are counted as dropped instead.
-   */
-  beforeTakeover?(by: { readonly cleanStart: boolean; readonly isLate: boolean }): void;
+  /** Call directly before a takeover, so that the messages that the client has already sent are still published. */
+  beforeTakeover?(by: Successor): void;
+  /** After {@link beforeTakeover}, holds the will that follows those messages. */
+  readonly leftover?: { readonly standIn: Session | null } | null;
   /** Closes the connection after a session takeover (MQTT 5.0: with DISCONNECT 0x8E). */
   takenOver(by?: { readonly cleanStart: boolean }): void;
 }

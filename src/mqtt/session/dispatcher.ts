@@ -1,11 +1,12 @@
 import type { Loop, Random } from "../../foundation/base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import {
+  CrossShardGroup,
+  type GroupName,
   type RemoteRoute,
   type Router,
   type SharedChoice,
   type SharedGroup,
-  type CrossShardGroup,
   type Subscriber,
   type Subscription,
   type Topic,
@@ -13,8 +14,9 @@ import {
 } from "../router/mod.ts";
 import type { Journal, Publication, RetainedStore } from "../../storage/store/mod.ts";
 import { isQualified, isReservedTopic, isStateTopic, localName } from "../../foundation/protocol/mod.ts";
-import { broadcastAbove, Broadcasts } from "./broadcasts.ts";
+import { Broadcasts } from "./broadcasts.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
+import { OverflowPolicy } from "./overflow-policy.ts";
 import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 import { dropMessage } from "./drop-message.ts";
 import { FullQueues } from "./full-queues.ts";
@@ -88,6 +90,7 @@ export class Dispatcher {
   readonly #now: () => number;
   readonly #expiryRules: readonly ExpiryRule[] | null;
   readonly storeAdmission: StoreAdmission;
+  readonly overflow: OverflowPolicy;
   readonly broadcasts: Broadcasts;
   readonly fullQueues: FullQueues = new FullQueues();
   /** Null unless a trace is active. */
@@ -110,6 +113,7 @@ export class Dispatcher {
       ...dependencies,
       deliver: (message, entry) => void this.#deliverOne(message, entry),
     });
+    this.overflow = new OverflowPolicy(dependencies.settings.whenQueueFull);
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
     this.#expiryRules = dependencies.settings.expiryRules ?? null;
@@ -190,7 +194,7 @@ export class Dispatcher {
       return this.#deliverOne(publication, only) ? PublishOutcome.matched : PublishOutcome.unmatched;
     }
     const { direct } = route;
-    const isBroadcast = direct.length > broadcastAbove && this.#startsBroadcast(publication, direct);
+    const isBroadcast = direct.length > this.broadcasts.above && this.#startsBroadcast(publication, direct);
     let matched = isBroadcast ? direct.length : this.#deliver(publication, direct);
     const shared = route.shared;
     for (let index = 0; index < shared.length; index++) {
@@ -246,15 +250,23 @@ export class Dispatcher {
   }
 
   /** After a restart, delivers a message that was in transit to a shared group to one member on this shard. */
-  deliverLateShared(publication: Publication, group: SharedGroup | null): void {
-    if (group === null || this.groups?.publishLocal(group, publication) !== true)
+  deliverLateShared(publication: Publication, name: GroupName): void {
+    const group = this.#router.sharedGroup(name.filter, name.shareName);
+    if (group === null) this.#deliverToDeserted(publication, name);
+    else if (this.groups?.publishLocal(group, publication) !== true)
       this.#drop(DropReason.sessionEnded, null, publication);
   }
 
-  /** Delivers a message from another shard to a shared group member. Drops the message if no member is available. */
-  deliverHandedOn(publication: Publication, group: CrossShardGroup | null, progress: GroupProgress): void {
-    if (group === null) this.#drop(DropReason.sessionEnded, null, publication);
-    else this.groups?.take(group, publication, progress);
+  /** Keeps a job whose group has lost its members while the job was in transit, if the group has a reservation. */
+  #deliverToDeserted(publication: Publication, name: GroupName | null): void {
+    if (name === null || publication.qos === 0) this.#drop(DropReason.sessionEnded, null, publication);
+    else this.groups?.takeBack(name, publication, null);
+  }
+
+  /** Delivers a message from another shard to a shared group. `group` is only a name if it has no members. */
+  deliverHandedOn(publication: Publication, group: GroupName | null, progress: GroupProgress): void {
+    if (group instanceof CrossShardGroup && !group.isEmpty) this.groups?.take(group, publication, progress);
+    else this.#deliverToDeserted(publication, group);
   }
 
   /** Returns the number of receivers. */
@@ -292,7 +304,7 @@ export class Dispatcher {
 
   /** Returns false if no queue can refuse the message, which saves the route lookup. */
   #mayBeFull(publication: Publication): boolean {
-    if (this.#dependencies.settings.whenQueueFull === "refuse") return true;
+    if (this.overflow.refuses(publication)) return true;
     return this.fullQueues.any || this.#isMemoryFull(publication) || this.#mayExceedFlowQuota(publication);
   }
 
@@ -305,8 +317,14 @@ export class Dispatcher {
     return this.#journal.log === null && !hasQueueRoom(this.#dependencies, publication.keptBytes);
   }
 
+  #isGroupOrRemoteFull(topic: Topic, publication: Publication): boolean {
+    if (!this.overflow.refuses(publication)) return false;
+    if (this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
+    return this.groups?.refuses(this.#router.route(topic), publication) === true;
+  }
+
   #isFullFor(topic: Topic, publication: Publication): boolean {
-    if (this.groups?.refuses(this.#router.route(topic), publication) === true) return true;
+    if (this.#isGroupOrRemoteFull(topic, publication)) return true;
     if (this.fullQueues.isFullElsewhere(topic.name)) return true;
     const { direct } = this.#router.route(topic);
     for (let index = 0; index < direct.length; index++) {
@@ -324,8 +342,7 @@ export class Dispatcher {
     if (outcome === PublishOutcome.retainRefused) return !this.#hasRetainedRoom(tenant, publication);
     if (outcome !== PublishOutcome.queueRefused) return false;
     if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
-    if (this.groups?.refuses(this.#router.route(topic), publication) === true) return true;
-    if (this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
+    if (this.#isGroupOrRemoteFull(topic, publication)) return true;
     for (const entry of this.#router.route(topic).direct) {
       const { subscriber } = entry;
       if (subscriber instanceof Session && subscriber.tenant === tenant && subscriber.refuses(publication, entry))

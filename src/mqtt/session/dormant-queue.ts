@@ -9,10 +9,11 @@ import type { Statistics } from "./statistics.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
 
 /** Returns true for the stored session of an offline network client, unless publishers depend on its queue. */
-export function mayBeDormant(session: Session, { settings }: SessionContext): boolean {
+export function mayBeDormant(session: Session, { overflow }: SessionContext): boolean {
   const { durable } = session;
   if (session.online || durable === null || session.qosMin > 0 || !session.outlivesConnection) return false;
-  return durable.awaitedAcks === null && settings.whenQueueFull !== "refuse";
+  // The queue of a group member leaves places for jobs.
+  return durable.awaitedAcks === null && !overflow.mayRefuse && !session.subscriptions.hasShared;
 }
 
 /** Returns true if a queued message is only in the store, and can neither expire nor be replaced. */

@@ -165,26 +165,48 @@ export class DurableQueue {
    * its topic is durable. With `storeOnly`, the message is not kept in memory and is always recorded.
    */
   record(outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions, storeOnly: boolean): void {
+    this.lastSequence++;
+    if (!storeOnly) this.loadedTo = this.lastSequence;
+    this.recordAt(this.lastSequence, outbox, publication, options);
+    if (!storeOnly) return;
+    this.messages++;
+    this.bytes += this.log.entry.storedBytes;
+  }
+
+  /** Like {@link record}, for a QoS 1 message that is sent now. `kept` is null if it will not be needed again. */
+  recordSent(outbox: Outbox, publication: Publication, options: DeliveryOptions, kept: KeptMessage | null): void {
+    this.log.entry.awaited = publication.durable;
+    this.#number(outbox, ++this.lastSequence);
+    if (kept !== null && publication.durable) this.#record(outbox, publication, options, kept);
+    this.sentTo = this.lastSequence;
+    this.loadedTo = this.lastSequence;
+  }
+
+  /** Like {@link record}, under a sequence number that no message has. */
+  recordAt(sequence: number, outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
     const { entry } = this.log;
     // QoS 2 is always recorded: after a crash, a packet identifier that the client holds must not be reused.
     entry.awaited = publication.durable || entry.qos === 2;
-    this.pass(outbox);
-    if (entry.awaited || storeOnly) this.#record(outbox, publication, options, null);
+    this.#number(outbox, sequence);
+    if (entry.awaited || sequence > this.loadedTo) this.#record(outbox, publication, options, null);
   }
 
-  /** Like {@link record}, for a QoS 1 message that is sent immediately and stays in the outbox as `kept`. */
-  recordSent(outbox: Outbox, publication: Publication, options: DeliveryOptions, kept: KeptMessage): void {
-    this.log.entry.awaited = publication.durable;
-    this.pass(outbox);
-    if (publication.durable) this.#record(outbox, publication, options, kept);
+  /** Leaves sequence numbers free for {@link recordAt}. */
+  skip(count: number): void {
+    this.lastSequence += count;
   }
 
-  /** Assigns the next sequence number without recording the message, which will not be needed again. */
-  pass(outbox: Pick<Outbox, "name">): void {
-    outbox.name.sequence = ++this.lastSequence;
-    outbox.name.handle = 0;
-    outbox.name.body = 0;
-    this.awaitedAcks?.added(this.lastSequence);
+  /** Call when a queued message is sent. Returns true if it may have been sent before a crash. */
+  sending(sequence: number): boolean {
+    this.sentTo = sequence;
+    return sequence <= this.unsureTo;
+  }
+
+  #number({ name }: Pick<Outbox, "name">, sequence: number): void {
+    name.sequence = sequence;
+    name.handle = 0;
+    name.body = 0;
+    this.awaitedAcks?.added(sequence);
   }
 
   #record(
@@ -211,12 +233,6 @@ export class DurableQueue {
     const options = qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4);
     const filter = group === null ? node.filter : `$share/${group.shareName}/${node.filter}`;
     this.log.subscribed(this.session, filter, options, identifiers?.[0] ?? 0);
-  }
-
-  /** Counts a message that is queued only in the store. */
-  waits(bytes: number): void {
-    this.messages++;
-    this.bytes += bytes;
   }
 
   /** Records that the message at `position` is no longer needed. */
@@ -291,13 +307,17 @@ export class DurableQueue {
     }
   }
 
-  /** Reads a page of stored messages after a sequence number, once everything recorded so far is committed. */
+  /**
+   * Reads a page of stored messages after a sequence number, once everything recorded so far is committed.
+   * @param recordedTo an earlier `EventLog.nextHandle`, if the caller knows of the queue's changes since then
+   */
   async readMessages(
     after: number,
     messagesMax: number = 4 * pageMessages,
     bytesMax: number = 1024 * 1024,
+    recordedTo: number | null = null,
   ): Promise<readonly StoredMessage[]> {
-    await this.#journal.settled();
+    if (recordedTo === null || !this.isSafe(recordedTo - 1)) await this.#journal.settled();
     return this.#journal.readQueue({ session: this.session, after, messagesMax, bytesMax });
   }
 
@@ -347,14 +367,9 @@ export class DurableQueue {
     const { sequence } = old;
     const { entry } = this.log;
     const { name } = outbox;
-    const isStoreOnly = sequence > this.loadedTo;
     this.#erase(sequence, old.handle, old.body);
-    name.sequence = sequence;
-    name.handle = 0;
-    name.body = 0;
-    entry.awaited = publication.durable || entry.qos === 2;
-    if (entry.awaited || isStoreOnly) this.#record(outbox, publication, options, null);
-    if (!isStoreOnly) return;
+    this.recordAt(sequence, outbox, publication, options);
+    if (sequence <= this.loadedTo) return;
     this.bytes += entry.storedBytes - old.storedBytes;
     this.#unsettled = true;
     if (this.#reader?.isAhead !== true) return;

@@ -47,7 +47,7 @@ export class FullQueues {
     for (let index = 0; index < this.#filters.length; index++) {
       if (filterCovers(this.#filters[index] as TopicFilter, topic)) return true;
     }
-    return this.sessions.isFullElsewhere(topic);
+    return false;
   }
 
   #refresh(): void {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { collectGarbage } from "../../../test/kit/collect-garbage.ts";
 import { qualified, type TopicFilter } from "../../foundation/protocol/mod.ts";
 import { testFolder } from "../../../test/fixtures/store/journal-kind.ts";
@@ -129,4 +129,23 @@ test("a broadcast to a large fleet", async (t) => {
       },
     );
   }
+});
+
+test("full offline queues drop their oldest messages without a commit for each read", async () => {
+  using folder = testFolder();
+  const settings = {
+    when_queue_full: "drop_oldest",
+    max_in_mem_pending_messages: 2,
+    max_in_db_pending_messages: 0,
+  } as const;
+  await using broker = await DurableBroker.start(folder.path, 0, settings);
+  const { sessions } = broker.shard;
+  addDevices(broker, 1000);
+  const publisher = await broker.persistent("publisher");
+  const settled = mock.method(broker.journal, "settled");
+  for (let count = 0; count < 4; count++) publisher.publish("all", "update", { qos: 1 });
+  do await broker.settled();
+  while (sessions.isSweeping);
+  assert.equal([...sessions.clients()].filter(({ queued }) => queued === 2).length, 1000);
+  assert.ok(settled.mock.callCount() < 200, `${settled.mock.callCount()} reads have waited for a commit`);
 });

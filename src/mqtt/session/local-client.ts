@@ -249,16 +249,6 @@ export class LocalClient implements ClientWriter {
     return SendResult.sent;
   }
 
-  /** Never needed: the session upgrades QoS 0 messages to QoS 1. */
-  sendLater(): boolean {
-    return false;
-  }
-
-  /** Never needed: this client does not receive a retained message replay. */
-  holdLive(): boolean {
-    return false;
-  }
-
   pumpLater(): void {
     if (this.#pumping) return;
     this.#pumping = true;

@@ -22,7 +22,7 @@ export { LocalSubscriber, type LocalSubscriberDependencies } from "./local-subsc
 export { saveSession, saveSubscription } from "./move-session.ts";
 export type { MessageTap } from "./message-tap.ts";
 export { OutState } from "./outbox.ts";
-export { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+export { type ClientWriter, PublishFlag, SendResult, type Successor } from "./client-writer.ts";
 export { DurabilityLevels, type DurabilityRule } from "./durability-levels.ts";
 export type { Receiver } from "./receiver.ts";
 export type { RecentDrops } from "./recent-drops.ts";

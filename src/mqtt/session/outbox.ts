@@ -84,6 +84,8 @@ export class Outbox {
   readonly name: StoredName = { sequence: 0, handle: 0, body: 0 };
   /** The ordinals of a session that is not stored; null until one is needed. See {@link ordinal}. */
   #ordinals: { values: number[]; last: number } | null = null;
+  /** The arrival numbers of unsent messages; null until a message has one. See `SendOrder`. */
+  #arrivals: number[] | null = null;
 
   /** @param named true if the session is stored, so that {@link name} applies */
   constructor(named = false) {
@@ -141,6 +143,54 @@ export class Outbox {
     this.#setState(slot, OutState.queued);
     this.#queuedBytes += publication.queuedBytes(options.identifiers);
     this.#waiting++;
+  }
+
+  /** Adds a message before the unsent message with the ordinal `passed`. Earlier messages get new positions. */
+  insert(
+    passed: number,
+    publication: Publication,
+    options: DeliveryOptions,
+    as: { qos: Qos; retain: boolean; arrival: number },
+  ): void {
+    if (this.#tail - this.#head > this.#mask) this.#makeRoom();
+    const position = this.positionOf(passed);
+    this.enqueue(publication, options, as.qos, as.retain);
+    this.arrived(as.arrival);
+    const mask = this.#mask;
+    const stored = this.#stored === null ? [] : [this.#stored.sequences, this.#stored.handles, this.#stored.bodies];
+    // Ordinals must not decrease along the unsent messages.
+    if (this.#ordinals !== null) this.#ordinals.values[this.last & mask] = this.ordinalBefore(position);
+    const columns = [this.#words, this.#publications, this.#options, this.#arrivals, this.#ordinals?.values, ...stored];
+    for (const column of columns as (unknown[] | null | undefined)[]) {
+      if (column === null || column === undefined) continue;
+      const moved = column[this.last & mask];
+      if (typeof moved === "object") column[this.last & mask] = null;
+      // The messages in flight are fewer than the queued messages, so they move.
+      for (let at = this.#head; at < position; at++) column[(at - 1) & mask] = column[at & mask];
+      column[(position - 1) & mask] = moved;
+    }
+    // One turn of the ring keeps the positions from becoming negative.
+    const shift = this.#head === 0 ? mask : -1;
+    this.#head += shift;
+    this.#sentEnd += shift;
+    this.#idEnd += shift;
+    this.#tail += shift;
+    if (this.#byId !== null) this.#makeTable();
+  }
+
+  /** Returns the ordinal in the slot before `position`; 0 if no slot of an unsent message precedes it. */
+  ordinalBefore(position: number): number {
+    return position > this.#idEnd ? this.ordinal(position - 1) : 0;
+  }
+
+  /** The arrival number of a message; 0 if it was sent before, or has come from another shard. */
+  arrival(position: number): number {
+    return this.state(position) === OutState.queued ? (this.#arrivals?.[position & this.#mask] ?? 0) : 0;
+  }
+
+  /** Sets the arrival number of the last message. */
+  arrived(arrival: number): void {
+    (this.#arrivals ??= this.#words.map(() => 0))[this.last & this.#mask] = arrival;
   }
 
   /**
@@ -298,6 +348,11 @@ export class Outbox {
       "MQTT-4.13.1-1",
       "unexpected acknowledgement type for this packet identifier",
     );
+  }
+
+  /** Returns true if a message in flight has the packet identifier that follows from this message's sequence. */
+  isIdTaken(position: number): boolean {
+    return this.#stored !== null && this.find(idOf(this.sequence(position))) >= 0;
   }
 
   /** Sequence number of the last message; 0 if there is none. */
@@ -565,6 +620,7 @@ export class Outbox {
     if (this.#ordinals !== null) {
       this.#ordinals.values = words.map((_, index) => this.ordinal(positions[index] ?? 0));
     }
+    if (this.#arrivals !== null) this.#arrivals = words.map((_, index) => this.arrival(positions[index] ?? 0));
     this.#words = words;
     this.#publications = publications;
     this.#options = options;

@@ -1,4 +1,5 @@
-// Decides whether a session's queue takes a message. This is the only place that applies `when_queue_full`.
+// Decides whether a session's queue takes a message.
+import type { Arrival } from "./newest-values.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
@@ -49,10 +50,16 @@ function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | nu
 }
 
 /**
- * Decides on a message of `bytes`. Expired messages are removed before any limit applies.
+ * Decides on a message. Expired messages are removed before any limit applies.
  * @param key the result of `newestValueKey`
  */
-export function admit(session: Session, context: SessionContext, bytes: number, key: string | null): QueueAdmission {
+export function admit(
+  session: Session,
+  context: SessionContext,
+  { publication, subscription }: Pick<Arrival, "publication" | "subscription">,
+  key: string | null,
+): QueueAdmission {
+  const bytes = publication.queuedBytes(subscription.identifiers);
   const first = limitFor(session, bytes, key);
   if (first === null) return "fits";
   const mayShrink = session.queue.reclaim();
@@ -64,12 +71,12 @@ export function admit(session: Session, context: SessionContext, bytes: number, 
   if (limit === null) return "fits";
   // An in-process client has its own `when_full`.
   if (session.qosMin > 0) return limit;
-  const { whenQueueFull } = context.settings;
+  const policy = context.overflow.of(publication);
   const couldFit = bytes <= session.queueLimits.queuedBytesMax;
   const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
   if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, nothing)) return "provisional";
-  if (whenQueueFull === undefined || !isBelowCeiling(session, context, bytes, burst)) return limit;
-  if (whenQueueFull === "refuse") return "overdraft";
+  if (policy === "drop_newest" || !isBelowCeiling(session, context, bytes, burst)) return limit;
+  if (policy === "refuse") return "overdraft";
   // At a shared limit, a queue can only make room with its own messages.
   const isShared = limit === "quota" || limit === "memory";
   return couldFit && (!isShared || session.queuedBytes >= bytes) ? "provisional" : limit;

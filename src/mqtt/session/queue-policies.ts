@@ -26,6 +26,9 @@ interface Excess {
   readonly after: number;
   messages: number;
   bytes: number;
+  /** The policies of the messages. */
+  dropsOldest: boolean;
+  dropsNewest: boolean;
 }
 
 /** The policies of one queue. A queue that needs none of them has no such object. */
@@ -41,6 +44,8 @@ export class QueuePolicies implements Sweepable {
   #unindexedTo: number;
   /** No unsent message has this sequence number or a smaller one. */
   #goneTo = 0;
+  /** The unsent messages up to this sequence number have another policy than `drop_oldest`. */
+  #evictedTo = 0;
   /** The provisional messages that no sweep has taken on yet. */
   #excess: Excess | null = null;
   #sweep: Sweep | null = null;
@@ -134,8 +139,12 @@ export class QueuePolicies implements Sweepable {
   }
 
   /** Restores the limits after a provisional message, which follows the sequence number `after`. */
-  trim(after: number, moreMessages: number, moreBytes: number): void {
-    const excess = (this.#excess ??= { after, messages: 0, bytes: 0 });
+  trim(publication: Publication, after: number, moreMessages: number, moreBytes: number): void {
+    const policy = this.#context.overflow.of(publication);
+    // A message that was accepted under `refuse` is never dropped.
+    if (policy === "refuse") return;
+    const excess = (this.#excess ??= { after, messages: 0, bytes: 0, dropsOldest: false, dropsNewest: false });
+    excess[policy === "drop_oldest" ? "dropsOldest" : "dropsNewest"] = true;
     excess.messages += moreMessages;
     excess.bytes += moreBytes;
     this.sweep();
@@ -207,7 +216,7 @@ export class QueuePolicies implements Sweepable {
   }
 
   *#run(): Sweep {
-    const { sweeps, settings } = this.#context;
+    const { sweeps } = this.#context;
     const { tenant } = this.#session;
     do {
       // Only the messages that arrived before the search may be judged after it.
@@ -223,7 +232,8 @@ export class QueuePolicies implements Sweepable {
       this.#state = "trimming";
       if (excess === null) continue;
       while (this.#exceeded() === "quota" && sweeps.isSearching(tenant, search)) yield "nextTick";
-      yield* settings.whenQueueFull === "drop_oldest" ? this.#dropOldest(excess, last) : this.#dropNewest(excess, last);
+      if (excess.dropsOldest) yield* this.#dropOldest(excess, last);
+      if (excess.dropsNewest) yield* this.#dropNewest(excess, last);
     } while (this.#excess !== null);
     this.#state = "idle";
     this.#sweep = null;
@@ -290,20 +300,36 @@ export class QueuePolicies implements Sweepable {
 
   *#dropOldest(excess: Excess, last: number): Sweep {
     const exceeded = (): QueueLimit | null => {
+      // The messages that have arrived while a read waited for its turn share that read.
+      const own = this.#excess?.dropsNewest === false && !this.#needsSearch ? exceededLimit(this.#session, 0, 0) : null;
+      if (own === "messages" || own === "bytes") return own;
       const limit = this.#exceeded();
       // Other queues may keep a shared limit exceeded, so this queue gives up only as much as it has added.
       return (limit === "quota" || limit === "memory") && excess.bytes <= 0 ? null : limit;
     };
-    for (let count = Math.max(1, excess.messages); this.#goneTo < last && exceeded() !== null; count *= 2) {
-      const { messages, end } = yield { after: this.#goneTo, last, count: Math.min(count, 4 * pageMessages) };
+    for (let count = Math.max(1, excess.messages); exceeded() !== null; count *= 2) {
+      const after = Math.max(this.#goneTo, this.#evictedTo);
+      if (after >= last) return;
+      const wanted = (): number => Math.min(count + (this.#excess?.messages ?? 0), 4 * pageMessages);
+      const { messages, end } = yield {
+        after,
+        last,
+        get count() {
+          return wanted();
+        },
+      };
       for (const message of messages) {
         const limit = exceeded();
         if (limit === null) return;
+        const isFirst = this.#evictedTo <= this.#goneTo;
+        this.#evictedTo = message.sequence;
+        if (this.#context.overflow.of(message.publication) !== "drop_oldest") continue;
+        if (isFirst) this.#goneTo = message.sequence;
         excess.bytes -= message.storedBytes;
-        this.#goneTo = message.sequence;
         this.#overflow(message, limit);
       }
-      this.#goneTo = Math.max(this.#goneTo, end);
+      if (this.#evictedTo <= this.#goneTo) this.#goneTo = Math.max(this.#goneTo, end);
+      this.#evictedTo = end;
     }
   }
 
@@ -319,7 +345,7 @@ export class QueuePolicies implements Sweepable {
       for (const message of page.messages.toReversed()) {
         const limit = this.#exceeded();
         if (limit === null) return;
-        this.#overflow(message, limit);
+        if (this.#context.overflow.of(message.publication) !== "refuse") this.#overflow(message, limit);
       }
       last = after;
       span = Math.min(pageMessages, 2 * span);

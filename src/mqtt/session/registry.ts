@@ -8,10 +8,13 @@ import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
 import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
 import { BacklogQueue, isBacklogId } from "./groups/backlog-queue.ts";
+import { isReservation } from "./groups/reservation.ts";
 import { createSharedGroups, type SharedGroups } from "./groups/shared-groups.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
 import type { LocalRequest, OpenRequest } from "./open-request.ts";
+import type { OverflowPolicy } from "./overflow-policy.ts";
 import { ReadAhead } from "./read-ahead.ts";
+import { SendOrder } from "./send-order.ts";
 import { Session } from "./session.ts";
 import type { SessionContext } from "./session-context.ts";
 import { recordExpiry, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
@@ -59,6 +62,11 @@ const timerBatchMilliseconds = 100;
 /** Subscriptions of an ending session that are removed per step. */
 const subscriptionsPerStep = 256;
 
+/** The will of a connection that was taken over counts with that connection, so that its successor's will has room. */
+class StandIn extends Session {
+  protected override countWill(): void {}
+}
+
 /**
  * All sessions by client identifier, and their lifecycle: takeover, expiry and wills.
  *
@@ -98,6 +106,11 @@ export class SessionRegistry {
       statistics: dependencies.statistics,
       hooks: dependencies.hooks,
       now: dependencies.loop.now,
+      overflow: dependencies.dispatcher.overflow,
+      order: new SendOrder(dependencies.journal),
+      backlogOf: (group) => this.groups.backlogs.get(group),
+      waitingQos0: new Set(),
+      hasDueWill: (clientId) => this.wills.gate.isClosed(clientId),
       readAhead: new ReadAhead({
         bytesMax: dependencies.settings.readAheadBytesMax,
         statistics: dependencies.statistics,
@@ -133,6 +146,10 @@ export class SessionRegistry {
   /** The settings shared by all sessions. */
   get settings(): SessionSettings {
     return this.#dependencies.settings;
+  }
+
+  get overflow(): OverflowPolicy {
+    return this.#context.overflow;
   }
 
   /** True while sweeps of queues wait for the store. */
@@ -320,7 +337,7 @@ export class SessionRegistry {
     this.#context.readAhead.onTick(now);
     if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
     this.#context.sweeps.onTick();
-    for (const session of this.#held) session.queue.checkFollowers();
+    for (const waiting of this.#context.waitingQos0) waiting.dropStale(now);
   }
 
   #indexQueues(now: number): void {
@@ -402,7 +419,7 @@ export class SessionRegistry {
    * takeover would publish, because the will must follow the connection's messages.
    */
   standInFor(session: Session, { isResumed }: { readonly isResumed: boolean }): Session {
-    const standIn = new Session(session.clientId, this.#context);
+    const standIn = new StandIn(session.clientId, this.#context);
     const { will, durable } = session;
     standIn.claimedAt = session.claimedAt;
     standIn.hasPublished = session.hasPublished;
@@ -544,8 +561,7 @@ export class SessionRegistry {
    * @param then `wait` for the client to reconnect, `resume` on another connection, or `end` the session
    */
   #detach(session: Session, then: "wait" | "resume" | "end"): void {
-    session.writer = null;
-    session.accountQueuedBytes();
+    session.disconnect();
     this.#countClient(session, -1);
     this.wills.disconnected(session);
     if (session.expirySeconds === 0) {
@@ -633,7 +649,7 @@ function mayResume(session: Session, { permissions, userName = null }: OpenReque
   for (const { node, group } of session.subscriptions) {
     const filter = localName(node.filter);
     // A stream's reader checks its filter, without the position, before each delivery.
-    if (filter.startsWith("$stream/")) continue;
+    if (filter.startsWith("$stream/") || isReservation(filter)) continue;
     const decision = permissions.maySubscribe({ filter, shareName: group?.shareName ?? null });
     if (!(decision instanceof Promise) && !decision.allowed && decision.isTemporary !== true) return false;
   }

@@ -4,21 +4,22 @@ import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.t
 import { durableHandle, type Publication } from "../../storage/store/mod.ts";
 import { type Backlog, MemoryBacklog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { CommitFollowers, mayHaveUnsent } from "./commit-followers.ts";
 import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { notifyAcknowledged } from "./hooked-delivery.ts";
-import { newestValueKey } from "./newest-values.ts";
+import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { QueueAccount } from "./queue-account.ts";
 import { admit, dropReasonOf, exceededLimit } from "./queue-admission.ts";
 import { QueuePolicies } from "./queue-policies.ts";
+import { LastArrivals } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 import { StoredBacklog } from "./stored-backlog.ts";
 import { deliveryOptionsOf } from "./stored-delivery-options.ts";
 import { quotasOf } from "./tenants.ts";
+import { Behind, type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
 import { freeSentBytes, pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
@@ -30,7 +31,13 @@ export class SendQueue {
   #account: QueueAccount | null = null;
   #backlog: Backlog | null = null;
   #policies: QueuePolicies | null = null;
-  #followers: CommitFollowers | null = null;
+  /** Null while no QoS 0 message waits. */
+  #waiting: WaitingQos0 | null = null;
+  readonly #lastArrivals = new LastArrivals();
+  /** The stored messages up to this sequence number may have been numbered by another shard, before `arrival`. */
+  #adopted: { readonly sequence: number; readonly arrival: number } | null = null;
+  /** `SendOrder.jobs` when this queue last left places for jobs. */
+  #jobsSeen = 0;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
@@ -38,6 +45,35 @@ export class SendQueue {
     this.#session = session;
     this.#context = context;
     this.#isInherited = content === "inherited";
+    if ((session.durable?.messages ?? 0) > 0) this.#noteAdopted();
+  }
+
+  #noteAdopted(): void {
+    this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival: this.#context.order.last };
+    this.#lastArrivals.unknownTo = this.#adopted.arrival;
+  }
+
+  /** The arrival number of the next queued message; 0 while it is unknown, and Infinity if there is none. */
+  get oldest(): number {
+    if (this.#session.queued === 0) return Infinity;
+    const next = this.#outbox?.next ?? -1;
+    return next < 0 ? 0 : (this.#outbox as Outbox).arrival(next);
+  }
+
+  /** Like {@link oldest}, including the QoS 0 messages that may be sent. */
+  get oldestOfAll(): number {
+    return Math.min(this.oldest, this.#waiting?.oldest ?? Infinity);
+  }
+
+  /** Returns the arrival number of the last message that the publisher may have in the queue, or -1. */
+  lastArrivalOf(publisherId: string): number {
+    const last = this.#session.queued === 0 ? -1 : this.#lastArrivals.of(publisherId);
+    return last >= 0 && last >= this.oldest ? last : -1;
+  }
+
+  /** The memory of the QoS 0 messages that wait. */
+  get waitingBytes(): number {
+    return this.#waiting?.bytes ?? 0;
   }
 
   /** The messages that are in memory; null until first needed. */
@@ -82,10 +118,11 @@ export class SendQueue {
     const { durable } = session;
     // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
     const held = durable !== null && qos === 2;
-    if (held || !this.#canSendNow()) {
-      if (writer?.holdLive(publication, subscription, retain) === true) return;
+    if (held || !this.#canSendNow(subscription)) {
+      if (subscription.group !== null && this.#insertJob(publication, subscription, retain, qos)) return;
+      if (writer?.holdLive?.(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
-      if (writer?.congested) writer.pumpLater();
+      if (writer?.congested === true || this.#waiting !== null) writer?.pumpLater();
       else if (held && writer !== null) this.#context.pumpWhenCommitted(session);
       return;
     }
@@ -95,60 +132,156 @@ export class SendQueue {
     if (durable !== null) {
       // Publishers of QoS 0 messages do not wait for the commit, so their writes can be batched.
       durable.describe(qos, retain, publication.qos === 0 || session.acknowledgesQuickly);
-      if (kept === null) durable.pass(outbox);
-      else durable.recordSent(outbox, publication, subscription, kept);
-      durable.sentTo = durable.lastSequence;
-      durable.loadedTo = durable.lastSequence;
+      durable.recordSent(outbox, publication, subscription, kept);
     }
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
   }
 
-  /** Returns true if a QoS 0 message now waits, because its publisher's earlier messages wait for a commit. */
-  follows(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const outbox = this.#outbox;
-    if (outbox === null || (outbox.queued === 0 && this.#followers === null)) return false;
-    this.checkFollowers();
-    const { publisherId } = publication;
-    if (this.#followers?.has(publisherId) !== true) {
-      if (!this.#awaitsCommit(writer, outbox) || !mayHaveUnsent(outbox, publisherId)) return false;
-    }
-    const since = this.#context.now();
-    this.#followers ??= new CommitFollowers(this.#session, writer);
-    this.#followers.add({ publication: publication.keep(), subscription, retain, after: outbox.lastSequence, since });
-    writer.pumpLater();
+  /** Returns true if a QoS 0 message now waits or is dropped, and false if the caller sends it. */
+  postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const isFirst = this.#obstructionOf(publication, subscription, retain) === null;
+    if (isFirst && (!writer.congested || writer.admitQos0?.() === "burst")) return false;
+    this.wait(writer, { publication, subscription, retain });
     return true;
   }
 
-  /** Returns true if the next message has QoS 2, and needs nothing from the client. */
-  #awaitsCommit(writer: ClientWriter, outbox: Outbox): boolean {
-    const { next } = outbox;
-    if (next < 0 || outbox.state(next) !== OutState.queued) return false;
-    // A policy may have replaced or removed the QoS 2 message, and the rest waits for the next pump.
-    if (outbox.qos(next) !== 2 && this.#policies === null) return false;
-    if (outbox.room(writer) <= 0 || this.isWindowFull()) return false;
-    return this.#session.durable?.admit("replace") === "admitted";
+  /** Lets a QoS 0 message wait, or drops it for lack of memory. */
+  wait(writer: ClientWriter, { publication, subscription, retain }: Arrival): void {
+    const session = this.#session;
+    const admission = writer.admitQos0?.() ?? (writer.congested ? "slow" : "wait");
+    if (admission === "throttled") return session.drop(DropReason.rateLimited, publication);
+    if (writer.holdLive?.(publication, subscription, retain) === true) return;
+    if (admission === "slow") return session.drop(DropReason.slowConsumer, publication);
+    this.#waiting ??= new WaitingQos0(session, this.#context);
+    this.#waiting.add(
+      publication,
+      subscription,
+      retain,
+      this.#obstructionOf(publication, subscription, retain) ?? onlyOutput,
+    );
+    return writer.pumpLater();
   }
 
-  /** Ends the wait of the messages from {@link follows} if the store fails or hangs. */
-  checkFollowers(): void {
-    if (this.#followers === null) return;
-    const isFailing = this.#session.durable?.admit("replace") !== "admitted";
-    if (isFailing || this.#followers.isOverdue(this.#context.now())) this.#releaseFollowers();
+  /** Returns the unsent messages that a QoS 0 message must not overtake, or null. */
+  #obstructionOf({ publisherId }: Publication, subscription: Subscription, retain: boolean): Obstruction | null {
+    const { order } = this.#context;
+    // A backlog offers a job only in its turn.
+    if (subscription.group !== null && order.offered < this.oldestOfAll) return null;
+    const previous = this.#waiting?.obstructionOf(publisherId) ?? null;
+    let lastJob = previous?.behind === Behind.jobs ? previous.after : -1;
+    // A retained replay holds back all live messages, so it does not wait for jobs.
+    if (!retain || subscription.retainAsPublished)
+      for (const backlog of order.backlogsOf(this.#session))
+        lastJob = Math.max(lastJob, backlog.lastArrivalOf(publisherId));
+    const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
+    return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after };
   }
 
-  #releaseFollowers(): void {
-    const followers = this.#followers;
-    this.#followers = null;
-    followers?.sendBefore(Infinity, this.#context.now());
+  /** Drops the QoS 0 messages that wait, because their connection has ended. */
+  dropWaiting(): void {
+    this.#waiting?.dropStale(Infinity);
+    this.#waiting = null;
   }
 
-  #canSendNow(): boolean {
+  #canSendNow({ group }: Subscription): boolean {
     const { writer, durable } = this.#session;
     const outbox = this.#outbox;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
     if (writer === null || (durable !== null && durable.messages > 0)) return false;
     if (outbox !== null && (outbox.queued > 0 || this.isWindowFull())) return false;
-    return (outbox === null ? writer.sendQuota : outbox.room(writer)) > 0 && !writer.congested;
+    if ((outbox === null ? writer.sendQuota : outbox.room(writer)) <= 0 || writer.congested) return false;
+    if (this.#waiting !== null && this.#waiting.oldest < Infinity) return false;
+    return this.#context.order.backlogs.size === 0 || group !== null || !this.#yieldsToJob(Infinity);
+  }
+
+  /** Returns true if the client can take a job that is older than `arrival`. */
+  #yieldsToJob(arrival: number): boolean {
+    return this.#context.order.hasJobBefore(this.#session, arrival) && this.roomForJobs(arrival - 1) > 0;
+  }
+
+  /** Returns true if the client may not take a job in its turn, so that its other messages go first. */
+  passesJobs(arrival: number): boolean {
+    if ((this.#outbox?.shared ?? 0) >= this.#context.settings.sharedInflightMax) return true;
+    const { sendRoom, writer } = this.#session;
+    if (sendRoom === 0 || writer?.congested !== false || this.isWindowFull()) return false;
+    return this.oldest > arrival && this.roomForJobs(arrival) === 0;
+  }
+
+  /** Returns how many jobs with this arrival number the client can be sent now. */
+  roomForJobs(arrival: number): number {
+    const { writer, sendRoom, queued, durable } = this.#session;
+    // A retained replay waits for the queued messages, and so for the older jobs. The other jobs wait for the replay.
+    const isReplaying = (writer?.live ?? null) !== null;
+    if (sendRoom === 0 || (writer?.congested !== false && !isReplaying) || this.isWindowFull()) return 0;
+    const windowRoom = this.#context.settings.sharedInflightMax - (this.#outbox?.shared ?? 0);
+    const place = windowRoom > 0 ? this.#placeOfJob(arrival) : -1;
+    if (place >= 0) return Math.min(windowRoom, sendRoom - (place - (this.#outbox as Outbox).next));
+    // At the end of the queue, an older job would follow younger messages, and be passed by the next job.
+    if (isReplaying || (arrival < Infinity && this.#mayEndAfter(arrival))) return 0;
+    // Messages that are only in the store may belong to a group too.
+    return Math.max(0, Math.min(windowRoom - (durable?.messages ?? 0), sendRoom - queued));
+  }
+
+  #mayEndAfter(arrival: number): boolean {
+    const outbox = this.#outbox;
+    if ((this.#session.durable?.messages ?? 0) > 0) return true;
+    if (outbox === null || outbox.queued === 0) return false;
+    return outbox.state(outbox.last) !== OutState.queued || outbox.arrival(outbox.last) > arrival;
+  }
+
+  /** Returns true if a job with this arrival number would be put before the queued messages. */
+  isPassedBy(arrival: number): boolean {
+    return this.#placeOfJob(arrival) >= 0;
+  }
+
+  /** Returns the position of the first younger message within the window; -1 if a job has to go to the end. */
+  #placeOfJob(arrival: number): number {
+    const outbox = this.#outbox;
+    const { durable, qosMin, sendRoom } = this.#session;
+    if (arrival === Infinity || outbox === null || outbox.queued === 0 || qosMin > 0) return -1;
+    const { next, last } = outbox;
+    for (let position = next; position <= last && position < next + sendRoom; position++) {
+      if (outbox.state(position) !== OutState.queued || outbox.subscription(position).group !== null) continue;
+      if (outbox.arrival(position) <= arrival) continue;
+      return durable === null || this.#freeSequence(outbox, position) < outbox.sequence(position) ? position : -1;
+    }
+    return -1;
+  }
+
+  #freeSequence(outbox: Outbox, position: number): number {
+    return Math.max(this.#session.durable?.sentTo ?? 0, outbox.ordinalBefore(position)) + 1;
+  }
+
+  /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
+  #insertJob(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): boolean {
+    const session = this.#session;
+    const { offered } = this.#context.order;
+    const place = this.#placeOfJob(offered);
+    if (place < 0) return false;
+    const outbox = this.openOutbox();
+    const passed = outbox.ordinal(place);
+    session.durable?.describe(qos, retain, false);
+    session.durable?.recordAt(this.#freeSequence(outbox, place), outbox, publication, subscription);
+    outbox.insert(passed, session.keep(publication), subscription, { qos, retain, arrival: offered });
+    this.#lastArrivals.note(publication.publisherId, offered, session);
+    this.account();
+    session.writer?.pumpLater();
+    return true;
+  }
+
+  /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
+  #leavePlacesForJobs(durable: DurableQueue): void {
+    let places = 0;
+    for (const { group } of this.#session.subscriptions.shared) {
+      const backlog = this.#context.backlogOf(group as SharedGroup);
+      if (backlog === null) continue;
+      // A backlog on another shard has an unknown size, and gets every other place.
+      places += backlog.size + 1;
+    }
+    const { jobs } = this.#context.order;
+    // The earlier jobs have their places before the earlier messages.
+    durable.skip(this.#session.queued === 0 ? places : Math.min(places, jobs - this.#jobsSeen + 1));
+    this.#jobsSeen = jobs;
   }
 
   /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
@@ -161,12 +294,12 @@ export class SendQueue {
   /** Queues a message if the admission policy lets it in, and drops the message otherwise. */
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
     const session = this.#session;
-    const bytes = publication.queuedBytes(subscription.identifiers);
     const key = this.newestKey(publication, subscription);
-    const admission = admit(session, this.#context, bytes, key);
+    const admission = admit(session, this.#context, { publication, subscription }, key);
     if (admission === "provisional") return this.#putProvisionally(publication, subscription, retain, key);
     const isPromised = admission === "overdraft" && publication.qos > 0 && subscription.qos > 0;
     if (admission === "fits" || isPromised) return this.put(publication, subscription, retain, key);
+    const bytes = publication.queuedBytes(subscription.identifiers);
     const limit = admission === "overdraft" ? (exceededLimit(session, 1, bytes) ?? "bytes") : admission;
     if (limit === "quota" && session.tenant !== null) session.tenant.quotaRejections++;
     return session.drop(dropReasonOf[limit], publication);
@@ -177,28 +310,37 @@ export class SendQueue {
     const { queued, queuedBytes } = session;
     const { last } = this.backlog;
     this.put(publication, subscription, retain, key);
-    // A queue that refuses publishers never drops a message that it has accepted.
-    if (this.#context.settings.whenQueueFull === "refuse") return;
-    this.policies.trim(last, session.queued - queued, session.queuedBytes - queuedBytes);
+    this.policies.trim(publication, last, session.queued - queued, session.queuedBytes - queuedBytes);
   }
 
   /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */
   put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null = null): void {
     const session = this.#session;
+    const { durable, subscriptions } = session;
+    if (durable !== null && subscription.group === null && subscriptions.hasShared) this.#leavePlacesForJobs(durable);
     const isAdded =
       key === null && publication.messageExpiryInterval < 0
         ? this.backlog.add(publication, subscription, retain)
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return session.drop(DropReason.storeRefused, publication);
+    const arrival = this.arrivalOf(publication, subscription);
+    // A fleet of offline clients must not need memory for each publisher.
+    if (durable !== null && !session.online && subscription.group === null) this.#lastArrivals.unknownTo = arrival;
+    else if (session.qosMin === 0) this.#lastArrivals.note(publication.publisherId, arrival, session);
     return this.account();
   }
 
-  /** Returns true if `when_queue_full` is `refuse`, and the queue has no room for a QoS 1 or 2 message. */
+  /** Returns the arrival number of the message that is being queued. A job keeps its number from the backlog. */
+  arrivalOf(publication: Publication, { group }: Subscription): number {
+    const { order } = this.#context;
+    return group !== null && order.offered < Infinity ? order.offered : order.numberOf(publication);
+  }
+
+  /** Returns true if the queue has no room for a QoS 1 or 2 message with the policy `refuse`. */
   refuses(publication: Publication, subscription: Subscription): boolean {
-    const session = this.#session;
-    if (this.#context.settings.whenQueueFull !== "refuse" || this.#canSendNow()) return false;
-    const bytes = publication.queuedBytes(subscription.identifiers);
-    const admission = admit(session, this.#context, bytes, this.newestKey(publication, subscription));
+    if (this.#canSendNow(subscription)) return false;
+    const key = this.newestKey(publication, subscription);
+    const admission = admit(this.#session, this.#context, { publication, subscription }, key);
     return admission !== "fits" && admission !== "provisional";
   }
 
@@ -226,7 +368,7 @@ export class SendQueue {
 
   get #refusesAll(): boolean {
     const session = this.#session;
-    if (this.#context.settings.whenQueueFull !== "refuse" || session.qosMin > 0) return false;
+    if (!this.#context.overflow.mayRefuse || session.qosMin > 0) return false;
     return session.queued > 0 && exceededLimit(session, 1, 1) !== null;
   }
 
@@ -250,13 +392,8 @@ export class SendQueue {
     const retain = publication.retain && subscription.retainAsPublished;
     let packetId = 0;
     if (subscription.qos > 0) {
-      const { durable } = session;
       const outbox = this.openOutbox();
-      if (durable !== null) {
-        durable.pass(outbox);
-        durable.sentTo = durable.lastSequence;
-        durable.loadedTo = durable.lastSequence;
-      }
+      session.durable?.recordSent(outbox, publication, subscription, null);
       packetId = outbox.begin(this.#context.hooks.acknowledged === null ? null : publication, subscription, 1, retain);
     }
     const flags = (packetId === 0 ? 0 : PublishFlag.qos1) | (retain ? PublishFlag.retain : 0);
@@ -277,48 +414,47 @@ export class SendQueue {
    * @returns true if it stopped early to let other sessions run
    */
   pump(): boolean {
-    const session = this.#session;
-    if (session.durable !== null && session.durable.messages > 0) this.#outbox ??= new Outbox(true);
-    const { writer } = session;
-    const outbox = this.#outbox;
-    if (writer === null || outbox === null) return false;
-    const unfinished = this.#pump(writer, outbox);
-    if (this.#followers !== null && !unfinished) {
-      const { next } = outbox;
-      if (this.#awaitsCommit(writer, outbox) && this.#isHeld(outbox, next)) this.#context.pumpWhenCommitted(session);
-      else this.#releaseFollowers();
+    const { writer, durable, queued } = this.#session;
+    if (writer === null || (this.#outbox === null && this.#waiting === null && queued === 0)) return false;
+    const outbox = this.openOutbox();
+    let left = pumpedMax;
+    // Sending may close the connection.
+    while (left > 0 && this.#session.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
+    if (this.#waiting?.bytes === 0) this.#waiting = null;
+    if (durable !== null && durable.messages > 0 && this.#session.writer === writer) {
+      // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
+      const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.#waiting !== null) && !writer.congested;
+      if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) this.#load(durable);
     }
     this.account();
-    return unfinished;
+    return left === 0 && (outbox.queued > 0 || this.#waiting !== null);
   }
 
-  #pump(writer: ClientWriter, outbox: Outbox): boolean {
-    let unfinished = false;
-    for (let sent = 0; sent < pumpedMax; sent++) {
-      if (this.#followers !== null && outbox.next >= 0) {
-        this.#followers.sendBefore(outbox.sequence(outbox.next), this.#context.now());
-        // Sending may have closed the connection.
-        if (this.#session.writer !== writer) return false;
-      }
-      const position = outbox.next;
-      if (position < 0 || (outbox.room(writer) <= 0 && outbox.qos(position) > 0) || writer.congested) break;
-      if (outbox.state(position) !== OutState.queued) {
-        if (!this.#resend(writer, outbox, position)) break;
-      } else if (this.#isHeld(outbox, position)) {
-        this.#policies?.pin(outbox.sequence(position));
-        this.#context.pumpWhenCommitted(this.#session);
-        break;
-      } else if (!this.#sendFirst(writer, outbox, position)) {
-        break;
-      }
-      if (sent === pumpedMax - 1) unfinished = outbox.queued > 0;
+  /** Sends the oldest message that the client may be sent. Returns false if there is none, or if it is a job. */
+  #sendOldest(writer: ClientWriter, outbox: Outbox): boolean {
+    const waiting = this.#waiting;
+    if (waiting === null) return this.#sendQueued(writer, outbox);
+    const { oldest } = waiting;
+    if (this.oldest <= oldest && this.#sendQueued(writer, outbox)) return true;
+    return oldest < Infinity && !this.#yieldsToJob(oldest) && waiting.sendOldest(writer);
+  }
+
+  #sendQueued(writer: ClientWriter, outbox: Outbox): boolean {
+    const position = outbox.next;
+    if (position < 0 || (outbox.room(writer) <= 0 && outbox.qos(position) > 0)) return false;
+    if (outbox.state(position) !== OutState.queued) return this.#resend(writer, outbox, position);
+    if (this.#session.subscriptions.hasShared) {
+      const arrival = outbox.arrival(position);
+      if (this.#placeOfJob(arrival - 1) === position && this.#yieldsToJob(arrival)) return false;
+      // A queued QoS 0 message needs no room, but must not pass the jobs that wait for room.
+      if (outbox.room(writer) <= 0 && this.#context.order.hasJobBefore(this.#session, arrival)) return false;
+      // Unused places let the packet identifiers wrap early. Only the derived identifier is known after a restart.
+      if (outbox.qos(position) === 2 && outbox.isIdTaken(position)) return false;
     }
-    const { durable } = this.#session;
-    if (durable === null || durable.messages === 0) return unfinished;
-    // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
-    const isIdle = outbox.next < 0 && outbox.room(writer) > 0 && !writer.congested;
-    if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) this.#load(durable);
-    return unfinished;
+    if (!this.#isHeld(outbox, position)) return this.#sendFirst(writer, outbox, position);
+    this.#policies?.pin(outbox.sequence(position));
+    this.#context.pumpWhenCommitted(this.#session);
+    return false;
   }
 
   /** Returns true for a QoS 2 message that is not committed yet. */
@@ -371,13 +507,12 @@ export class SendQueue {
     if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
     const options = deliveryOptionsOf(this.#session, message);
     if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
-    return outbox.enqueue(publication, options, qos, retain);
-  }
-
-  /** Returns whether a queued message may be sent, or null while the receive gate waits for a decision. */
-  #maySend(writer: ClientWriter, { accessTopic }: Publication): boolean | null {
-    const gate = this.#session.permissions?.receiveGate;
-    return gate === undefined ? this.#session.mayReceive(accessTopic) : gate.decide(accessTopic, writer);
+    outbox.enqueue(publication, options, qos, retain);
+    const adopted = this.#adopted;
+    const latest =
+      adopted !== null && message.sequence <= adopted.sequence ? adopted.arrival : this.#context.order.last;
+    // A newest value may be in the place of an older value.
+    return outbox.arrived(this.newestKey(publication, options) === null ? Math.min(message.body, latest) : 0);
   }
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
@@ -389,7 +524,7 @@ export class SendQueue {
     // [MQTT-3.3.2-5]
     const expired = publication.secondsLeft(this.#context.now()) === 0;
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
-    const maySend = !expired && this.#maySend(writer, publication);
+    const maySend = !expired && this.#session.maySend(writer, publication, 1);
     if (maySend === null) return false;
     this.dequeued(position);
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
@@ -402,10 +537,7 @@ export class SendQueue {
       else session.drop(expired ? DropReason.expired : DropReason.denied, publication);
       return true;
     }
-    if (session.durable !== null) {
-      session.durable.sentTo = outbox.sequence(position);
-      if (session.durable.sentTo <= session.durable.unsureTo) flags |= PublishFlag.dup;
-    }
+    if (session.durable?.sending(outbox.sequence(position)) === true) flags |= PublishFlag.dup;
     const packetId = outbox.sendNext(this.#mustKeep(subscription));
     this.#transmit(publication, subscription, flags, packetId);
     return true;
@@ -417,7 +549,7 @@ export class SendQueue {
    */
   #resend(writer: ClientWriter, outbox: Outbox, position: number): boolean {
     const publication = outbox.publication(position);
-    const maySend = publication === null || this.#maySend(writer, publication);
+    const maySend = publication === null || this.#session.maySend(writer, publication, 1);
     if (maySend === null) return false;
     const packetId = outbox.sendNext(true);
     if (publication === null) {
@@ -443,7 +575,7 @@ export class SendQueue {
     if (options.group === null) return false;
     const publication = outbox.publication(position) as Publication;
     const fits = writer.canSend?.(publication, options, outbox.qos(position)) !== false;
-    if (fits && this.#maySend(writer, publication) !== false) return false;
+    if (fits && this.#session.maySend(writer, publication, 1) !== false) return false;
     return this.#context.returnToGroup(this.#session, options.group, publication, "unable");
   }
 
@@ -534,7 +666,6 @@ export class SendQueue {
 
   /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
   evict(kept: number): void {
-    this.#releaseFollowers();
     if (this.#session.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
     this.#session.durable.evict(this.#outbox, kept);
@@ -550,17 +681,18 @@ export class SendQueue {
     this.#account?.update(memoryBytes);
     if (session.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
-    if (this.#context.settings.whenQueueFull !== "refuse") return;
+    if (!this.#context.overflow.mayRefuse) return;
     this.#context.fullSessions.note(session, this.#refusesAll ? "full" : "open");
   }
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */
   adopt(outbox: Outbox | null): void {
-    this.#releaseFollowers();
+    this.dropWaiting();
     this.#outbox = outbox;
     this.#policies?.close();
     this.#policies = null;
     this.#isInherited = this.#session.queued > 0;
+    if (this.#isInherited) this.#noteAdopted();
     this.restored();
   }
 }

@@ -2,12 +2,15 @@ import type { HookRunner } from "../hooks/mod.ts";
 import type { SharedGroup } from "../router/mod.ts";
 import { messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
 import type { FullSessions } from "./full-sessions.ts";
+import type { OverflowPolicy } from "./overflow-policy.ts";
 import type { ReadAhead } from "./read-ahead.ts";
+import type { SendOrder } from "./send-order.ts";
 import type { Session } from "./session.ts";
 import type { SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
 import type { StoredName } from "./stored-slots.ts";
 import type { SweepScheduler } from "./sweep-scheduler.ts";
+import type { WaitingQos0 } from "./waiting-qos0.ts";
 
 /** State and callbacks shared by all sessions of a shard. */
 export interface SessionContext {
@@ -16,6 +19,13 @@ export interface SessionContext {
   readonly hooks: HookRunner;
   /** Monotonic milliseconds of this turn. */
   readonly now: () => number;
+  readonly overflow: OverflowPolicy;
+  readonly order: SendOrder;
+  readonly backlogOf: (group: SharedGroup) => { readonly size: number } | null;
+  /** The lists that have messages, which age. */
+  readonly waitingQos0: Set<WaitingQos0>;
+  /** Returns true while a will of the client is being published, on any shard. */
+  readonly hasDueWill: (clientId: string) => boolean;
   readonly readAhead: ReadAhead;
   /** The sum of `QueueAccount.excessSentBytes` over the shard's sessions. */
   readonly totals: { excessSentBytes: number };

@@ -235,3 +235,14 @@ test("a QoS 2 message is taken once until its identifier is released", () => {
   assert.deepEqual([session.receive(5), session.receive(5), session.hasReceived(5)], [true, false, true]);
   assert.deepEqual([session.release(5), session.release(5), session.receive(5)], [true, false, true]);
 });
+
+test("drop_oldest gives up only one message for a new message while other queues exceed the memory limit", () => {
+  const broker = new TestBroker({ whenQueueFull: "drop_oldest", queuedBytesOfAllMax: 100_000 });
+  const { session } = broker.open("c", { expirySeconds: 60 });
+  broker.subscribe(session, "t");
+  broker.registry.leave(session);
+  for (const payload of "abc") broker.publish("t", payload);
+  broker.statistics.queuedBytes += 150_000;
+  broker.publish("t", "d");
+  assert.deepEqual(broker.open("c", { cleanStart: false }).writer.take(), ["b qos1 #1", "c qos1 #2", "d qos1 #3"]);
+});

@@ -1,4 +1,4 @@
-import type { Permissions, ReceiveGate } from "../../security/authentication/mod.ts";
+import type { Permissions } from "../../security/authentication/mod.ts";
 import type { TimerWheel } from "../../foundation/base/mod.ts";
 import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
 import { type Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
@@ -81,7 +81,7 @@ export class Session implements Receiver {
   }
 
   set will(will: ArmedWill | null) {
-    this.#countWill(bytesOf(will) - bytesOf(this.#will));
+    this.countWill(bytesOf(will) - bytesOf(this.#will));
     this.#will?.forget?.();
     this.#will = will;
   }
@@ -90,12 +90,12 @@ export class Session implements Receiver {
   takeWill(): ArmedWill | null {
     const will = this.#will;
     // Adding -0 would turn the counter into a double, which deoptimizes all code that uses the statistics.
-    if (will !== null) this.#countWill(-bytesOf(will));
+    if (will !== null) this.countWill(-bytesOf(will));
     this.#will = null;
     return will;
   }
 
-  #countWill(bytes: number): void {
+  protected countWill(bytes: number): void {
     const { statistics } = this.#context;
     statistics.willBytes += bytes;
     statistics.tenants.count(this.tenant, "willBytes", bytes);
@@ -166,15 +166,11 @@ export class Session implements Receiver {
   }
 
   get sharedRoom(): number {
-    if (!this.isReady) return 0;
-    // Messages that are only in the store may belong to a group too.
-    const held = (this.outbox?.shared ?? 0) + (this.durable?.messages ?? 0);
-    const windowRoom = this.#context.settings.sharedInflightMax - held;
-    return Math.max(0, Math.min(windowRoom, this.sendRoom - this.queued));
+    return this.online ? this.queue.roomForJobs(this.#context.order.offered) : 0;
   }
 
   readinessFor(publication: Publication, member: Subscription): Readiness {
-    return memberReadiness(this, publication, member);
+    return memberReadiness(this, publication, member, this.#context.order);
   }
 
   /** The filters whose QoS 1 and 2 messages wait in this session's queue. */
@@ -306,7 +302,6 @@ export class Session implements Receiver {
     if (durable.messages === 0) this.#isDormantKnown = true;
     durable.describe(qos, retain, false);
     durable.record(context.storeOnly, publication, subscription, true);
-    durable.waits(bytes);
     return this.#chargeDormant(durable.bytes);
   }
 
@@ -326,54 +321,70 @@ export class Session implements Receiver {
     if (this.queued > 0 && !this.#isDormantKnown) this.queue.indexSoon();
   }
 
-  /** Returns false if the receive gate has denied the message, or if the message now waits for a decision. */
-  #passesGate(publication: Publication, subscription: Subscription, retain: boolean, qos: 0 | 1 | 2): boolean {
-    const { writer } = this;
+  /** Returns whether a message may be sent, or null until the receive gate has decided and pumps the writer. */
+  maySend(writer: ClientWriter, { accessTopic }: Publication, qos: Qos): boolean | null {
     const gate = this.permissions?.receiveGate;
-    // Messages for an offline client pass the gate when they leave the queue.
-    if (writer === null || gate === undefined) return true;
-    const topic = publication.accessTopic;
-    const isAllowed = qos === 0 ? gate.decideInOrder(topic) : gate.decide(topic, writer);
-    if (isAllowed === false) this.drop(DropReason.denied, publication);
-    if (isAllowed !== null) return isAllowed;
-    if (qos === 0) this.#holdAtGate(gate, publication.keep(), subscription, retain);
-    else this.queue.enqueue(publication, subscription, retain);
-    return false;
+    return gate === undefined ? this.mayReceive(accessTopic) : gate.decide(accessTopic, writer, qos);
   }
 
-  #holdAtGate(gate: ReceiveGate, kept: Publication, subscription: Subscription, retain: boolean): void {
-    const isHeld = gate.hold(kept.accessTopic, kept.keptBytes, ({ allowed }) => {
-      // The client may have reconnected as another user.
-      if (allowed && this.permissions?.receiveGate === gate) this.#deliverWithoutAck(kept, subscription, retain);
-      else this.drop(DropReason.denied, kept);
-    });
-    if (!isHeld) this.drop(DropReason.slowConsumer, kept);
+  /** Returns false if the receive gate has denied the message, or if the message now waits for a decision. */
+  #passesGate(publication: Publication, subscription: Subscription, retain: boolean, qos: Qos): boolean {
+    const { writer } = this;
+    // Messages for an offline client pass the gate when they leave the queue.
+    if (writer === null) return true;
+    const isAllowed = this.maySend(writer, publication, qos);
+    if (isAllowed === false) this.drop(DropReason.denied, publication);
+    if (isAllowed !== null) return isAllowed;
+    if (qos > 0) this.queue.enqueue(publication, subscription, retain);
+    else if (!this.#queuesWithoutAck(publication, subscription, retain))
+      this.queue.wait(writer, { publication, subscription, retain });
+    return false;
   }
 
   #deliverWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): void {
     if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
     const { writer } = this;
     if (writer === null) return;
-    if ((writer.congested || this.durable !== null) && this.#postpones(writer, publication, subscription, retain))
-      return;
+    const mayWait =
+      writer.congested || this.#queue !== null || this.durable !== null || this.#context.order.backlogs.size > 0;
+    if (mayWait && this.#postpones(writer, publication, subscription, retain)) return;
     this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
   }
 
   /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
   #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    if (!writer.congested) return this.#queue?.follows(writer, publication, subscription, retain) === true;
-    if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
-    return true;
+    if (!writer.congested && !this.hasUnsent && this.#context.order.backlogsOf(this).length === 0) return false;
+    return this.queue.postpones(writer, publication, subscription, retain);
+  }
+
+  /** The memory of the QoS 0 messages that wait for the connection. */
+  get waitingBytes(): number {
+    return this.#queue?.waitingBytes ?? 0;
+  }
+
+  /** True if messages of any QoS wait in this session. */
+  get hasUnsent(): boolean {
+    return this.queued > 0 || this.waitingBytes > 0;
+  }
+
+  /** Detaches the connection. */
+  disconnect(): void {
+    this.writer = null;
+    this.#queue?.dropWaiting();
+    this.accountQueuedBytes();
   }
 
   /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */
   #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { writer, durable } = this;
+    // A job in its turn precedes the queued messages.
+    if (subscription.group !== null && writer?.congested === false && this.#context.order.offered < this.queue.oldest)
+      return false;
     // After a reconnect, new messages must not overtake the queued ones.
     const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
     if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
-    if (writer?.holdLive(publication, subscription, retain) === true) return true;
+    if (writer?.holdLive?.(publication, subscription, retain) === true) return true;
     if (durable !== null && durable.admit("add") !== "admitted") this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, subscription, retain);
     writer?.pumpLater();
@@ -519,7 +530,7 @@ export class Session implements Receiver {
 
   /** Returns true if the publisher of a QoS 1 or 2 message must be refused, because this session's queue is full. */
   refuses(publication: Publication, subscription: Subscription): boolean {
-    if (this.#context.settings.whenQueueFull !== "refuse" || (!this.online && !this.outlivesConnection)) return false;
+    if (!this.#context.overflow.refuses(publication) || (!this.online && !this.outlivesConnection)) return false;
     const isOwn = subscription.noLocal && publication.publisherId === this.clientId;
     const wanted = isOwn ? withoutNoLocal(subscription) : subscription;
     if (wanted === null || wanted.qos === 0) return false;

@@ -1,6 +1,7 @@
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
 import type { SharedStrategy } from "../router/mod.ts";
 import type { ExpiryRule } from "./message-expiry.ts";
+import type { OverflowSetting } from "./overflow-policy.ts";
 import type { TenantSettings } from "./tenants.ts";
 
 /** Limits on one session's queue. */
@@ -27,8 +28,10 @@ export interface SessionSettings extends QueueLimits {
   readonly queuesQos0?: boolean;
   /** The topics of which a queue keeps only the latest message. Absent if there are none. */
   readonly newestValueFilters?: readonly TopicFilter[];
-  /** The policy of a full queue. Absent if the queue drops the new message. */
-  readonly whenQueueFull?: "drop_oldest" | "refuse";
+  /** The policy of a full queue. Default: `drop_newest`. */
+  readonly whenQueueFull?: OverflowSetting;
+  /** See `Broadcasts.above`. Simulations lower it. */
+  readonly broadcastAbove?: number;
   /** Absent if the broker sets no message expiry. */
   readonly expiryRules?: readonly ExpiryRule[];
   /** Memory limit for messages that all sessions together read ahead from the store. */

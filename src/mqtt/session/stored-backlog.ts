@@ -22,7 +22,7 @@ const pageBytes = 256 * 1024;
 export class StoredBacklog extends MemoryBacklog {
   readonly #durable: DurableQueue;
   readonly #context: SessionContext;
-  /** During a read: the entries that were replaced, or removed (null), since the read began. */
+  /** During a read: the entries that were replaced, or removed (null), since it was requested. */
   #changed: Map<number, BacklogEntry | null> | null = null;
   /** The last message that may have been sent before a crash; null until the first read. */
   #unsureEnd: number | null = null;
@@ -57,12 +57,7 @@ export class StoredBacklog extends MemoryBacklog {
       subscription,
       !inMemory,
     );
-    if (!inMemory) {
-      durable.waits(bytes);
-      return true;
-    }
-    durable.loadedTo = durable.lastSequence;
-    return super.add(publication, subscription, retain);
+    return !inMemory || super.add(publication, subscription, retain);
   }
 
   override replace(
@@ -81,7 +76,6 @@ export class StoredBacklog extends MemoryBacklog {
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
     durable.describe(qos, retain, false);
     durable.rewrite(entry, this.#holderOf(sequence), publication, subscription);
-    durable.awaitedAcks?.added(sequence);
     if (inMemory) return super.replace(entry, publication, subscription, retain);
     this.#changed?.set(sequence, this.written(sequence, bytes));
     return true;
@@ -111,25 +105,35 @@ export class StoredBacklog extends MemoryBacklog {
     const { messages, loadedTo, sentTo } = this.#durable;
     if (messages === 0) return super.read(range);
     const last = Math.min(range.last, Math.max(loadedTo, this.#unsureEnd === null ? 0 : sentTo));
-    return range.after < last ? super.read({ ...range, last }) : (take) => this.#readStore(range, take);
+    if (range.after < last) return super.read({ ...range, last });
+    // Changes count from the request on, so that all reads that wait for their turn share one commit.
+    this.#changed = new Map();
+    const since = { revision: this.#durable.revision, recordedTo: this.#durable.log.nextHandle };
+    return (take) => this.#readStore(range, since, take);
   }
 
-  async #readStore({ after, last, count }: BacklogRange, take: (page: BacklogPage | null) => void): Promise<void> {
+  async #readStore(
+    { after, last, count }: BacklogRange,
+    { revision, recordedTo }: { readonly revision: number; readonly recordedTo: number },
+    done: (page: BacklogPage | null) => void,
+  ): Promise<void> {
+    const changed = this.#changed;
+    const take = (page: BacklogPage | null): void => {
+      this.#changed = null;
+      done(page);
+    };
     const durable = this.#durable;
     if (durable.redeliveries > 0) return take(null);
     const unsureEnd = (this.#unsureEnd ??= await this.#readSent());
     if (after < unsureEnd) return take({ messages: [], end: Math.min(last, unsureEnd) });
-    const { revision } = durable;
-    const changed = (this.#changed = new Map<number, BacklogEntry | null>());
-    const stored = await durable.readMessages(after, Math.min(count, last - after), pageBytes);
-    this.#changed = null;
+    const stored = await durable.readMessages(after, Math.min(count, last - after), pageBytes, recordedTo);
     // Deleting a message twice would free a body that other queues use, so a page that may be stale is read again.
     if (durable.redeliveries > 0) return take(null);
     if (durable.revision !== revision || durable.loadedTo > after) return take({ messages: [], end: after });
     const messages: BacklogMessage[] = [];
     for (const read of stored) {
       const { sequence, publication, body, storedBytes, identifiers, shared } = read;
-      const change = changed.get(sequence);
+      const change = changed?.get(sequence);
       if (change === null || publication === null || sequence > last || sequence <= durable.sentTo) continue;
       const isShared = shared !== "";
       const { group } = deliveryOptionsOf(this.session, read);

@@ -1,5 +1,6 @@
-import type { FilterTarget, SubscriptionOptions } from "../../foundation/protocol/mod.ts";
+import { type FilterTarget, filterText, type SubscriptionOptions } from "../../foundation/protocol/mod.ts";
 import type { Router, Subscription } from "../router/mod.ts";
+import { counterpartOf, isReservation } from "./groups/reservation.ts";
 import type { Session } from "./session.ts";
 
 /** A subscription request. */
@@ -20,6 +21,10 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   if (subscription === null) {
     subscription = router.subscribe(session, target, options, identifier);
     session.subscriptions.add(subscription);
+    const { group } = subscription;
+    const reservation =
+      group === null || isReservation(group.filter) ? null : session.subscriptions.get(counterpartOf(group));
+    if (reservation !== null) unsubscribeSession(session, router, reservation);
   } else if (hasOptions(subscription, wanted)) {
     // Most clients subscribe again on every reconnect. The first record is committed, or SUBACK still waits for it.
     return subscription;
@@ -28,6 +33,14 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   }
   session.recordSubscription(subscription, options.retainHandling);
   return subscription;
+}
+
+/** Removes a subscription, and records that if the session is persistent. */
+export function unsubscribeSession(session: Session, router: Router, subscription: Subscription): void {
+  const { node, group } = subscription;
+  router.unsubscribe(subscription);
+  session.subscriptions.delete(subscription);
+  session.recordUnsubscription(filterText({ filter: node.filter, shareName: group?.shareName ?? null }));
 }
 
 /** Returns true if subscribing would change nothing. */

@@ -1,5 +1,5 @@
 import { disconnectClient } from "../../mqtt/connection/mod.ts";
-import { type Qos, ReasonCode, filterText, parseFilter, qualified } from "../../foundation/protocol/mod.ts";
+import { type Qos, ReasonCode, parseFilter, qualified } from "../../foundation/protocol/mod.ts";
 import { LocalSession, OutState, releaseSession, type Session } from "../../mqtt/session/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { ClientArgs } from "./clients.ts";
@@ -113,7 +113,7 @@ export function unsubscribeOffline(
 ): Promise<boolean | null> {
   const clientId = sessionKeyOf(args);
   const target = parseFilter(args.filter);
-  const { sessions, journal, router } = shard.context.dependencies;
+  const { sessions, journal } = shard.context.dependencies;
   return shard.act(null, async () => {
     const session = sessions.get(clientId);
     // The subscriptions of a flow follow from its definition.
@@ -122,10 +122,7 @@ export function unsubscribeOffline(
     const subscription = routed && session.subscriptions.get(routed);
     if (routed === null || subscription === null) return false;
     journal.begin();
-    router.unsubscribe(subscription);
-    session.subscriptions.delete(subscription);
-    session.recordUnsubscription(filterText(routed));
-    sessions.groups.returns.unsubscribed(session, subscription.group);
+    sessions.groups.returns.unsubscribe(session, subscription);
     if (journal.ticket > journal.committed) await shard.safe();
     return true;
   });

@@ -83,6 +83,7 @@ import {
   type RetryFlowArgs,
   retryFlowFailures,
 } from "./failures.ts";
+import { type GroupBacklogReport, joinGroupBacklogs, listGroupBacklogs } from "./group-backlogs.ts";
 import { joinSamples, type SampleArgs, sampleMessages, sampleMillisecondsMax } from "./samples.ts";
 import {
   firstResultOr,
@@ -266,6 +267,8 @@ export interface Operations extends TenantOperations {
   readonly decodePayload: Single<DecodeArgs, DecodedPayload | null>;
   /** Decodes a payload to JSON like a flow's first `decode` step. Returns null if the flow does not exist. */
   readonly decodeLikeFlow: Single<EncodedMessage & FlowArgs, DecodedPayload | null>;
+  /** Lists the longest backlogs of shared subscriptions. */
+  readonly groupBacklogs: Operation<TenantArgs, readonly GroupBacklogReport[], Omit<Page<GroupBacklogReport>, "next">>;
   /** Lists the subscribers of a topic. */
   readonly subscribers: Listing<SubscribersArgs, SubscriberReport>;
   /** Checks whether a client, application or hook subscribes to a topic. Also true if a shard does not respond. */
@@ -494,6 +497,7 @@ const operations: Operations = {
   decodeLikeFlow: onFlowsShard(async (shard, args) =>
     (await import("./decode-payload.ts")).decodeLikeFlow(shard, args),
   ),
+  groupBacklogs: onAllShards(noItems, listGroupBacklogs, joinGroupBacklogs),
   subscribers: inPages(listSubscribers),
   hasSubscribers: onAllShards(true, hasSubscribers, (parts, missing) => missing > 0 || parts.includes(true)),
   reachability: onAllShards(

@@ -130,7 +130,8 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     this.#sendCounts();
     if (session === null) return;
     const isCounted = session.online && session.writer?.isUncounted !== true;
-    const replaced = `${isCounted ? "connection" : "session"},${willBytesOf(session.will)}`;
+    const will = session.will ?? session.writer?.leftover?.standIn?.will ?? null;
+    const replaced = `${isCounted ? "connection" : "session"},${willBytesOf(will)}`;
     this.#dependencies.limitUpdates.broadcast(Kind.takenOver, `${replaced}${separator}${clientId}`, 0);
   }
 

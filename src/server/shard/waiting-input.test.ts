@@ -156,3 +156,35 @@ test("a waiting QoS 2 message that the client resends after a takeover is publis
   await advance(broker, 1);
   assert.deepEqual(received(), ["a", "b"]);
 });
+
+for (const shards of [1, 2]) {
+  test(`a publisher that resends its window after each takeover causes no duplicate (${shards} shards)`, async () => {
+    await using broker = new MemoryCluster({ shards, seed: 7, settings: limited });
+    const received = await watch(broker);
+    let acknowledged = 0;
+    for (let round = 0, sent = 0; round < 6; round++) {
+      const client = broker.stream(round % 2);
+      client.connect("gw", persistent);
+      for (let at = acknowledged; at < Math.min(50, acknowledged + 30); at++) {
+        client.publish("t", `${at}`, { qos: 1, packetId: at + 1, dup: at < sent });
+        sent = Math.max(sent, at + 1);
+      }
+      await broker.settled();
+      await advance(broker, 1);
+      acknowledged += client.take().filter(({ type }) => type === "puback").length;
+    }
+    assert.deepEqual([received(), acknowledged, dropped(broker)], [numbers(0, 50), 50, 0]);
+  });
+}
+
+test("a takeover from another shard reads the messages and the DISCONNECT that are still in the socket", async () => {
+  await using broker = new MemoryCluster({ shards: 2, seed: 8 });
+  const old = await connect(broker, "gw", { will });
+  // The shard gets to this socket only after the new connection.
+  for (const { channel } of broker.shards[0]?.context.connections ?? []) channel.pause();
+  const received = await watch(broker);
+  old.publish("t", "last");
+  old.disconnect();
+  await publish(broker, await connect(broker, "gw", { shard: 1 }), ["new"]);
+  assert.deepEqual(received(), ["last", "new"]);
+});

@@ -99,8 +99,12 @@ pitfall(
       await publisher.ping();
     }
     frozen.resumeReading();
-    await frozen.ping();
-    const old = frozen.drain();
+    const old = [];
+    // PINGRESP passes the messages that wait.
+    for (let count = -1; count < old.length; old.push(...frozen.drain())) {
+      count = old.length;
+      await frozen.ping();
+    }
     assert.ok(old.length > 0 && old.length < many, `${old.length} of ${many} messages came`);
     // Not one is missing without a word: what did not come stands in the metrics, with the reason.
     const dropped = await broker.metric("akasa_messages_dropped_total", { reason: "slow_consumer" });

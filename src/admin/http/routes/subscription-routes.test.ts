@@ -32,3 +32,27 @@ it("a subscription of an offline session is removed, and stays removed after a r
   await using restarted = await startTestApi(settings);
   assert.deepEqual(await filtersOf(restarted), ["kept"]);
 });
+
+it("a backlog is listed until the reservation of its last member is removed", async () => {
+  await using api = await startTestApi();
+  const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${api.admin.port}`, { clientId: "meter", clean: false });
+  await client.subscribeAsync(["$share/g/jobs", "$share/g/idle"], { qos: 1 });
+  await client.endAsync();
+  while ((await api.json("/clients/meter"))["connected"] === true);
+  await api.admin.broker.publish({ topic: "jobs", qos: 1 });
+  const backlogs = async (): Promise<unknown[]> => {
+    const { items } = (await api.json("/group-backlogs")) as { items: Record<string, unknown>[] };
+    return items.map(({ filter, queuedMessages, members }) => [filter, queuedMessages, members]);
+  };
+  const remove = (filter: string) =>
+    api.request(`/clients/meter/subscriptions?${new URLSearchParams({ filter })}`, {
+      method: "DELETE",
+      role: "operator",
+    });
+  while ((await backlogs()).length === 0);
+  assert.deepEqual(await backlogs(), [["$share/g/jobs", 1, 1]]);
+  await remove("$share/g/jobs");
+  assert.deepEqual(await backlogs(), [["$share/g/jobs", 1, 0]]);
+  await remove("$share/g/$SYS/unsubscribed/jobs");
+  assert.deepEqual(await backlogs(), []);
+});

@@ -61,9 +61,21 @@ const ClientQueue = Type.Object(
   { $id: "ClientQueue" },
 );
 
+const GroupBacklog = Type.Object(
+  {
+    filter: Type.String({ description: "Includes the $share/NAME/ prefix." }),
+    queuedMessages: Type.Integer(),
+    queuedBytes: Type.Integer(),
+    members: Type.Integer({ description: "Subscribed sessions. 0: the last member has unsubscribed." }),
+    connectedMembers: Type.Integer(),
+    tenant: tenantField,
+  },
+  { $id: "GroupBacklog" },
+);
+
 /** Registers /subscriptions and the routes for a client's subscriptions and queue. */
 export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): void {
-  for (const schema of [Subscription, Subscriber, ClientQueue]) api.addSchema(schema);
+  for (const schema of [Subscription, Subscriber, ClientQueue, GroupBacklog]) api.addSchema(schema);
   api.get<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof listQuery> }>(
     "/clients/:clientId/subscriptions",
     {
@@ -83,6 +95,22 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
       const page = await inTenant(broker, incoming).call("clientSubscriptions", { clientId, after, limit });
       return { ...(page ?? noClient(clientId)), incomplete: false };
     },
+  );
+  api.get(
+    "/group-backlogs",
+    {
+      config: { role: "viewer", tenants: "scoped" },
+      schema: {
+        summary: "List the 1,000 longest backlogs of shared subscriptions",
+        response: {
+          200: Type.Object({
+            items: Type.Array(Type.Ref("GroupBacklog")),
+            incomplete: Type.Boolean({ description: "True if a shard did not respond." }),
+          }),
+        },
+      },
+    },
+    (incoming) => inTenant(broker, incoming).call("groupBacklogs", {}),
   );
   addRemovalRoute(api, broker);
   api.get<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof queueQuery> }>(

@@ -98,10 +98,10 @@ export class Arrival implements Receiver {
   }
 
   /** With a policy other than dropping the newest message, the session's queue decides once it has arrived. */
-  #holdsExcess({ keptBytes }: Publication): boolean {
-    const { whenQueueFull, newestValueFilters } = this.#dependencies.sessions.settings;
-    if (whenQueueFull === undefined && newestValueFilters === undefined) return false;
-    this.#excessBytes += keptBytes;
+  #holdsExcess(publication: Publication): boolean {
+    const { overflow, settings } = this.#dependencies.sessions;
+    if (overflow.of(publication) === "drop_newest" && settings.newestValueFilters === undefined) return false;
+    this.#excessBytes += publication.keptBytes;
     return this.#excessBytes <= queueBurst.bytes;
   }
 

@@ -227,7 +227,11 @@ export class Claims {
     if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
     if (claimant !== null && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
     // The new connection of a stored session waits for this shard, however late the claim is.
-    session?.writer?.beforeTakeover?.({ cleanStart, isLate: pauses.isLate(from) && !session.persistent });
+    session?.writer?.beforeTakeover?.({
+      cleanStart,
+      isLate: pauses.isLate(from) && !session.persistent,
+      isClaim: true,
+    });
     const surrendered = sessions.surrender(clientId, cleanStart);
     if (surrendered === null) return this.#answerNone(from, claim);
     const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#dependencies, () =>

@@ -1,5 +1,5 @@
 import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
-import type { Router, Subscriber } from "../../router/mod.ts";
+import { GroupName, type Router, type Subscriber } from "../../router/mod.ts";
 import type { Dispatcher, OldOrNewShard, SessionRestorer } from "../../session/mod.ts";
 import type { EventLog, ForwardedMessage } from "../../../storage/store/mod.ts";
 import type { Mesh } from "../mesh.ts";
@@ -131,7 +131,7 @@ function deliver(
   } else if (what === ForwardedKind.handOn && side === "old") {
     const { group } = readHandOn(header);
     publication.durable = true;
-    dispatcher.deliverLateShared(publication, router.sharedGroup(group.filter as TopicFilter, group.shareName));
+    dispatcher.deliverLateShared(publication, new GroupName(group.shareName, group.filter as TopicFilter));
   }
 }
 

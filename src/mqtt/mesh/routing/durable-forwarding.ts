@@ -1,5 +1,5 @@
 import type { TopicFilter, TopicName } from "../../../foundation/protocol/mod.ts";
-import type { RemoteInterest, Router, Subscriber, Topic } from "../../router/mod.ts";
+import { GroupName, type RemoteInterest, type Router, type Subscriber, type Topic } from "../../router/mod.ts";
 import { type Dispatcher, type GroupProgress, Session } from "../../session/mod.ts";
 import {
   type ForwardedContentKind,
@@ -330,7 +330,11 @@ export class DurableForwarding {
     if (what === ForwardedKind.handOn) {
       const { group: name, progress } = readHandOn(header);
       const group = interest.named(name.filter as TopicFilter, name.shareName);
-      dispatcher.deliverHandedOn(publication, group, progress);
+      dispatcher.deliverHandedOn(
+        publication,
+        group ?? new GroupName(name.shareName, name.filter as TopicFilter),
+        progress,
+      );
     } else if (isRedirected) {
       dispatcher.deliverTo(publication, topic, takesRedirected);
     } else {

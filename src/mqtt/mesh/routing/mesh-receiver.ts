@@ -128,7 +128,7 @@ export class MeshReceiver {
     publication.durable = dispatcher.levels.isDurable(topic) && journal.admit("buffer") === "admitted";
     if (target === "subscribers") this.#deliverToSubscribers(from, publication, topic);
     else if ("id" in target) this.#deliverUnstored(publication, topic, target);
-    else dispatcher.deliverHandedOn(publication, interest.group(target.group), target.progress);
+    else dispatcher.deliverHandedOn(publication, interest.recentGroup(target.group), target.progress);
   }
 
   #deliverUnstored(publication: Publication, topic: Topic, target: UnstoredTarget): void {

@@ -34,8 +34,6 @@ export class BacklogExchange {
   readonly shards: RemoteShards;
   readonly #peers: BacklogPeers;
   readonly #now: () => number;
-  /** Messages moved to each shard since the last call of {@link report}. */
-  readonly #moved = new Map<number, number>();
 
   constructor(shards: RemoteShards, peers: BacklogPeers, now: () => number) {
     this.shards = shards;
@@ -43,10 +41,10 @@ export class BacklogExchange {
     this.#now = now;
   }
 
-  /** Returns a shard that has requested messages and is not excluded; -1 if there is none. */
-  requester({ requests, crossShard }: GroupBacklog, excluded: readonly number[]): number {
-    for (const [shard, count] of requests) {
-      const wantsMore = count > (this.#moved.get(shard) ?? 0);
+  /** Returns a shard with a member of `backlog` that has requested messages of `asked`; -1 if there is none. */
+  requester({ crossShard }: GroupBacklog, asked: GroupBacklog, excluded: readonly number[]): number {
+    for (const [shard, count] of asked.requests) {
+      const wantsMore = count > (asked.moved.get(shard) ?? 0);
       if (wantsMore && !excluded.includes(shard) && crossShard?.hasOnlineAt(shard) === true) return shard;
     }
     return -1;
@@ -55,12 +53,12 @@ export class BacklogExchange {
   /** Sends a message that has just left a backlog. Call {@link report} for that backlog before the turn ends. */
   move(
     publication: Publication,
-    group: CrossShardGroup,
+    { moved, crossShard }: GroupBacklog,
     { shard, position }: { readonly shard: number; readonly position: number },
     excluded: readonly number[],
   ): void {
-    this.#moved.set(shard, (this.#moved.get(shard) ?? 0) + 1);
-    this.shards.handOn(publication, shard, group, {
+    moved.set(shard, (moved.get(shard) ?? 0) + 1);
+    this.shards.handOn(publication, shard, crossShard as CrossShardGroup, {
       kind: "moved",
       position,
       tried: [...excluded],
@@ -70,9 +68,9 @@ export class BacklogExchange {
   }
 
   /** Sends the backlog's status to each shard that has got messages, or whose last status is out of date. */
-  report({ name, queues, requests, announced, crossShard }: GroupBacklog): void {
+  report({ name, queues, requests, announced, crossShard, moved: movedTo }: GroupBacklog): void {
     for (const shard of this.#peers.shards) {
-      const moved = this.#moved.get(shard) ?? 0;
+      const moved = movedTo.get(shard) ?? 0;
       const isAvailable = queues.some(({ queued, excluded }) => queued > 0 && !excluded.includes(shard));
       const isCurrent = isAvailable ? announced.get(shard) === true : !announced.has(shard) && !requests.has(shard);
       if (isCurrent && moved === 0) continue;
@@ -81,8 +79,8 @@ export class BacklogExchange {
       if (isAvailable) announced.set(shard, true);
       else announced.delete(shard);
     }
-    for (const shard of this.#moved.keys()) requests.delete(shard);
-    this.#moved.clear();
+    for (const shard of movedTo.keys()) requests.delete(shard);
+    movedTo.clear();
   }
 
   /** Handles another shard's status. */

@@ -22,6 +22,13 @@ export const queueKinds = ["returned", "skipped", "waiting"] as const;
 /** One of {@link queueKinds}. */
 export type QueueKind = (typeof queueKinds)[number];
 
+/** Returned and skipped jobs were numbered again, so they get ranges below all arrival numbers, which have 48 bits. */
+export const rankOffsets: Readonly<Record<QueueKind, number>> = {
+  returned: -(2 ** 50),
+  skipped: -(2 ** 49),
+  waiting: 0,
+};
+
 const idPattern = /^\$backlog\/[^/]+\/(returned|skipped|waiting)-\d+-\d+$/;
 
 /** Returns true for the session key of a {@link BacklogQueue}. No network client may use such an identifier. */
@@ -38,6 +45,8 @@ export class BacklogQueue extends Session {
   audience = "";
   /** Names the group in the store. The router does not know this subscription. */
   subscription: Subscription | null = null;
+  /** False while the group takes no new messages. */
+  hasMembers = true;
   readonly #context: SessionContext;
 
   constructor(clientId: string, context: SessionContext) {
@@ -54,8 +63,15 @@ export class BacklogQueue extends Session {
     return this.subscription;
   }
 
+  /** The place of the first job in the order of sending; Infinity if the queue is empty. */
+  get rank(): number {
+    return rankOffsets[this.kind] + this.queue.oldest;
+  }
+
   override get queuedFilters(): TopicFilter[] {
-    return this.subscription === null || this.kind === "returned" ? [] : [this.subscription.node.filter];
+    return this.subscription === null || this.kind === "returned" || !this.hasMembers
+      ? []
+      : [this.subscription.node.filter];
   }
 
   /** Limits never shrink, because a member that leaves must not cause queued messages to be dropped. */
@@ -97,6 +113,11 @@ export class BacklogQueue extends Session {
   /** Returns the oldest message; null if the queue is empty, or is being read from the store. */
   peek(): Publication | null {
     if (this.durable?.wantsMore(this.outbox?.queued ?? 0) === true) this.pump();
+    return this.first;
+  }
+
+  /** Like {@link peek}, but does not start a read. */
+  get first(): Publication | null {
     const position = this.outbox?.next ?? -1;
     return position < 0 ? null : (this.outbox as Outbox).publication(position);
   }
@@ -127,8 +148,6 @@ function closedWindow(pumpLater: () => void): ClientWriter {
     congested: true,
     pumpLater,
     sendPublish: () => SendResult.outside,
-    sendLater: () => false,
-    holdLive: () => false,
     sendPubrel: () => {},
     takenOver: () => {},
   };

@@ -1,6 +1,6 @@
 // The lifecycle of a shard's backlogs: when they begin, are drained and end.
 import type { Loop } from "../../../foundation/base/mod.ts";
-import type { GroupName, Router, SharedChoice } from "../../router/mod.ts";
+import type { CrossShardGroup, GroupName, Router, SharedChoice } from "../../router/mod.ts";
 import type { Journal } from "../../../storage/store/mod.ts";
 import type { DurabilityLevels } from "../durability-levels.ts";
 import type { RemoteShards } from "../remote-shards.ts";
@@ -9,7 +9,8 @@ import type { Session } from "../session.ts";
 import { BacklogExchange, type BacklogPeers, type BacklogStatus } from "./backlog-exchange.ts";
 import type { BacklogQueue } from "./backlog-queue.ts";
 import { GroupBacklog } from "./group-backlog.ts";
-import { drainBacklog } from "./drain-backlog.ts";
+import { drainBacklogs, requestJobs } from "./drain-backlog.ts";
+import { counterpartOf, isKept, isReservation } from "./reservation.ts";
 
 /** Dependencies of {@link Backlogs}. */
 export interface BacklogsDependencies {
@@ -21,6 +22,8 @@ export interface BacklogsDependencies {
   readonly loop: Loop;
   /** Returns false until the members on all shards are known. */
   readonly allShardsReady: () => boolean;
+  /** Ends the reservations on this shard for a group whose jobs are gone. */
+  readonly release: (reservation: GroupName) => void;
   /** Returns the group messages of an offline member to the groups that have a connected member. */
   readonly reclaim: (clientId: string) => void;
 }
@@ -38,14 +41,16 @@ export class Backlogs {
   /** The backlogs to drain in the next step. */
   readonly #due = new Set<GroupBacklog>();
   /** The backlogs to visit in the next tick. A backlog that only waits for a member to connect is not visited. */
-  readonly #active = new Set<GroupBacklog>();
+  readonly #active: Map<string, GroupBacklog>;
   #isScheduled = false;
   #isTicking = false;
   #isStopped = false;
-  #steps = 0;
+  /** True if a backlog has changed since the last step, so that its members may continue with other messages. */
+  #hasChanged = false;
 
   constructor(dependencies: BacklogsDependencies) {
     this.#dependencies = dependencies;
+    this.#active = dependencies.context.order.backlogs;
   }
 
   /** Connects the backlogs to the other shards. */
@@ -63,6 +68,11 @@ export class Backlogs {
     for (const backlog of this.#all.values()) yield* backlog.queues;
   }
 
+  /** Iterates over all backlogs, which may be empty. */
+  all(): Iterable<GroupBacklog> {
+    return this.#all.values();
+  }
+
   get(group: GroupName): GroupBacklog | null {
     return this.#all.size === 0 ? null : (this.#all.get(group.key) ?? null);
   }
@@ -72,7 +82,15 @@ export class Backlogs {
     let backlog = this.get(group);
     if (backlog === null) {
       const { router, journal, context, choice } = this.#dependencies;
-      backlog = new GroupBacklog(group, { router, journal, context, random: choice.random, wake: this.#wake });
+      const hasOlder = (members: CrossShardGroup): boolean => this.exchange?.hasOlder(members) === true;
+      backlog = new GroupBacklog(group, {
+        router,
+        journal,
+        context,
+        hasOlder,
+        random: choice.random,
+        wake: this.#wake,
+      });
       this.#all.set(group.key, backlog);
     }
     this.#wake(backlog);
@@ -96,33 +114,16 @@ export class Backlogs {
 
   /** Call when a session may have room again. Returns true if one of its groups has a backlog. */
   onRoom(session: Session): boolean {
-    return this.#active.size > 0 && session.subscriptions.hasShared && this.#wakeGroupsOf(session);
-  }
-
-  #wakeGroupsOf(session: Session): boolean {
-    const { subscriptions, writer } = session;
-    const isWritable = writer?.congested === false;
-    let hasBacklog = false;
-    // This runs for each acknowledgement, so it iterates over the shorter list.
-    if (this.#active.size <= subscriptions.sharedCount) {
-      for (const backlog of this.#active) {
-        if (subscriptions.get(backlog.name) === null) continue;
-        if (isWritable) this.#wake(backlog);
-        hasBacklog = true;
-      }
-      return hasBacklog;
-    }
-    for (const { group } of subscriptions.shared) {
-      const backlog = group === null ? null : this.get(group);
-      if (backlog === null) continue;
-      if (isWritable) this.#wake(backlog);
-      hasBacklog = true;
-    }
-    return hasBacklog;
+    if (this.#active.size === 0) return false;
+    const backlogs = this.#dependencies.context.order.backlogsOf(session);
+    if (session.writer?.congested === false || session.writer?.live)
+      for (const backlog of backlogs) this.#schedule(backlog);
+    return backlogs.length > 0;
   }
 
   /** Call after a member has joined, left, connected or disconnected. @param where the shard of that member */
   membersChanged(group: GroupName, where: "local" | "remote"): void {
+    if (isReservation(group.filter)) return this.membersChanged(counterpartOf(group), where);
     const backlog = this.get(group);
     if (backlog === null) {
       const local = this.#dependencies.router.sharedGroup(group.filter, group.shareName);
@@ -158,55 +159,74 @@ export class Backlogs {
   }
 
   readonly #wake = (backlog: GroupBacklog): void => {
+    this.#hasChanged = true;
+    this.#schedule(backlog);
+  };
+
+  #schedule(backlog: GroupBacklog): void {
     if (this.#isStopped || this.#due.has(backlog)) return;
     const { loop } = this.#dependencies;
     this.#due.add(backlog);
-    this.#active.add(backlog);
+    if (this.get(backlog.name) === backlog) this.#active.set(backlog.name.key, backlog);
     if (!this.#isScheduled) loop.workLater(this.#step);
     if (!this.#isTicking) loop.after(tickMilliseconds, this.#tick);
     this.#isScheduled = true;
     this.#isTicking = true;
-  };
+  }
 
   readonly #step = (): boolean => {
     if (this.#isStopped) return true;
-    const due = [...this.#due];
-    // Groups with a common member take turns to be first.
-    const first = this.#steps++;
-    for (let index = 0; index < due.length; index++) this.#drain(due[(first + index) % due.length] as GroupBacklog);
+    this.#drain();
     this.#isScheduled = this.#due.size > 0;
     return !this.#isScheduled;
   };
 
-  #drain(backlog: GroupBacklog): void {
-    const { choice, levels, loop, allShardsReady, reclaim } = this.#dependencies;
+  #drain(): void {
+    const { choice, levels, loop, allShardsReady, reclaim, context } = this.#dependencies;
     const { exchange } = this;
-    this.#endIfDeserted(backlog);
-    if (backlog.queues.length > 0) backlog.applyPolicy();
-    if (backlog.hasOnline && allShardsReady()) {
+    const { order } = context;
+    // The backlogs that only other shards drain move in one order.
+    if ([...this.#due].some(({ isAttended, hasOnline }) => hasOnline && !isAttended))
+      for (const backlog of this.#active.values()) if (!backlog.isAttended) this.#due.add(backlog);
+    for (const backlog of this.#due) {
+      this.#endIfDeserted(backlog);
+      if (backlog.queues.length > 0) backlog.applyPolicy();
+      if (!backlog.hasOnline || !allShardsReady()) continue;
       for (const { subscriber } of backlog.local?.takeDeparted() ?? []) reclaim(subscriber.clientId);
     }
-    this.#due.delete(backlog);
-    if (backlog.hasOnline && drainBacklog(backlog, { choice, levels, exchange, now: loop.now })) this.#due.add(backlog);
-    exchange?.report(backlog);
+    const due = [...this.#due];
+    this.#due.clear();
+    const served = due.filter(({ hasOnline }) => hasOnline);
+    const result = drainBacklogs(served, { choice, levels, exchange, order, now: loop.now });
+    if (result === "unfinished") for (const backlog of served) this.#schedule(backlog);
+    if (result !== "idle" || this.#hasChanged) order.unblock();
+    this.#hasChanged = false;
+    if (exchange === null) return;
+    for (const backlog of due) {
+      requestJobs(backlog, exchange);
+      exchange.report(backlog);
+    }
   }
 
-  /** MQTT 5.0 section 4.8.2: undelivered messages are deleted when no session is subscribed any more. */
+  /** MQTT 5.0 section 4.8.2: undelivered messages are deleted when the group has no session any more. */
   #endIfDeserted(backlog: GroupBacklog): void {
-    if (!backlog.hasMembers && !this.#isStopped && this.#dependencies.allShardsReady()) backlog.end();
+    const { router, allShardsReady } = this.#dependencies;
+    if (!backlog.hasMembers && !this.#isStopped && allShardsReady() && !isKept(router, backlog.name)) backlog.end();
   }
 
   readonly #tick = (): void => {
     if (this.#isStopped) return;
     const { loop, allShardsReady } = this.#dependencies;
     loop.wake();
-    for (const backlog of this.#active) {
-      const { crossShard } = backlog;
-      if (crossShard !== null) this.exchange?.expire(crossShard);
-      this.#drain(backlog);
+    for (const backlog of this.#active.values()) {
+      if (backlog.crossShard !== null) this.exchange?.expire(backlog.crossShard);
+      this.#due.add(backlog);
+    }
+    this.#hasChanged = true;
+    this.#drain();
+    for (const backlog of this.#active.values()) {
       backlog.removeEmpty();
-      if (this.#due.delete(backlog)) this.#wake(backlog);
-      else if (allShardsReady()) this.#rest(backlog);
+      if (!this.#due.has(backlog) && allShardsReady()) this.#rest(backlog);
     }
     this.#isTicking = this.#active.size > 0;
     if (this.#isTicking) loop.after(tickMilliseconds, this.#tick);
@@ -214,7 +234,8 @@ export class Backlogs {
 
   #rest(backlog: GroupBacklog): void {
     const isUnused = backlog.size + backlog.returning + (backlog.crossShard?.backlogs.length ?? 0) === 0;
-    if (isUnused && this.get(backlog.name) === backlog) this.#all.delete(backlog.name.key);
-    if (isUnused || !backlog.hasOnline) this.#active.delete(backlog);
+    if (isUnused && backlog.hasMembers) this.#dependencies.release(counterpartOf(backlog.name));
+    if (isUnused) this.#all.delete(backlog.name.key);
+    if (isUnused || !backlog.hasOnline) this.#active.delete(backlog.name.key);
   }
 }

@@ -1,16 +1,19 @@
-// Gives the messages of a backlog to the members that have room.
+// Gives the messages of backlogs to the members that have room, oldest first.
 import { hasAffinity, Readiness, type SharedChoice } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
+import { DeadlineHeap, type HeapItem } from "../deadline-heap.ts";
 import type { DurabilityLevels } from "../durability-levels.ts";
+import type { SendOrder } from "../send-order.ts";
 import { DropReason } from "../statistics.ts";
 import type { BacklogExchange } from "./backlog-exchange.ts";
 import type { BacklogQueue } from "./backlog-queue.ts";
 import type { GroupBacklog } from "./group-backlog.ts";
-import { deliverTo, mayBeTakenLater, worstAccepted } from "./members.ts";
+import { deliverTo, mayBeTakenLater } from "./members.ts";
 
 /** Dependencies of {@link drainBacklog}. */
 export interface DrainDependencies {
   readonly choice: SharedChoice;
+  readonly order: SendOrder;
   readonly levels: DurabilityLevels;
   /** Null with a single shard. */
   readonly exchange: BacklogExchange | null;
@@ -21,69 +24,94 @@ export interface DrainDependencies {
 /** The work per step, by `Publication.keptBytes`: about 800 small messages. */
 const stepBytes = 256 * 1024;
 
-/** Runs one step. Returns true if it stopped early to let other work run. */
-export function drainBacklog(backlog: GroupBacklog, dependencies: DrainDependencies): boolean {
-  const isUnfinished = drainQueues(backlog, dependencies);
-  const { local, crossShard } = backlog;
-  if (local === null || crossShard === null || crossShard.backlogs.length === 0) return isUnfinished;
-  const room = backlog.has("returned") ? 0 : local.room;
-  if (room > 0) dependencies.exchange?.request(crossShard, room, backlog.has("waiting") ? "unattended" : "all");
-  return isUnfinished;
+interface Head extends HeapItem {
+  readonly backlog: GroupBacklog;
+  readonly queue: BacklogQueue;
 }
 
-function drainQueues(backlog: GroupBacklog, dependencies: DrainDependencies): boolean {
-  const { levels, now } = dependencies;
+/** Runs one step. Returns `unfinished` if it stopped early to let other work run. */
+export function drainBacklogs(
+  backlogs: readonly GroupBacklog[],
+  dependencies: DrainDependencies,
+): "idle" | "moved" | "unfinished" {
+  const { levels, now, order } = dependencies;
+  const heads = new DeadlineHeap<Head>();
+  const enter = (head: Head): void => {
+    head.queue.peek();
+    heads.set(head, head.queue.rank);
+  };
+  for (const backlog of backlogs)
+    for (const queue of backlog.queues) enter({ backlog, queue, deadline: Infinity, heapIndex: 0 });
+  // A worker on another shard may be in several groups, so a request also moves the older jobs of the other groups.
+  let asked = backlogs.filter(({ isAttended, requests }) => !isAttended && requests.size > 0);
+  const reading = new Set<GroupBacklog>();
   let bytes = 0;
-  for (const queue of backlog.queues) {
-    if (queue.kind === "waiting" && awaitsOlder(backlog, dependencies)) return false;
-    while (queue.queued > 0) {
-      if (bytes >= stepBytes) return true;
-      const publication = queue.peek();
-      if (publication === null) return false;
-      bytes += publication.keptBytes;
-      publication.durable = levels.keeps(publication.topic.name);
-      // [MQTT-3.3.2-5]
-      if (publication.secondsLeft(now()) === 0) {
-        queue.shift();
-        queue.drop(DropReason.expired, publication);
-      } else if (!give(backlog, queue, publication, dependencies) && !skip(backlog, queue, publication, dependencies)) {
-        break;
+  for (let head = heads.takeDue(Infinity); head !== null; head = heads.takeDue(Infinity)) {
+    if (bytes >= stepBytes) return "unfinished";
+    const { backlog, queue } = head;
+    const publication = queue.first;
+    if (publication === null) reading.add(backlog);
+    if (publication === null && !backlog.isAttended) asked = [];
+    if (publication === null || reading.has(backlog) || (queue.kind === "waiting" && backlog.awaitsOlder)) continue;
+    publication.durable = levels.keeps(publication.topic.name);
+    // [MQTT-3.3.2-5]
+    if (publication.secondsLeft(now()) === 0) {
+      queue.shift();
+      queue.drop(DropReason.expired, publication);
+    } else {
+      order.offered = queue.rank;
+      try {
+        const isGiven = give(head, publication, backlog.isAttended ? [backlog] : asked, dependencies);
+        if (!isGiven && !skip(backlog, queue, publication, dependencies)) continue;
+      } finally {
+        order.offered = Infinity;
       }
     }
+    bytes += publication.keptBytes;
+    enter(head);
   }
-  return false;
+  return bytes > 0 ? "moved" : "idle";
 }
 
-function awaitsOlder({ returning, local, crossShard }: GroupBacklog, { exchange }: DrainDependencies): boolean {
-  if (returning > 0) return true;
-  // Two shards without connected members would wait for each other.
-  return crossShard !== null && exchange?.hasOlder(crossShard) === true && (local?.onlineCount ?? 0) > 0;
+/** Asks the other shards for their jobs. Older jobs are fetched even while the members are busy with other messages. */
+export function requestJobs(backlog: GroupBacklog, exchange: BacklogExchange): void {
+  const { local, crossShard } = backlog;
+  if (local === null || crossShard === null || crossShard.backlogs.length === 0) return;
+  if (!backlog.isAttended || backlog.has("returned")) return;
+  const { room } = local;
+  exchange.request(crossShard, room, room === 0 || backlog.has("waiting") ? "unattended" : "all");
 }
 
-/** Gives the queue's first message to a member or to another shard. Returns false if none has room for it. */
+/**
+ * Gives the queue's first message to a member or to another shard. Returns false if none has room for it.
+ * @param asked the backlogs whose requests may move the message
+ */
 function give(
-  backlog: GroupBacklog,
-  queue: BacklogQueue,
+  { backlog, queue }: Head,
   publication: Publication,
+  asked: readonly GroupBacklog[],
   { choice, exchange }: DrainDependencies,
 ): boolean {
   const { local, crossShard } = backlog;
-  const isBound = hasAffinity(choice.strategy);
+  // A single member blocks no other member's keys, so its jobs can wait here for their turn.
+  const isBound = hasAffinity(choice.strategy) && (crossShard ?? local)?.onlineCount !== 1;
   const bound = isBound ? (crossShard?.choose(choice, publication, queue.excluded) ?? null) : null;
   const position = bound?.position ?? -1;
   let shard = bound?.shard ?? -1;
   if (bound === null || shard === exchange?.shards.shard) {
-    const member = local?.choose(choice, publication, position, worstAccepted(choice)) ?? null;
+    const member = local?.choose(choice, publication, position, isBound ? Readiness.busy : Readiness.ready) ?? null;
     if (member !== null) {
       queue.shift();
       deliverTo(member, publication);
       return true;
     }
-    shard = exchange?.requester(backlog, queue.excluded) ?? -1;
+    shard = -1;
+    for (const each of asked)
+      if (shard < 0 && each.size > 0) shard = exchange?.requester(backlog, each, queue.excluded) ?? -1;
   }
   if (shard < 0 || exchange === null || crossShard === null) return false;
   queue.shift();
-  exchange.move(publication, crossShard, { shard, position }, queue.excluded);
+  exchange.move(publication, backlog, { shard, position }, queue.excluded);
   return true;
 }
 
@@ -95,7 +123,7 @@ function skip(
   backlog: GroupBacklog,
   queue: BacklogQueue,
   publication: Publication,
-  { choice, exchange }: DrainDependencies,
+  { choice, exchange, order }: DrainDependencies,
 ): boolean {
   const { local } = backlog;
   if (local === null || !local.isBlockedBy(publication)) return false;
@@ -112,6 +140,7 @@ function skip(
   const skipped = backlog.skippedFor(local.audienceOf(publication), excluded, queue);
   if (skipped === queue) return false;
   queue.shift();
+  order.offered = Infinity;
   skipped.push(publication);
   return true;
 }

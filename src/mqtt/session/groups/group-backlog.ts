@@ -3,6 +3,7 @@ import type { Random } from "../../../foundation/base/mod.ts";
 import { qualified, spansTenants, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { type CrossShardGroup, GroupName, type Router, type SharedGroup } from "../../router/mod.ts";
 import type { Journal, Publication } from "../../../storage/store/mod.ts";
+import { deliveryQos } from "../delivery-qos.ts";
 import { DurableQueue } from "../durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
 import { recordLeave } from "../session-records.ts";
@@ -16,6 +17,8 @@ export interface GroupBacklogDependencies {
   readonly journal: Journal;
   readonly context: SessionContext;
   readonly random: Random;
+  /** See `BacklogExchange.hasOlder`. */
+  readonly hasOlder: (group: CrossShardGroup) => boolean;
   /** Drains the backlog soon. */
   readonly wake: (backlog: GroupBacklog) => void;
 }
@@ -42,6 +45,8 @@ export class GroupBacklog {
   returning = 0;
   /** The number of messages that each other shard has requested. */
   readonly requests: Map<number, number> = new Map();
+  /** The number of messages moved to each shard since the last report. */
+  readonly moved: Map<number, number> = new Map();
   /** For each shard that knows of this backlog, whether the backlog had messages for that shard. */
   readonly announced: Map<number, boolean> = new Map();
   readonly #dependencies: GroupBacklogDependencies;
@@ -78,12 +83,50 @@ export class GroupBacklog {
     return this.returning > 0;
   }
 
+  /** True if a member is connected to this shard. */
+  get isAttended(): boolean {
+    return this.local !== null && this.local.onlineCount > 0;
+  }
+
+  /** True while older jobs are on their way from a member or from another shard. */
+  get awaitsOlder(): boolean {
+    // Two shards without connected members would wait for each other.
+    return (
+      this.returning > 0 ||
+      (this.crossShard !== null && this.isAttended && this.#dependencies.hasOlder(this.crossShard))
+    );
+  }
+
+  /** Returns true if a job that the member may get comes before this arrival number. */
+  hasJobBefore(session: Session, arrival: number): boolean {
+    for (const queue of this.queues) {
+      if (queue.rank >= arrival) continue;
+      const { writer } = session;
+      // A job that the member cannot receive is about to be skipped.
+      const job = queue.kind === "skipped" || writer?.live ? queue.first : null;
+      const member = job === null ? null : session.subscriptions.get(this.name);
+      if (job === null || member === null || writer === null) return true;
+      const qos = deliveryQos(job.qos, member.qos, session.qosMin);
+      // At QoS 0, a job has no place in the member's queue, and waits for the end of a retained replay.
+      if (qos === 0 && writer.live) continue;
+      if (writer.canSend?.(job, member, qos) !== false && session.maySend(writer, job, 1) !== false) return true;
+    }
+    return arrival >= 0 && this.awaitsOlder;
+  }
+
+  /** See `SendQueue.lastArrivalOf`. */
+  lastArrivalOf(publisherId: string): number {
+    let last = this.awaitsOlder ? 0 : -1;
+    for (const { queue } of this.queues) last = Math.max(last, queue.lastArrivalOf(publisherId));
+    return last;
+  }
+
   /** Returns true if a queue of this kind has messages. */
   has(kind: QueueKind): boolean {
     return this.queues.some((queue) => queue.kind === kind && queue.queued > 0);
   }
 
-  /** Returns true if `when_queue_full` is `refuse`, and a queue has no room for the message. */
+  /** Returns true if a queue has no room for a message with the policy `refuse`. */
   refuses(publication: Publication): boolean {
     this.applyPolicy();
     return this.queues.some(
@@ -102,6 +145,7 @@ export class GroupBacklog {
     // A shard that has just got its first member may have ignored the earlier announcement.
     for (const shard of this.announced.keys()) this.announced.set(shard, false);
     for (const queue of this.queues) {
+      queue.hasMembers = this.hasMembers;
       queue.excluded = [];
       queue.audience = "";
       if (this.hasOnline) queue.activate(this.#wake);
@@ -112,6 +156,7 @@ export class GroupBacklog {
   /** Adds a queue that is new, or was read from the store. */
   adopt(queue: BacklogQueue): void {
     if (this.#policy !== null) queue.raiseLimits(this.#policy.limits);
+    queue.hasMembers = this.hasMembers;
     this.queues = [...this.queues, queue].toSorted(
       (one, other) =>
         queueKinds.indexOf(one.kind) - queueKinds.indexOf(other.kind) ||
@@ -123,6 +168,7 @@ export class GroupBacklog {
   /** Appends a message. Only a `waiting` message is subject to the limits. */
   add(publication: Publication, kind: "waiting" | "returned"): void {
     const queue = this.#last(kind) ?? this.#create(kind);
+    this.#dependencies.context.order.jobs++;
     if (kind === "returned") queue.pushAccepted(publication);
     else queue.push(publication);
     this.#wake();

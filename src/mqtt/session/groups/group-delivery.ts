@@ -15,8 +15,10 @@ import type { GroupProgress } from "../remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
 import { DropReason } from "../statistics.ts";
 import type { BacklogExchange } from "./backlog-exchange.ts";
+import { rankOffsets } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { deliverTo, type GroupView, mayBeTakenLater, worstAccepted } from "./members.ts";
+import { isKept } from "./reservation.ts";
 
 /** Dependencies of {@link GroupDelivery}. */
 export interface GroupDeliveryDependencies {
@@ -94,13 +96,13 @@ export class GroupDelivery {
   }
 
   /** Takes back a message that a member has not acknowledged. Drops the message if the group has ended. */
-  takeBack(name: GroupName, publication: Publication, clientId: string): void {
+  takeBack(name: GroupName, publication: Publication, clientId: string | null): void {
     const { router, context, allShardsReady } = this.#dependencies;
     // [MQTT-3.3.2-5]
     if (publication.secondsLeft(context.now()) === 0) return this.#drop(DropReason.expired, clientId, publication);
     const local = router.sharedGroup(name.filter, name.shareName);
     const crossShard = router.remote?.named(name.filter, name.shareName) ?? null;
-    if (local === null && crossShard === null && allShardsReady()) {
+    if (!isKept(router, name) && allShardsReady()) {
       return this.#drop(DropReason.sessionEnded, clientId, publication);
     }
     if (!this.#backlogs.hasPriority(name)) {
@@ -119,7 +121,11 @@ export class GroupDelivery {
     const backlog = this.#backlogs.obtain(group);
     this.#exchange.arrived(group, from);
     const isFirst = !backlog.has("returned") && !backlog.has("skipped");
-    if (local !== null && isFirst && this.#deliver(local, publication, position, this.#worst)) return;
+    const { order } = this.#dependencies.context;
+    order.offered = rankOffsets.returned + order.numberOf(publication);
+    const isTaken = local !== null && isFirst && this.#deliver(local, publication, position, this.#worst);
+    order.offered = Infinity;
+    if (isTaken) return;
     if (tried.length === 0) backlog.add(publication, "returned");
     else backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
   }
@@ -130,7 +136,9 @@ export class GroupDelivery {
 
   /** A QoS 0 message waits only with `queue_qos0_messages`: for offline members, or behind other messages. */
   #mayWait(group: GroupName, { qos }: Publication, onlineCount: number): boolean {
-    return qos > 0 || (this.#choice.queuesQos0 === true && (onlineCount === 0 || this.#backlogs.hasPriority(group)));
+    if (qos > 0 || this.#choice.queuesQos0 !== true) return qos > 0;
+    // The other messages may belong to another group of the same member.
+    return onlineCount === 0 || this.#backlogs.hasPriority(group) || this.#dependencies.context.order.backlogs.size > 0;
   }
 
   #route(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {
@@ -199,7 +207,7 @@ export class GroupDelivery {
   #keep(name: GroupName, view: GroupView, publication: Publication, excluded: readonly number[]): boolean {
     // Only a backlog can refuse publishers, so it then takes the overflow of members with affinity.
     const isOverflow =
-      this.#dependencies.context.settings.whenQueueFull === "refuse" &&
+      this.#dependencies.context.overflow.refuses(publication) &&
       (view.local?.find(publication, Readiness.full) ?? null) !== null;
     if (!isOverflow && !mayBeTakenLater(view, publication, this.#choice, excluded)) {
       // The member's session drops the message, and counts the reason.

@@ -2,25 +2,36 @@ import { Readiness, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { deliveryQos } from "../delivery-qos.ts";
 import { exceededLimit } from "../queue-admission.ts";
+import type { SendOrder } from "../send-order.ts";
 import type { Session } from "../session.ts";
 
 /** Returns how well a session can take a message of one of its shared groups. */
-export function memberReadiness(session: Session, publication: Publication, member: Subscription): Readiness {
+export function memberReadiness(
+  session: Session,
+  publication: Publication,
+  member: Subscription,
+  order: SendOrder,
+): Readiness {
   const { writer } = session;
   const qos = deliveryQos(publication.qos, member.qos, session.qosMin);
   if (writer === null || writer.canSend?.(publication, member, qos) === false) return Readiness.unable;
   // Output that the socket accepts at once causes no drain event, so nothing else would resume the backlog.
-  if (writer.congested && publication.qos > 0) writer.pumpLater();
+  if (writer.congested && !writer.live && publication.qos > 0) writer.pumpLater();
   const gate = publication.qos === 0 ? undefined : session.permissions?.receiveGate;
   // Null while a lookup runs. The gate then pumps the connection, which drains the backlog.
   const isAllowed = gate === undefined || gate.decide(publication.accessTopic, writer);
   if (isAllowed === false) return Readiness.unable;
+  // A new QoS 0 message waits for its turn at the member.
+  const hasTurn = publication.qos > 0 || session.queuesQos0 || order.offered < Infinity;
+  const isNext = isAllowed === true && !(hasTurn && order.hasJobBefore(session, order.offered));
   if (qos === 0) {
-    if (writer.congested) return writer.dropsQos0 === true ? Readiness.full : Readiness.busy;
-    return isAllowed === true ? Readiness.ready : Readiness.busy;
+    const admission = writer.congested ? writer.admitQos0?.() : null;
+    if (admission === "throttled" || (admission === "slow" && !writer.live)) return Readiness.full;
+    const isBehind = hasTurn && session.hasUnsent && session.queue.oldestOfAll < order.offered;
+    return isNext && !isBehind && !writer.congested ? Readiness.ready : Readiness.busy;
   }
-  const isReady = isAllowed === true && session.sharedRoom > 0;
-  if (isReady && session.queued === 0) return Readiness.ready;
+  const isReady = isNext && session.sharedRoom > 0;
+  if (isReady && (session.queued === 0 || session.queue.isPassedBy(order.offered))) return Readiness.ready;
   if (exceededLimit(session, 1, publication.queuedBytes(member.identifiers)) !== null) return Readiness.full;
   return isReady ? Readiness.ready : Readiness.busy;
 }

@@ -1,14 +1,16 @@
 // Returns the messages in a member's session to their groups. A session holds its messages in flight, the messages that
 // a strategy with affinity has bound to it, and the queues that earlier releases stored.
-import { parseFilter } from "../../../foundation/protocol/mod.ts";
-import { GroupName, Readiness, type Router, type SharedGroup } from "../../router/mod.ts";
+import { filterText, parseFilter } from "../../../foundation/protocol/mod.ts";
+import { GroupName, Readiness, type Router, type SharedGroup, type Subscription } from "../../router/mod.ts";
 import type { Journal, Publication } from "../../../storage/store/mod.ts";
 import { dropQueued } from "../drop-message.ts";
 import type { DurableQueue } from "../durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
 import type { Session } from "../session.ts";
+import { subscribeSession, unsubscribeSession } from "../subscribe-session.ts";
 import type { Backlogs } from "./backlogs.ts";
 import type { GroupDelivery } from "./group-delivery.ts";
+import { counterpartOf, isKept, isReservation } from "./reservation.ts";
 
 /** Dependencies of {@link MemberReturns}. */
 export interface MemberReturnsDependencies {
@@ -57,8 +59,11 @@ export class MemberReturns {
     this.#returnLoaded(session, { ...everything, isWanted });
   }
 
-  /** [MQTT-3.10.4-3] A connected client completes the messages that it has been sent. */
-  unsubscribed(session: Session, group: GroupName | null): void {
+  /** Removes any subscription. [MQTT-3.10.4-3] A connected client completes the messages that it has been sent. */
+  unsubscribe(session: Session, subscription: Subscription): void {
+    const { group } = subscription;
+    if (group !== null && !isReservation(group.filter)) this.#reserve(session, group);
+    unsubscribeSession(session, this.#dependencies.router, subscription);
     if (group === null || !this.#exists(group)) return;
     this.#return(session, [group], {
       which: session.online ? "unsent" : "all",
@@ -107,10 +112,19 @@ export class MemberReturns {
     void this.#returnStored(session, durable, groups.filter(isWanted), { ...everything, isWanted }).then(finish);
   }
 
-  #exists({ filter, shareName }: GroupName): boolean {
-    const { router, allShardsReady } = this.#dependencies;
-    const group = router.sharedGroup(filter, shareName) ?? router.remote?.named(filter, shareName) ?? null;
-    return group !== null || !allShardsReady();
+  /** Keeps the group's waiting jobs for as long as the session lives. */
+  #reserve(session: Session, group: SharedGroup): void {
+    const { router, backlogs } = this.#dependencies;
+    const target = counterpartOf(group);
+    const hasJobs = (backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
+    // The members on other shards may be leaving too.
+    if (!hasJobs || group.size > 1 || Buffer.byteLength(filterText(target)) > 0xffff) return;
+    const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
+    subscribeSession(session, router, { target, options, identifier: 0 });
+  }
+
+  #exists(group: GroupName): boolean {
+    return isKept(this.#dependencies.router, group) || !this.#dependencies.allShardsReady();
   }
 
   #return(session: Session, groups: readonly GroupName[], selection: Selection): void {

@@ -263,18 +263,24 @@ export class EventLog {
     this.#source = null;
   }
 
-  /**
-   * Records {@link entry} for the publication. Afterwards {@link lastBody} is the number of its body.
-   * @param kept the form of the publication that the caller keeps, if any
-   * @returns a handle for {@link takeBack}
-   */
-  queued(publication: Publication, kept: KeptMessage | null = null): number {
+  /** Returns the number that the publication's body has if it is recorded now. Later messages get higher numbers. */
+  numberOf(publication: Publication): number {
     if (publication !== this.#source || publication.serial !== this.#sourceSerial) {
       this.#source = publication;
       this.#sourceSerial = publication.serial;
       this.lastBody += this.stride;
       this.#bodyAt = -1;
     }
+    return this.lastBody;
+  }
+
+  /**
+   * Records {@link entry} for the publication. Afterwards {@link lastBody} is the number of its body.
+   * @param kept the form of the publication that the caller keeps, if any
+   * @returns a handle for {@link takeBack}
+   */
+  queued(publication: Publication, kept: KeptMessage | null = null): number {
+    this.numberOf(publication);
     const { entry } = this;
     if (entry.awaited) this.#issueTicket();
     if (entry.live && entry.awaited && encodesSafely(entry, publication)) {

@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { publicationOf } from "../../../../test/fixtures/session/test-publication.ts";
+import type { RemoteRoute } from "../../router/mod.ts";
+import { AckTracker } from "../../session/mod.ts";
+import { Link } from "../link/link.ts";
+import { Record } from "../link/record.ts";
+import { SpareBatches } from "../link/spare-batches.ts";
+import { Forwarder, type ForwarderDependencies } from "./forwarder.ts";
+
+/** Forwards a message to the shards 1 to 3, and returns their batches without the header. */
+function forward(change: object): Buffer[] {
+  const shards = [1, 2, 3];
+  const options = { isRemote: false, bundle: null, spare: new SpareBatches(), onBegun: () => {} };
+  const links = new Map(shards.map((shard) => [shard, new Link(shard, options)]));
+  const dependencies = {
+    links,
+    forwarding: null,
+    receipts: { unconfirmed: () => 0 },
+    unstored: { trackerOf: () => null },
+    backPressure: { refuses: () => false },
+    pacing: { stagedAt: () => null },
+    loop: { now: () => 0 },
+    sendIfLarge: () => {},
+    ...change,
+  };
+  const route = { shards, persistent: shards, passing: [] } as unknown as RemoteRoute;
+  new Forwarder(dependencies as unknown as ForwarderDependencies).forward(publicationOf("t", "payload", 1), route);
+  return Array.from(links.values(), ({ writer }) => writer.bytes.subarray(8, writer.at));
+}
+
+test("an unstored message follows its publisher's unconfirmed inbox entry", () => {
+  const batches = forward({
+    receipts: { unconfirmed: ({ shard }: Link) => (shard === 2 ? 7 : 0) },
+    unstored: { trackerOf: () => new AckTracker(() => {}), request: () => 1 },
+  });
+  assert.deepEqual(
+    batches.map(([record]) => record),
+    [Record.unstored, Record.after, Record.unstored],
+  );
+});
+
+test("only the shards that have a staged payload get a reference to it", () => {
+  const batches = forward({ pacing: { stagedAt: ({ shard }: Link) => (shard === 2 ? null : { id: 5 }) } });
+  assert.deepEqual(
+    batches.map((batch) => batch.includes("payload")),
+    [false, true, false],
+  );
+});

@@ -1,0 +1,25 @@
+// A member that unsubscribes while jobs wait keeps a *reservation*: a subscription to the group's name under a filter
+// that no message matches. Like any subscription it is stored, moves with its session, is known to all shards, and ends
+// with its session or by an operator's request.
+import { localName, qualified, tenantOf, type TopicFilter } from "../../../foundation/protocol/mod.ts";
+import { GroupName, type Router } from "../../router/mod.ts";
+
+const prefix = "$SYS/unsubscribed/";
+
+/** Returns true for the filter of a reservation. */
+export function isReservation(filter: TopicFilter): boolean {
+  return localName(filter).startsWith(prefix);
+}
+
+/** Returns the reservation of a group, or the group of a reservation. */
+export function counterpartOf({ shareName, filter }: GroupName): GroupName {
+  const local = isReservation(filter) ? localName(filter).slice(prefix.length) : prefix + localName(filter);
+  return new GroupName(shareName, qualified(tenantOf(filter), local) as TopicFilter);
+}
+
+/** Returns true if a session on any shard is a member of the group, or has reserved its jobs. */
+export function isKept(router: Router, group: GroupName): boolean {
+  const exists = ({ filter, shareName }: GroupName): boolean =>
+    (router.sharedGroup(filter, shareName) ?? router.remote?.named(filter, shareName) ?? null) !== null;
+  return exists(group) || exists(counterpartOf(group));
+}

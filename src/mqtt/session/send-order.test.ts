@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { filter, jobs, kept, kinds, Pool } from "../../../test/fixtures/shard/worker-pool.ts";
+
+const slow = { properties: { ...kept, receiveMaximum: 4 } };
+const rounds = (count: number, ...topics: string[]): string[] =>
+  jobs(count, "/").flatMap((number) => topics.map((topic) => topic + number));
+
+for (const kind of kinds) {
+  describe(`the order of sending (${kind.shards} shards, ${kind.isDurable ? "durable" : "in memory"})`, () => {
+    // Stored queues continue on disk.
+    const paged = kind.isDurable ? { max_in_mem_pending_messages: 8 } : {};
+
+    for (const qos of [1, 2] as const) {
+      it(`serves a slow worker's group and its own subscription oldest first (QoS ${qos})`, async () => {
+        await using pool = await Pool.start(kind, paged);
+        const worker = await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "reading/+"]);
+        const texts = rounds(8, "reading", "reading", "alarm", "alarm", "alarm");
+        await pool.publish(texts, { qos });
+        assert.deepEqual([await pool.work(worker, texts.length), pool.dropped], [texts, {}]);
+      });
+    }
+
+    it("keeps the order of two groups for a worker that restarts", async () => {
+      await using pool = await Pool.start(kind, paged);
+      await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/paid/+", "$share/app/created/+"]));
+      const texts = rounds(40, "created", "created", "paid");
+      await pool.publish(texts);
+      await using restarted = kind.isDurable ? await Pool.start(kind, paged, pool) : null;
+      const current = restarted ?? pool;
+      const worker = await current.connect("worker", 0, { properties: { ...kept, receiveMaximum: 20 } });
+      assert.deepEqual(await current.work(worker, texts.length), texts);
+    });
+
+    it("keeps the jobs of the only worker after its UNSUBSCRIBE, and adds none", async () => {
+      await using pool = await Pool.start(kind);
+      const worker = await pool.connect("worker", 1, slow, [filter]);
+      await pool.publish(jobs(30));
+      worker.unsubscribe(filter);
+      assert.deepEqual(await pool.work(worker, 4), jobs(4));
+      await pool.leave(worker);
+      assert.deepEqual(await pool.publish(["late"]), [0x10]);
+      await pool.broker.advance(1);
+      await using restarted = kind.isDurable ? await Pool.start(kind, {}, pool) : null;
+      const current = restarted ?? pool;
+      const next = await current.connect("worker", 0, { properties: kept });
+      await current.broker.advance(1);
+      next.subscribe(filter);
+      assert.deepEqual([await current.work(next, 26), current.dropped], [jobs(30).slice(4), {}]);
+      assert.equal(current.shards[0]?.sessions.get("worker")?.subscriptions.size, 1);
+    });
+
+    it("drops those jobs when the worker's session ends", async () => {
+      await using pool = await Pool.start(kind);
+      const worker = await pool.connect("worker", 1, slow, [filter]);
+      await pool.publish(jobs(30));
+      worker.unsubscribe(filter);
+      await pool.work(worker, 4);
+      await pool.connect("worker", 0, { cleanStart: true });
+      await pool.broker.advance(1);
+      assert.deepEqual(pool.dropped, { session_ended: 26 });
+    });
+
+    for (const subscription of ["t", filter]) {
+      it(`lets QoS 0 pass only other publishers, and keeps an old will (${subscription})`, async () => {
+        await using pool = await Pool.start(kind);
+        const reader = await pool.connect("reader", 1, slow, [subscription]);
+        await pool.publish(jobs(4));
+        const will = { topic: "t", payload: Buffer.from("offline"), qos: 0, retain: false, properties: {} } as const;
+        const device = await pool.connect("device", 0, { will });
+        device.publish("t", "online", { qos: 1 });
+        device.publish("t", "stale");
+        await pool.settled();
+        device.peer.end();
+        await pool.settled();
+        (await pool.connect("bystander", 0)).publish("t", "other");
+        await pool.settled();
+        for (let second = 0; second < 7; second++) await pool.broker.advance(1);
+        assert.deepEqual(
+          [await pool.work(reader, 7), pool.dropped],
+          [[...jobs(4), "other", "online", "offline"], { slow_consumer: 1 }],
+        );
+      });
+    }
+
+    it("refuses commands at a full queue, while telemetry drops only its own oldest messages", async () => {
+      await using pool = await Pool.start(kind, {
+        max_in_mem_pending_messages: 4,
+        max_in_db_pending_messages: 0,
+        when_queue_full: [
+          { filter: "command/#", policy: "refuse" },
+          { filter: "#", policy: "drop_oldest" },
+        ],
+      });
+      await pool.leave(await pool.connect("device", 1, slow, ["#"]));
+      await pool.publish(rounds(2, "command", "level"));
+      await pool.broker.advance(1);
+      assert.deepEqual(await pool.publish(["command/2", "level/2", "level/3"]), [0x97, 0, 0]);
+      while (pool.shards.some(({ sessions }) => sessions.isSweeping)) await pool.settled();
+      assert.deepEqual(await pool.work(await pool.connect("device", 1, slow), 4), [
+        "command/0",
+        "command/1",
+        "level/2",
+        "level/3",
+      ]);
+    });
+  });
+}

@@ -1,0 +1,154 @@
+// The QoS 0 messages that a connection cannot send yet. They are neither stored nor kept for the next connection.
+import type { Publication } from "../../storage/store/mod.ts";
+import type { Subscription } from "../router/mod.ts";
+import { type ClientWriter, PublishFlag } from "./client-writer.ts";
+import type { SessionContext } from "./session-context.ts";
+import type { Session } from "./session.ts";
+import { DropReason } from "./statistics.ts";
+
+/** A message that has waited this long is dropped, unless it is a will or part of a retained replay. */
+const ageMillisecondsMax = 5000;
+
+/** What precedes a message: only earlier output, or its publisher's messages in the session's queue or in a backlog. */
+export const Behind = { output: 0, queue: 1, jobs: 2 } as const;
+
+/** One of {@link Behind}'s values. */
+export type Behind = (typeof Behind)[keyof typeof Behind];
+
+/** A message waits until the queues that `behind` names have no arrival number up to `after`. */
+export interface Obstruction {
+  readonly behind: Behind;
+  readonly after: number;
+}
+
+interface Waiting extends Obstruction {
+  /** Null once the message is sent or dropped. */
+  publication: Publication | null;
+  readonly subscription: Subscription;
+  readonly retain: boolean;
+  readonly arrival: number;
+  /** Monotonic milliseconds. */
+  readonly staleAt: number;
+  /** The publisher's previous message, which may be in another lane. */
+  previous: Waiting | null;
+  next: Waiting | null;
+}
+
+/** The messages that wait for the same cause and have the same age limit, oldest first. */
+interface Lane {
+  first: Waiting;
+  last: Waiting;
+}
+
+/** Holds the messages in lanes, so that a publisher with queued messages does not delay the other publishers. */
+export class WaitingQos0 {
+  /** Total `Publication.keptBytes`. */
+  bytes = 0;
+  readonly #session: Session;
+  readonly #context: SessionContext;
+  readonly #lanes = new Set<Lane>();
+  readonly #lastOf = new Map<string, Waiting>();
+
+  constructor(session: Session, context: SessionContext) {
+    this.#session = session;
+    this.#context = context;
+  }
+
+  /** Returns what a new message has to follow here, or null. */
+  obstructionOf(publisherId: string): Obstruction | null {
+    return this.#lastOf.get(publisherId) ?? (this.oldest < Infinity ? onlyOutput : null);
+  }
+
+  add(message: Publication, subscription: Subscription, retain: boolean, { behind, after }: Obstruction): void {
+    const { order, now, hasDueWill, waitingQos0 } = this.#context;
+    const { publisherId } = message;
+    const isKept = (retain && !subscription.retainAsPublished) || hasDueWill(publisherId);
+    const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
+    const previous = this.#lastOf.get(publisherId) ?? null;
+    const publication = message.keepPooled();
+    const arrival = order.numberOf(message);
+    const waiting = { publication, subscription, retain, arrival, behind, after, staleAt, previous, next: null };
+    if (this.bytes === 0) waitingQos0.add(this);
+    this.bytes += publication.keptBytes;
+    this.#lastOf.set(publisherId, waiting);
+    for (const lane of this.#lanes) {
+      if (lane.last.behind !== behind || (lane.last.staleAt === Infinity) !== isKept) continue;
+      if ((lane.last.subscription.group === null) !== (subscription.group === null)) continue;
+      lane.last = lane.last.next = waiting;
+      return;
+    }
+    this.#lanes.add({ first: waiting, last: waiting });
+  }
+
+  /** The arrival number of the oldest message that follows no other message; Infinity if there is none. */
+  get oldest(): number {
+    return this.#nextLane()?.first.arrival ?? Infinity;
+  }
+
+  #nextLane(): Lane | null {
+    let next: Lane | null = null;
+    for (const lane of this.#lanes) {
+      if ((next === null || lane.first.arrival < next.first.arrival) && !this.#isObstructed(lane.first)) next = lane;
+    }
+    return next;
+  }
+
+  #isObstructed(waiting: Waiting): boolean {
+    const { behind, after, subscription } = waiting;
+    const { queue } = this.#session;
+    const previous = previousOf(waiting);
+    if (behind !== Behind.output && queue.oldest <= after) return true;
+    if (behind !== Behind.jobs) return previous !== null;
+    if (subscription.group === null && queue.passesJobs(after)) return previous?.subscription.group === null;
+    return previous !== null || this.#context.order.hasJobBefore(this.#session, after + 1);
+  }
+
+  /** Sends or drops the {@link oldest} message. Returns false while its receive right is being looked up. */
+  sendOldest(writer: ClientWriter): boolean {
+    const session = this.#session;
+    const lane = this.#nextLane() as Lane;
+    const { subscription, retain } = lane.first;
+    const isAllowed = session.maySend(writer, lane.first.publication as Publication, 0);
+    if (isAllowed === null) return false;
+    const publication = this.#shift(lane);
+    // [MQTT-3.3.2-5]
+    if (publication.secondsLeft(this.#context.now()) === 0) session.drop(DropReason.expired, publication);
+    else if (!isAllowed) session.drop(DropReason.denied, publication);
+    else session.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
+    return true;
+  }
+
+  /** Drops the messages that are too old at `now`. With Infinity, drops all messages. */
+  dropStale(now: number): void {
+    for (const lane of this.#lanes) {
+      while (lane.first.staleAt <= now && lane.first.publication !== null) {
+        this.#session.drop(DropReason.slowConsumer, this.#shift(lane));
+        this.#session.writer?.pumpLater();
+      }
+    }
+  }
+
+  #shift(lane: Lane): Publication {
+    const { first } = lane;
+    const publication = first.publication as Publication;
+    if (first.next === null) this.#lanes.delete(lane);
+    else lane.first = first.next;
+    first.publication = null;
+    first.next = null;
+    const last = this.#lastOf.get(publication.publisherId);
+    const previous = previousOf(first);
+    if (last === first && previous !== null) this.#lastOf.set(publication.publisherId, previous);
+    else if (last === first) this.#lastOf.delete(publication.publisherId);
+    this.bytes -= publication.keptBytes;
+    if (this.bytes === 0) this.#context.waitingQos0.delete(this);
+    return publication;
+  }
+}
+
+/** The obstruction of a message whose publisher has no other unsent message. */
+export const onlyOutput: Obstruction = { behind: Behind.output, after: -1 };
+
+function previousOf(waiting: Waiting): Waiting | null {
+  while (waiting.previous?.publication === null) waiting.previous = waiting.previous.previous;
+  return waiting.previous;
+}
