@@ -1,20 +1,22 @@
 import type { Qos } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
-import type {
-  EventLog,
-  Journal,
-  KeptMessage,
-  Publication,
-  StoredMessage,
-  StoredPage,
-  WriteAdmission,
-  WriteKind,
+import {
+  type EventLog,
+  type Journal,
+  type KeptMessage,
+  messageMemoryBytes,
+  type Publication,
+  type StoredMessage,
+  type StoredPage,
+  type WriteAdmission,
+  type WriteKind,
 } from "../../storage/store/mod.ts";
 import type { AwaitedAcks } from "./ack-tracker.ts";
 import type { BacklogEntry } from "./backlog.ts";
 import { type Outbox, OutState } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
+import { onlineMessagesMax } from "./window-sizes.ts";
 
 /** Maximum number of messages per read from the store. */
 const pageMessages = 256;
@@ -89,6 +91,11 @@ export class DurableQueue {
   #unsettled = false;
   /** By sequence, the changes that the current read may miss; null if there are none. */
   #changes: Map<number, Change> | null = null;
+  /**
+   * Copies of all messages after a sequence number, once the reader is near the end; otherwise null. Reads return only
+   * committed messages, so under a steady load they alone would never reach the end of the queue.
+   */
+  #tail: { readonly after: number; readonly messages: LoadedMessage[]; bytes: number } | null = null;
   /** Incremented when the store-only part changes other than through the session's backlog. */
   revision = 0;
 
@@ -191,6 +198,27 @@ export class DurableQueue {
     if (entry.awaited || sequence > this.loadedTo) this.#record(outbox, publication, options, null);
   }
 
+  /** The memory of the copies from {@link copyToTail}. */
+  get tailBytes(): number {
+    return this.#tail?.bytes ?? 0;
+  }
+
+  /** Call after {@link record} for each store-only message. @param publication null if there is no memory for it */
+  copyToTail(holder: Pick<Outbox, "name">, publication: Publication | null): void {
+    if (this.#tail === null) return;
+    if (publication === null || this.#tail.messages.length === onlineMessagesMax) {
+      this.#tail = null;
+      return;
+    }
+    this.#tail.messages.push(this.#lastRecorded(holder, publication.keepPooled()));
+    this.#tail.bytes += this.log.entry.storedBytes + messageMemoryBytes;
+  }
+
+  #lastRecorded({ name }: Pick<Outbox, "name">, publication: Publication): LoadedMessage {
+    const { qos, retain, retainAsPublished, identifiers, shared, storedBytes } = this.log.entry;
+    return { ...name, qos, retain, retainAsPublished, identifiers, shared, storedBytes, isLost: false, publication };
+  }
+
   /** Leaves sequence numbers free for {@link recordAt}. */
   skip(count: number): void {
     this.lastSequence += count;
@@ -279,7 +307,14 @@ export class DurableQueue {
 
   /** Passes the next messages to the consumer, immediately or after reading them. */
   load(readAhead: ReadAhead, consumer: MessageConsumer): void {
-    (this.#reader ??= new QueueReader(this, this.#journal)).load(readAhead, consumer);
+    const tail = this.#tail;
+    if (tail !== null && tail.after <= this.loadedTo && !this.loading) {
+      this.stopReading();
+      const rest = tail.messages.filter(({ sequence }) => sequence > this.loadedTo);
+      if (rest.length === this.messages) return consumer.take(rest);
+    }
+    if (this.messages <= onlineMessagesMax) this.#tail ??= { after: this.lastSequence, messages: [], bytes: 0 };
+    return (this.#reader ??= new QueueReader(this, this.#journal)).load(readAhead, consumer);
   }
 
   /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
@@ -328,6 +363,7 @@ export class DurableQueue {
 
   /** Stops reading, because the client has disconnected or the queue is empty. */
   stopReading(): void {
+    this.#tail = null;
     this.#reader?.stop();
   }
 
@@ -366,21 +402,19 @@ export class DurableQueue {
   rewrite(old: BacklogEntry, outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
     const { sequence } = old;
     const { entry } = this.log;
-    const { name } = outbox;
     this.#erase(sequence, old.handle, old.body);
     this.recordAt(sequence, outbox, publication, options);
     if (sequence <= this.loadedTo) return;
     this.bytes += entry.storedBytes - old.storedBytes;
     this.#unsettled = true;
     if (this.#reader?.isAhead !== true) return;
-    const { qos, retain, retainAsPublished, identifiers, shared, storedBytes } = entry;
-    const fields = { ...name, qos, retain, retainAsPublished, identifiers, shared, storedBytes, isLost: false };
     // The next message is always kept, so each read makes progress however often the messages change.
     const isKept = (sequence - this.loadedTo - 1) * entry.storedBytes <= substitutedBytesMax;
-    this.#noteChange(sequence, isKept ? { ...fields, publication: publication.keep() } : "outdated");
+    this.#noteChange(sequence, isKept ? this.#lastRecorded(outbox, publication.keep()) : "outdated");
   }
 
   #erase(sequence: number, handle: number, body: number): void {
+    if (this.#tail !== null && sequence > this.#tail.after) this.#tail = null;
     if (handle !== 0 && !this.log.takeBack(handle)) this.log.finished(this.session, sequence, body);
   }
 

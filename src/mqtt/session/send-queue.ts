@@ -676,7 +676,8 @@ export class SendQueue {
   /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
   account(): void {
     const session = this.#session;
-    const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#policies?.memoryBytes ?? 0);
+    const memoryBytes =
+      (this.#outbox?.memoryBytes ?? 0) + (this.#policies?.memoryBytes ?? 0) + (session.durable?.tailBytes ?? 0);
     if (memoryBytes > 0 || session.queuedBytes > 0) this.#account ??= new QueueAccount(session, this.#context);
     this.#account?.update(memoryBytes);
     if (session.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);

@@ -301,3 +301,39 @@ describe("while the store is larger than max_store_bytes", () => {
     assert.deepEqual(publisher.words(), ["puback #1"]);
   });
 });
+
+describe("a store whose write hangs", () => {
+  it("does not delay new messages for a subscriber that is catching up", async () => {
+    await using faulty = await FaultyBroker.start();
+    const away = await faulty.client("backend", persistent);
+    away.subscribe("d");
+    await faulty.until(() => away.inbox.length > 0);
+    away.disconnect();
+    const publisher = await faulty.client("publisher");
+    const payloads = Array.from({ length: 650 }, (_, index) => String(index));
+    for (const payload of payloads.slice(0, 600)) publisher.publish("d", payload, { qos: 1 });
+    await faulty.until(() => publisher.inbox.length === 600);
+    const backend = await faulty.client("backend", persistent);
+    await faulty.until(() => backend.inbox.length > 0);
+
+    const { database } = faulty.store;
+    const write = database.write.bind(database);
+    const disk = Promise.withResolvers<void>();
+    database.write = (batch, flush) => disk.promise.then(() => write(batch, flush));
+    for (const payload of payloads.slice(600)) publisher.publish("d", payload, { qos: 1 });
+    const received: string[] = [];
+    for (let turn = 0; turn < 1000 && received.length < payloads.length; turn++) {
+      await faulty.broker.settled();
+      for (const packet of backend.take()) {
+        assert.ok(packet.type === "publish");
+        received.push(Buffer.from(packet.payload).toString());
+        backend.answer("puback", packet.packetId);
+      }
+    }
+    const acknowledged = publisher.inbox.length;
+    disk.resolve();
+    assert.deepEqual([received, acknowledged], [payloads, 600]);
+    await faulty.until(() => publisher.inbox.length === payloads.length);
+    assert.equal(faulty.broker.shard.statistics.queuedBytes, 0);
+  });
+});

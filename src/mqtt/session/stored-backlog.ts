@@ -57,6 +57,7 @@ export class StoredBacklog extends MemoryBacklog {
       subscription,
       !inMemory,
     );
+    if (!inMemory) durable.copyToTail(this.#context.storeOnly, hasMemory ? publication : null);
     return !inMemory || super.add(publication, subscription, retain);
   }
 

@@ -10,7 +10,7 @@ const offlineMessagesMax: number = 8;
 export const freeSentBytes: number = 1024 * 1024;
 
 /** Stored messages kept in memory for a slow online client. */
-const onlineMessagesMax: number = 1024;
+export const onlineMessagesMax: number = 1024;
 
 /** Returns how many queued messages a stored session may have for a message of this kind to stay in memory. */
 export function windowOf(
