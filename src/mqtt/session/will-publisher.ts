@@ -170,9 +170,10 @@ export class WillPublisher {
     return null;
   }
 
-  /** See `WillPeers.afterSettling`. Does not wait for a store that rejects writes. */
-  afterSettling(then: () => void): void {
+  /** See `WillPeers.afterSettling`. Includes the client's announced wills, but does not wait for a failing store. */
+  afterSettling(clientId: string, then: () => void): void {
     if (this.#peers === null || this.#isStopping || this.#dependencies.journal.admit("add") !== "admitted") then();
+    else if (this.isAnnounced(clientId)) this.#peers.afterObjections(() => this.afterSettling(clientId, then));
     else this.#peers.afterSettling(then);
   }
 

@@ -17,7 +17,7 @@ export interface GroupBacklogReport {
 }
 
 /** Returns this shard's part of the longest backlogs. */
-export function listGroupBacklogs({ context }: OperationShard, { tenant }: TenantArgs): GroupBacklogReport[] {
+export function listGroupBacklogs({ context }: OperationShard, { tenant }: TenantArgs): readonly GroupBacklogReport[] {
   const reports: GroupBacklogReport[] = [];
   for (const { name, size, queues, local, crossShard } of context.dependencies.sessions.groups.backlogs.all()) {
     if (size === 0 || !isSelected(tenant, name.filter)) continue;

@@ -143,7 +143,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       loop.wake();
     };
     if (event === "begun") send(Kind.leftoverBegun);
-    else sessions.wills.afterSettling(() => send(Kind.leftoverEnded));
+    else sessions.wills.afterSettling(clientId, () => send(Kind.leftoverEnded));
   }
 
   #sendOffence(kind: number, name: string): void {

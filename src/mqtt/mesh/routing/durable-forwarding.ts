@@ -68,14 +68,9 @@ const stampBytes = 8;
 /** Identifies an entry in a slot's inbox. */
 export type InboxKey = Pick<ForwardedMessage, "shardIndex" | "number">;
 
-interface GroupName {
-  readonly filter: string;
-  readonly shareName: string;
-}
-
 /** The header of {@link ForwardedKind.handOn}. */
 interface HandOn {
-  readonly group: GroupName;
+  readonly group: { readonly filter: string; readonly shareName: string };
   readonly progress: GroupProgress;
 }
 
@@ -183,7 +178,7 @@ export class DurableForwarding {
     return header;
   }
 
-  handOn(publication: Publication, shard: number, group: GroupName, progress: GroupProgress): void {
+  handOn(publication: Publication, shard: number, group: HandOn["group"], progress: GroupProgress): void {
     const slots = this.#slotsOf([shard]);
     this.#writeHandOn({ group, progress });
     this.#writer.copy(this.#stamp(slots, publication.publisherId), 0, stampBytes);

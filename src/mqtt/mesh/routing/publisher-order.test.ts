@@ -7,6 +7,7 @@ import { BreakableStore } from "../../../../test/fixtures/store/breakable-store.
 import { DurableCluster, type DurableClusterOptions } from "../../../../test/fixtures/shard/durable-cluster.ts";
 import type { MemoryClient } from "../../../../test/fixtures/shard/memory-client.ts";
 import { MemoryCluster } from "../../../../test/fixtures/shard/memory-cluster.ts";
+import { DropReason } from "../../session/mod.ts";
 
 const seeds = Number(process.env["TEST_ORDER_SEEDS"] ?? 3);
 const resumes = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } };
@@ -304,10 +305,12 @@ describe("QoS 0 behind a QoS 2 delivery that waits for its commit", () => {
     assert.deepEqual(take(setup.subscriber), ["other", ...numbers(4)]);
   });
 
-  it("continues if the disk hangs", async () => {
+  it("is dropped and counted if the disk hangs", async () => {
     await using setup = await stalled();
     await run(setup.cluster, 70);
-    assert.deepEqual(take(setup.subscriber), ["1", "3"]);
+    await setup.resume();
+    assert.deepEqual(take(setup.subscriber), ["0", "2"]);
+    assert.equal(setup.cluster.shards[0]?.statistics.messagesDropped[DropReason.slowConsumer], 2);
   });
 
   it("is not kept for the next connection", async () => {
