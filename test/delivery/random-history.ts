@@ -93,7 +93,12 @@ class HistoryGenerator {
       ...(this.#uses("queueLimit") && {
         max_in_mem_pending_messages: this.#pick([2, 4, 12]),
         max_in_db_pending_messages: this.#pick([0, 0, 6, 1000, 1000]),
-        ...(this.#chance(60) && { when_queue_full: this.#pick(["drop_oldest", "refuse", mixedPolicies]) }),
+        ...(this.#chance(60) &&
+          this.#pick<ConfigSettings>([
+            { when_queue_full: "drop_oldest" },
+            { when_queue_full: "refuse" },
+            { when_queue_full_by_topic: mixedPolicies },
+          ])),
       }),
       ...(this.#uses("expiry", 35) && {
         message_expiry: [

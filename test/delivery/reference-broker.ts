@@ -55,9 +55,8 @@ export class ReferenceBroker {
   }
 
   policyOf({ topic }: Message): string {
-    const { when_queue_full: setting = "drop_newest" } = this.trace.setup.settings;
-    if (typeof setting === "string") return setting;
-    return setting.find(({ filter }) => matches(filter, topic))?.policy ?? "drop_newest";
+    const { when_queue_full: otherwise = "drop_newest", when_queue_full_by_topic: rules } = this.trace.setup.settings;
+    return rules?.find(({ filter }) => matches(filter, topic))?.policy ?? otherwise;
   }
 
   isNewestValue(topic: string): boolean {

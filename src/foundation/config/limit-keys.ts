@@ -414,26 +414,28 @@ export const limitKeys = {
     description: "Total size of the messages queued for a session. Beyond it, when_queue_full applies.",
   },
   when_queue_full: {
-    anyOf: [
-      { enum: ["drop_newest", "drop_oldest", "refuse"] },
-      {
-        type: "array",
-        items: {
-          type: "object",
-          properties: { filter: { type: "string" }, policy: { enum: ["drop_newest", "drop_oldest", "refuse"] } },
-          required: ["filter", "policy"],
-          additionalProperties: false,
-        },
-      },
-    ],
-    expects: "one of drop_newest, drop_oldest, refuse, or a list of { filter, policy } with these policies",
+    enum: ["drop_newest", "drop_oldest", "refuse"],
     default: "drop_newest",
     description: [
       "The policy of a session whose queue is full. drop_newest: further messages are dropped. drop_oldest: the oldest",
       "unsent messages make room. refuse: publishers at QoS 1 and 2 get 0x97 Quota exceeded (a disconnect before",
-      "5.0), and no subscriber gets the message. In a list, the first entry whose filter matches the topic applies,",
-      "and other topics have drop_newest.",
+      "5.0), and no subscriber gets the message.",
     ],
+  },
+  when_queue_full_by_topic: {
+    type: "array",
+    items: {
+      type: "object",
+      description: "The policy of a full queue for some topics.",
+      properties: {
+        filter: { type: "string", description: "A topic filter." },
+        policy: { enum: ["drop_newest", "drop_oldest", "refuse"], description: "As for when_queue_full." },
+      },
+      required: ["filter", "policy"],
+      additionalProperties: false,
+    },
+    default: [],
+    description: "Overrides when_queue_full. The first entry whose filter matches the topic applies.",
   },
   message_expiry: {
     type: "array",

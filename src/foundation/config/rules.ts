@@ -63,8 +63,8 @@ function queueFilterProblems(config: Config): Problem[] {
     isTopicFilter(filter) && !/^\$(?:share|stream|queue)\//.test(filter) ? [] : [{ path, message }];
   return [
     ...config.newest_value_only.flatMap((filter, index) => check(filter, "newest_value_only", String(index))),
-    ...(typeof config.when_queue_full === "string" ? [] : config.when_queue_full).flatMap(({ filter }, index) =>
-      check(filter, "when_queue_full", String(index), "filter"),
+    ...config.when_queue_full_by_topic.flatMap(({ filter }, index) =>
+      check(filter, "when_queue_full_by_topic", String(index), "filter"),
     ),
     ...config.message_expiry.flatMap(({ filter }, index) => check(filter, "message_expiry", String(index), "filter")),
   ];

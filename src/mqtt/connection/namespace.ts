@@ -141,7 +141,9 @@ export class TenantPermissions implements Permissions {
   constructor(local: Permissions, namespaces: Namespaces) {
     const gate = local.receiveGate;
     this.receiveGate = gate && {
-      decide: (topic, sender, qos) => gate.decide(namespaces.localName(topic), sender, qos),
+      decide: (topic, sender) => gate.decide(namespaces.localName(topic), sender),
+      decideInOrder: (topic) => gate.decideInOrder(namespaces.localName(topic)),
+      hold: (topic, bytes, release) => gate.hold(namespaces.localName(topic), bytes, release),
     };
     this.#local = local;
     this.#namespaces = namespaces;

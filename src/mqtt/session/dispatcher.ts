@@ -113,7 +113,7 @@ export class Dispatcher {
       ...dependencies,
       deliver: (message, entry) => void this.#deliverOne(message, entry),
     });
-    this.overflow = new OverflowPolicy(dependencies.settings.whenQueueFull);
+    this.overflow = new OverflowPolicy(dependencies.settings.whenQueueFull, dependencies.settings.overflowRules);
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
     this.#expiryRules = dependencies.settings.expiryRules ?? null;

@@ -4,6 +4,7 @@ import type { DeliveryOptions, Router, Subscription } from "../router/mod.ts";
 import { durableHandle } from "../../storage/store/mod.ts";
 import { LocalSession } from "./local-session.ts";
 import { Outbox, OutState } from "./outbox.ts";
+import { handedOff } from "./send-order.ts";
 import type { Session } from "./session.ts";
 import type { SavedMessage, SavedSubscription, SavedDeliveryOptions, SessionState } from "./session-state.ts";
 
@@ -97,6 +98,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     outbox.name.handle = message.handle ?? (message.isStored ? durableHandle : 0);
     outbox.name.body = message.body;
     outbox.restore(message, options[message.options] as DeliveryOptions);
+    outbox.arrived(handedOff);
   }
   outbox.endRestore(state.nextPacketId);
   session.takeOn(outbox, state.received);

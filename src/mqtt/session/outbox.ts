@@ -183,7 +183,7 @@ export class Outbox {
     return position > this.#idEnd ? this.ordinal(position - 1) : 0;
   }
 
-  /** The arrival number of a message; 0 if it was sent before, or has come from another shard. */
+  /** The arrival number of a message; 0 if it was sent before. */
   arrival(position: number): number {
     return this.state(position) === OutState.queued ? (this.#arrivals?.[position & this.#mask] ?? 0) : 0;
   }

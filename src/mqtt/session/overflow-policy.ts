@@ -4,28 +4,32 @@ import { localName, type TopicFilter, topicMatches, type TopicName } from "../..
 /** What a full queue does with a new message. */
 export type Overflow = "drop_newest" | "drop_oldest" | "refuse";
 
-/** One policy for all topics, or rules of which the first match applies in every tenant. */
-export type OverflowSetting = Overflow | readonly { readonly filter: TopicFilter; readonly policy: Overflow }[];
+/** The first matching rule applies, in every tenant. */
+export interface OverflowRule {
+  readonly filter: TopicFilter;
+  readonly policy: Overflow;
+}
 
 /** Returns the policy of a topic. */
 export class OverflowPolicy {
   /** True if some topics have the policy `refuse`. */
   readonly mayRefuse: boolean;
-  readonly #setting: OverflowSetting;
+  readonly #otherwise: Overflow;
+  readonly #rules: readonly OverflowRule[];
 
-  constructor(setting: OverflowSetting = "drop_newest") {
-    this.#setting = setting;
-    this.mayRefuse =
-      typeof setting === "string" ? setting === "refuse" : setting.some((each) => each.policy === "refuse");
+  constructor(otherwise: Overflow = "drop_newest", rules: readonly OverflowRule[] = []) {
+    this.#otherwise = otherwise;
+    this.#rules = rules;
+    this.mayRefuse = otherwise === "refuse" || rules.some(({ policy }) => policy === "refuse");
   }
 
   /** @param message null if its topic is unknown, so that a rule may protect the message */
   of(message: { readonly accessTopic: TopicName } | null): Overflow {
-    if (typeof this.#setting === "string") return this.#setting;
+    if (this.#rules.length === 0) return this.#otherwise;
     if (message === null) return "refuse";
     const name = localName(message.accessTopic);
-    for (const { filter, policy } of this.#setting) if (topicMatches(filter, name)) return policy;
-    return "drop_newest";
+    for (const { filter, policy } of this.#rules) if (topicMatches(filter, name)) return policy;
+    return this.#otherwise;
   }
 
   refuses(message: { readonly accessTopic: TopicName }): boolean {

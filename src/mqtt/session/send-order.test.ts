@@ -87,7 +87,7 @@ for (const kind of kinds) {
       await using pool = await Pool.start(kind, {
         max_in_mem_pending_messages: 4,
         max_in_db_pending_messages: 0,
-        when_queue_full: [
+        when_queue_full_by_topic: [
           { filter: "command/#", policy: "refuse" },
           { filter: "#", policy: "drop_oldest" },
         ],

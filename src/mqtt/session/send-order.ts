@@ -3,6 +3,9 @@ import type { Journal, Publication } from "../../storage/store/mod.ts";
 import type { GroupBacklog } from "./groups/group-backlog.ts";
 import type { Session } from "./session.ts";
 
+/** The arrival number of the messages that a session brings from another shard. They precede all jobs. */
+export const handedOff: number = -(2 ** 51);
+
 const noBacklogs: readonly GroupBacklog[] = [];
 
 /** Numbers the messages that have to wait on one shard, and compares a session's messages with its groups' jobs. */

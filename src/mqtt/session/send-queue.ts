@@ -12,7 +12,7 @@ import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { QueueAccount } from "./queue-account.ts";
 import { admit, dropReasonOf, exceededLimit } from "./queue-admission.ts";
 import { QueuePolicies } from "./queue-policies.ts";
-import { LastArrivals } from "./send-order.ts";
+import { handedOff, LastArrivals } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
@@ -45,12 +45,12 @@ export class SendQueue {
     this.#session = session;
     this.#context = context;
     this.#isInherited = content === "inherited";
-    if ((session.durable?.messages ?? 0) > 0) this.#noteAdopted();
+    if ((session.durable?.messages ?? 0) > 0) this.#noteAdopted(context.order.last);
   }
 
-  #noteAdopted(): void {
-    this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival: this.#context.order.last };
-    this.#lastArrivals.unknownTo = this.#adopted.arrival;
+  #noteAdopted(arrival: number): void {
+    this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival };
+    this.#lastArrivals.unknownTo = this.#context.order.last;
   }
 
   /** The arrival number of the next queued message; 0 while it is unknown, and Infinity if there is none. */
@@ -67,7 +67,11 @@ export class SendQueue {
 
   /** Returns the arrival number of the last message that the publisher may have in the queue, or -1. */
   lastArrivalOf(publisherId: string): number {
-    const last = this.#session.queued === 0 ? -1 : this.#lastArrivals.of(publisherId);
+    if (this.#session.queued === 0) return -1;
+    const next = this.#outbox?.next ?? -1;
+    // The publishers of the messages to resend were not noted.
+    const isResending = next >= 0 && this.#outbox?.state(next) !== OutState.queued;
+    const last = Math.max(isResending ? 0 : -1, this.#lastArrivals.of(publisherId));
     return last >= 0 && last >= this.oldest ? last : -1;
   }
 
@@ -512,7 +516,7 @@ export class SendQueue {
     const latest =
       adopted !== null && message.sequence <= adopted.sequence ? adopted.arrival : this.#context.order.last;
     // A newest value may be in the place of an older value.
-    return outbox.arrived(this.newestKey(publication, options) === null ? Math.min(message.body, latest) : 0);
+    return outbox.arrived(Math.min(latest, this.newestKey(publication, options) === null ? message.body : 0));
   }
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
@@ -693,7 +697,7 @@ export class SendQueue {
     this.#policies?.close();
     this.#policies = null;
     this.#isInherited = this.#session.queued > 0;
-    if (this.#isInherited) this.#noteAdopted();
+    if (this.#isInherited) this.#noteAdopted(handedOff);
     this.restored();
   }
 }

@@ -324,7 +324,9 @@ export class Session implements Receiver {
   /** Returns whether a message may be sent, or null until the receive gate has decided and pumps the writer. */
   maySend(writer: ClientWriter, { accessTopic }: Publication, qos: Qos): boolean | null {
     const gate = this.permissions?.receiveGate;
-    return gate === undefined ? this.mayReceive(accessTopic) : gate.decide(accessTopic, writer, qos);
+    if (gate === undefined) return this.mayReceive(accessTopic);
+    // QoS 0 does not wait for a source of rights that is unavailable.
+    return (qos === 0 ? gate.decideInOrder(accessTopic) : null) ?? gate.decide(accessTopic, writer);
   }
 
   /** Returns false if the receive gate has denied the message, or if the message now waits for a decision. */

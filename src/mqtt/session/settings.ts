@@ -1,7 +1,7 @@
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
 import type { SharedStrategy } from "../router/mod.ts";
 import type { ExpiryRule } from "./message-expiry.ts";
-import type { OverflowSetting } from "./overflow-policy.ts";
+import type { Overflow, OverflowRule } from "./overflow-policy.ts";
 import type { TenantSettings } from "./tenants.ts";
 
 /** Limits on one session's queue. */
@@ -29,7 +29,9 @@ export interface SessionSettings extends QueueLimits {
   /** The topics of which a queue keeps only the latest message. Absent if there are none. */
   readonly newestValueFilters?: readonly TopicFilter[];
   /** The policy of a full queue. Default: `drop_newest`. */
-  readonly whenQueueFull?: OverflowSetting;
+  readonly whenQueueFull?: Overflow;
+  /** Exceptions to {@link whenQueueFull}. Absent if there are none. */
+  readonly overflowRules?: readonly OverflowRule[];
   /** See `Broadcasts.above`. Simulations lower it. */
   readonly broadcastAbove?: number;
   /** Absent if the broker sets no message expiry. */

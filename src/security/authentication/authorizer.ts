@@ -57,10 +57,14 @@ export interface Permissions {
 /** Delays deliveries until a database or service has decided on their topics. */
 export interface ReceiveGate {
   /**
-   * Returns whether a message may be sent. Null: not known yet, so the message waits until the gate calls
-   * `sender.pumpLater`. A message with `qos` 0 does not wait for a source that is unavailable, and is denied.
+   * Returns whether a QoS 1 or 2 message may be sent. Null: not known yet, so the message stays in its queue until the
+   * gate calls `sender.pumpLater`.
    */
-  decide(topic: TopicName, sender: { pumpLater(): void }, qos?: number): boolean | null;
+  decide(topic: TopicName, sender: { pumpLater(): void }): boolean | null;
+  /** Returns whether a QoS 0 message may be sent. Null: wait with {@link decide}, or {@link hold} the message. */
+  decideInOrder(topic: TopicName): boolean | null;
+  /** Calls `release` after the decision, in the order of the calls. Returns false if too much is held already. */
+  hold(topic: TopicName, bytes: number, release: (decision: Decision) => void): boolean;
 }
 
 /** The access rights of one client that are kept in a database or service. */

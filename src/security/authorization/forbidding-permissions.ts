@@ -12,7 +12,9 @@ export class ForbiddingPermissions implements Permissions {
   constructor(guard: ClientPermissions, inner: Permissions) {
     const gate = inner.receiveGate;
     this.receiveGate = gate && {
-      decide: (topic, sender, qos) => guard.mayReceive(topic) && gate.decide(topic, sender, qos),
+      decide: (topic, sender) => guard.mayReceive(topic) && gate.decide(topic, sender),
+      decideInOrder: (topic) => guard.mayReceive(topic) && gate.decideInOrder(topic),
+      hold: (topic, bytes, release) => gate.hold(topic, bytes, release),
     };
     this.#guard = guard;
     this.#inner = inner;

@@ -50,10 +50,9 @@ export function settingsOf(
   const expiryRules = config.message_expiry.flatMap(({ filter, seconds }) =>
     isTopicFilter(filter) ? [{ filter, seconds }] : [],
   );
-  const whenQueueFull =
-    typeof config.when_queue_full === "string"
-      ? config.when_queue_full
-      : config.when_queue_full.flatMap(({ filter, policy }) => (isTopicFilter(filter) ? [{ filter, policy }] : []));
+  const overflowRules = config.when_queue_full_by_topic.flatMap(({ filter, policy }) =>
+    isTopicFilter(filter) ? [{ filter, policy }] : [],
+  );
   const newestValueFilters = config.newest_value_only.filter((filter) => isTopicFilter(filter));
   const cacheBytes = Math.min(memoryForObjects(), dataBytes / shards);
   return {
@@ -103,7 +102,8 @@ export function settingsOf(
       queuesQos0: config.queue_qos0_messages,
       ...(newestValueFilters.length === 0 ? {} : { newestValueFilters }),
       ...(expiryRules.length === 0 ? {} : { expiryRules }),
-      ...(config.when_queue_full === "drop_newest" ? {} : { whenQueueFull }),
+      ...(config.when_queue_full === "drop_newest" ? {} : { whenQueueFull: config.when_queue_full }),
+      ...(overflowRules.length === 0 ? {} : { overflowRules }),
       readAheadBytesMax: config.max_read_ahead_bytes,
       tenants: tenantSettingsOf(config),
     },

@@ -33,6 +33,12 @@ interface CachedDecision extends Expiring {
   readonly decision: Decision;
 }
 
+interface HeldMessage {
+  readonly topic: TopicName;
+  readonly bytes: number;
+  readonly release: (decision: Decision) => void;
+}
+
 const denied: Decision = { allowed: false, reason: "the access rights of the user do not include this topic" };
 const unavailable: Decision = { allowed: false, reason: "the access rights cannot be checked now", isTemporary: true };
 
@@ -42,6 +48,8 @@ const decisionsMax = 256;
 const lookupsMax = 16;
 /** Time until a failed lookup is repeated. */
 const retryMilliseconds = 1000;
+/** Limit for the QoS 0 messages that wait for a decision, for each client. */
+const heldBytesMax = 8 * 1024 * 1024;
 
 /** Implements {@link ExternalAccess}. A class, so that copying an identity to another thread omits its state. */
 export class ClientAccess implements ExternalAccess {
@@ -90,6 +98,8 @@ class ExternalPermissions implements Permissions, ReceiveGate {
   /** The lookups for subscriptions run one after another: one packet can contain thousands of filters. */
   #subscriptions: Promise<unknown> = Promise.resolve();
   #hasSubscriptionFailed = false;
+  readonly #held = new Set<HeldMessage>();
+  #heldBytes = 0;
   #sender: { pumpLater(): void } | null = null;
   #isRetryScheduled = false;
 
@@ -126,12 +136,24 @@ class ExternalPermissions implements Permissions, ReceiveGate {
     return this.#configured.mayReceive(topic) || this.#known("receive", topic) !== denied;
   }
 
-  decide(topic: TopicName, sender: { pumpLater(): void }, qos = 1): boolean | null {
+  decide(topic: TopicName, sender: { pumpLater(): void }): boolean | null {
     const decision = this.#receiveDecision(topic);
-    if (decision !== null && (decision !== unavailable || qos === 0)) return decision.allowed;
+    if (decision !== null && decision !== unavailable) return decision.allowed;
     this.#sender = sender;
     if (decision === unavailable) this.#scheduleRetry();
     return null;
+  }
+
+  decideInOrder(topic: TopicName): boolean | null {
+    const decision = this.#receiveDecision(topic);
+    return decision === null || this.#held.size > 0 ? null : decision.allowed;
+  }
+
+  hold(topic: TopicName, bytes: number, release: HeldMessage["release"]): boolean {
+    if (this.#heldBytes >= heldBytesMax) return false;
+    this.#heldBytes += bytes;
+    this.#held.add({ topic, bytes, release });
+    return true;
   }
 
   /** A failure disconnects the client, so the remaining filters need not wait for their own timeouts. */
@@ -159,6 +181,13 @@ class ExternalPermissions implements Permissions, ReceiveGate {
   }
 
   #resume(): void {
+    for (const message of this.#held) {
+      const decision = this.#receiveDecision(message.topic);
+      if (decision === null) break;
+      this.#held.delete(message);
+      this.#heldBytes -= message.bytes;
+      message.release(decision);
+    }
     this.#sender?.pumpLater();
     this.#sender = null;
   }
