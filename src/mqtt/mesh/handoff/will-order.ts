@@ -15,6 +15,9 @@ import type { PauseGuard } from "./pause-guard.ts";
 import type { ClaimName, Peers } from "./peers.ts";
 import { UnansweredClaims } from "./unanswered-claims.ts";
 
+/** Wills that take this long to settle may have outlasted the wait for their receipts. */
+const outageMilliseconds = 1000;
+
 /** Dependencies of {@link WillOrder}. */
 export interface WillOrderDependencies {
   readonly shard: number;
@@ -162,9 +165,12 @@ export class WillOrder implements WillPeers {
 
   async #settle(callbacks: readonly (() => void)[]): Promise<void> {
     const { receipts, journal, loop } = this.#dependencies;
+    const startedAt = loop.now();
     await receipts.ofShards();
     // No timeout: retained messages are ordered by their commits.
     await journal.settled();
+    // The receipts do not outwait a store outage, after which the wills may still be in the inboxes.
+    if (loop.now() - startedAt >= outageMilliseconds) await receipts.ofShards();
     loop.wake();
     for (const callback of callbacks) callback();
   }
