@@ -5,6 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ApiSchemas } from "../../src/admin/http/mod.ts";
+import { mutualTlsKeysOf } from "../../src/foundation/config/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { startDeviceSite } from "./device-site.ts";
@@ -53,6 +54,54 @@ scenario(
     await using device = await site.connect(certificate);
     await Promise.all([device.closed(), site.request("/users/a", { method: "DELETE" })]);
     assert.match(readFileSync(file, "utf8"), /^a:\S+ tenant=zeta\n$/);
+  },
+  within,
+);
+
+scenario(
+  "removing a user that no password file has spares its namesakes in tenants",
+  async () => {
+    await using site = await startDeviceSite({ auth: { users: "declared:secret" } });
+    const users = [
+      { userName: "one", tenant: "acme" },
+      { userName: "two", tenant: "acme" },
+      { userName: "two", tenant: "zeta" },
+    ];
+    await site.request("/users", { method: "POST", body: { users } });
+    const file = join(site.folder, "..", "passwords");
+    const before = readFileSync(file, "utf8").replace(/^one(:.*)$/m, "$&\ndeclared$1");
+    writeFileSync(file, before);
+    for (const name of ["one", "two"]) {
+      const certificate = await site.issue(name);
+      assert.equal((await site.request(`/users/${name}`, { method: "DELETE" })).status, 204);
+      await assert.rejects(site.connect(certificate));
+    }
+    assert.equal((await site.request("/users/declared", { method: "DELETE" })).ok, false);
+    assert.equal(readFileSync(file, "utf8"), before);
+  },
+  within,
+);
+
+scenario(
+  "with --path, a certificate belongs to the user in its listener's tenant, and to no other namesake",
+  async () => {
+    await using site = await startDeviceSite();
+    const users = [
+      { userName: "owner", tenant: "acme" },
+      { userName: "other", tenant: "zeta" },
+    ];
+    await site.request("/users", { method: "POST", body: { users } });
+    for (const { userName } of users) await site.issue(userName);
+    using folder = new UserFolder();
+    const [data_dir, file] = [join(site.folder, "..", ".."), join(site.folder, "..", "passwords")];
+    const mqtts = { addr: "127.0.0.1:0", cert_file: "c", key_file: "k", ...mutualTlsKeysOf(data_dir), tenant: "acme" };
+    writeFileSync(join(folder.path, "akasa.yaml"), JSON.stringify({ data_dir, listeners: { mqtts } }));
+    await folder.akasa("users", "remove", "owner", "--tenant", "acme", "--path", file);
+    assert.equal((await site.request("/users/owner")).status, 404);
+    const before = readFileSync(file, "utf8");
+    const { errors } = await folder.spawn(["users", "update", "other", "--generate", "--path", file]).finished;
+    assert.match(errors, /specify the tenant/);
+    assert.equal(readFileSync(file, "utf8"), before);
   },
   within,
 );

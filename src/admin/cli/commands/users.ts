@@ -113,10 +113,7 @@ export function addUsers(program: Command): void {
   addAdditionOptions(add).action(addSecrets);
   ofOne("update", "Change the password of a user.")
     .option("--generate", "generate a secret instead of prompting for a password")
-    .action(async (userName: string, options: AddOptions) => {
-      await findUser(userName, options);
-      await addSecrets([userName], { ...options, overwrite: true });
-    });
+    .action(update);
   const imported = users
     .command("import")
     .description("Add users with their existing passwords or hashes, from CSV or from EMQX.")
@@ -133,6 +130,14 @@ export function addUsers(program: Command): void {
 
 function addSecrets(names: readonly string[], options: AddOptions): Promise<void> {
   return options.generate === true ? generate(names, options) : addWithPassword(names, options);
+}
+
+async function update(userName: string, options: AddOptions): Promise<void> {
+  const { hasSecret } = await findUser(userName, options);
+  // The password file takes a name without a tenant for its only user of that name.
+  if (hasSecret === false && (await knownUsers(options)).some((user) => user.userName === userName))
+    throw usage(`user "${safeText(userName)}" has no password; for a tenant's user of this name, specify the tenant`);
+  await addSecrets([userName], { ...options, overwrite: true });
 }
 
 async function changeAnonymous(decision: "allow" | "deny" | undefined, options: ApiOptions): Promise<void> {
@@ -248,8 +253,8 @@ async function usersIn(
   path: string,
   query: { userName?: string; tenant: string | undefined },
 ): Promise<RegisteredUser[]> {
-  const { fileChanges, sourcesBeside } = await import("../../http/mod.ts");
-  return fileChanges.listUsers({ ...query, path, sources: sourcesBeside(path), limit: Infinity }).items;
+  const { fileChanges, sourcesOfFile } = await import("../users/local-register.ts");
+  return fileChanges.listUsers({ ...query, path, sources: sourcesOfFile(path), limit: Infinity }).items;
 }
 
 function missingError(path: string, userName: string): CommandError {
@@ -471,9 +476,9 @@ async function removeOne(userName: string, options: FileOptions): Promise<void> 
   if (path === undefined) {
     await callApi(options, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "DELETE" });
   } else {
-    const { removeAccess, sourcesBeside, withRegister } = await import("../users/local-register.ts");
+    const { removeAccess, sourcesOfFile, withRegister } = await import("../users/local-register.ts");
     const user = { userName, ...(tenant === undefined ? {} : { tenant }) };
-    if (!(await withRegister(sourcesBeside(path), (register) => removeAccess(register, user))))
+    if (!(await withRegister(sourcesOfFile(path), (register) => removeAccess(register, user))))
       throw missingError(path, userName);
   }
   if (json !== true) process.stdout.write(`user "${safeText(userName)}" is removed\n`);

@@ -19,7 +19,7 @@ import { asOwnerOf } from "../data-owner.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
-export { removeAccess, revokeAccess, sourcesBeside } from "../../http/mod.ts";
+export { fileChanges, removeAccess, revokeAccess } from "../../http/mod.ts";
 
 /** Runs the operations of the API's file thread in this process. On a cluster node, changes apply on all nodes. */
 export async function withRegister<Result>(
@@ -48,8 +48,15 @@ export async function withRegister<Result>(
   }
 }
 
-/** Returns the sources of a stopped broker. Warns if its configuration is in none of the usual places. */
-export function sourcesOfStopped(dataDirectory: string): RegisterSources {
+/** Returns the sources for `--path`. The configured listeners decide which tenants' users own certificates. */
+export function sourcesOfFile(path: string): RegisterSources {
+  const sources = sourcesBeside(path);
+  if (sources.deviceCa === null || !existsSync(sources.deviceCa)) return sources;
+  return { ...sources, listeners: configuredSources(resolve(path, "..", ".."))?.listeners ?? [] };
+}
+
+/** Returns null if the configuration of the data directory is in none of the usual places. */
+function configuredSources(dataDirectory: string): RegisterSources | null {
   const candidates = [inWorkingDirectory.file, join(dirname(dataDirectory), inWorkingDirectory.file), installed.file];
   for (const file of candidates.filter((path) => existsSync(path))) {
     try {
@@ -64,6 +71,13 @@ export function sourcesOfStopped(dataDirectory: string): RegisterSources {
       if (!(error instanceof AkasaError)) throw error;
     }
   }
+  return null;
+}
+
+/** Returns the sources of a stopped broker. Warns if its configuration is not found. */
+export function sourcesOfStopped(dataDirectory: string): RegisterSources {
+  const sources = configuredSources(dataDirectory);
+  if (sources !== null) return sources;
   process.stderr.write(
     "akasa: warning: neither a running broker nor its configuration was found, so passwords outside the data " +
       "directory stay valid; remove them with akasa users remove NAME --path FILE\n",

@@ -9,7 +9,7 @@ import { serialOfLine } from "../../../network/listener/mod.ts";
 import { deviceNameProblem, splitUserKey, userKey, type WantedUser } from "../../../security/authentication/mod.ts";
 import type { FileThread } from "../files/file-thread.ts";
 import { Problem } from "../problem.ts";
-import { certifiedTenants, type RegisterSources } from "./register-sources.ts";
+import { certifiedTenants, hasOtherUsers, type RegisterSources } from "./register-sources.ts";
 
 /** The sources, and the way to change them: the API's thread, or a command's own process. */
 export interface Register {
@@ -75,6 +75,8 @@ export async function removeAccess({ sources, files }: Register, user: WantedUse
     });
   const keys = [userKey(name, user.tenant)];
   let exists = (await attempt(removeSecrets(others, keys)))?.length !== 0;
+  if (first !== undefined && user.tenant === undefined && hasOtherUsers(sources))
+    exists ||= (await attempt(existsBesideNamesake({ sources, files }, first.path, name))) !== false;
   if (first !== undefined && exists) await attempt(files.call("removeSecrets", { ...first, keys }));
   else if (first !== undefined) exists = (await attempt(removeFromFirst(others, first.path, user))) !== false;
   await attempt(refuseDeclared(others, user.tenant === undefined ? [name] : []));
@@ -93,6 +95,12 @@ export async function refuseDeclared({ sources, files }: Register, names: readon
   const found = sources.declared.length === 0 ? null : await files.call("findDeclared", { sources, names });
   if (found !== null)
     throw new Problem("read-only", `${found[1]} declares the user ${found[0]}; change or remove the user there`);
+}
+
+/** True if a tenant has the name, and so has a user without a tenant, who may be missing from the password file. */
+async function existsBesideNamesake({ sources, files }: Register, path: string, userName: string): Promise<boolean> {
+  const [user, namesake] = (await files.call("listUsers", { path, sources, userName, limit: 2 })).items;
+  return namesake !== undefined && user?.tenant === undefined;
 }
 
 /** If the file's only user of the name has a tenant, that user also leaves the other files. */
