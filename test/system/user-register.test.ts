@@ -54,6 +54,7 @@ scenario(
     await using device = await site.connect(certificate);
     await Promise.all([device.closed(), site.request("/users/a", { method: "DELETE" })]);
     assert.match(readFileSync(file, "utf8"), /^a:\S+ tenant=zeta\n$/);
+    assert.match(JSON.stringify(await site.json("/users/b")), /try another authenticator: more/);
   },
   within,
 );

@@ -198,7 +198,11 @@ function addShowAndRemoveRoutes(api: FastifyInstance, files: ConfiguredFiles): v
       const [user, other] = (
         await thread.call("listUsers", { path, sources, userName, tenant: query.tenant, limit: 2 })
       ).items;
-      if (user === undefined) throw new Problem("user-not-found", `there is no user ${userName}`);
+      if (user === undefined) {
+        const others = [...passwordFilesOf(configOf(files))].flatMap(([name, file]) => (file === path ? [] : [name]));
+        const where = others.length === 0 ? "" : ` in ${path}; try another authenticator: ${others.join(", ")}`;
+        throw new Problem("user-not-found", `there is no user ${userName}${where}`);
+      }
       if (user.tenant !== undefined && other !== undefined)
         throw wrongField("query.tenant", "a tenant, because several have this user");
       return user;
