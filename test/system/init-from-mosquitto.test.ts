@@ -66,6 +66,22 @@ scenario(
 );
 
 scenario(
+  "init names the ACL files that akasa access does not change",
+  async () => {
+    using folder = new UserFolder();
+    const source = temporaryFolder("mosquitto");
+    writeFileSync(join(source, "acl"), "topic read state\n");
+    const [open, restricted] = [await freePort(), await freePort()];
+    const listeners = [open, restricted].map((port) => `listener ${port} 127.0.0.1\nallow_anonymous true`);
+    const output = await folder.akasa(
+      ...initFrom(source, ["per_listener_settings true", ...listeners, "acl_file acl"]),
+    );
+    assert.match(output, new RegExp(`Edit their files:\n  127.0.0.1:${restricted}: .*managed/mosquitto/acl\n\n`));
+  },
+  within,
+);
+
+scenario(
   "an import that could not start leaves no files",
   async () => {
     using folder = new UserFolder();

@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stringify } from "yaml";
-import { type Config, installed, managedFolder, valueAt } from "../../../foundation/config/mod.ts";
+import { clientListeners, type Config, installed, managedFolder, valueAt } from "../../../foundation/config/mod.ts";
 import { emptyFolder, importLines, isDataFolder } from "../../../storage/archive/mod.ts";
 import { configText, type Conversion, reportLines, withCopies } from "../../migrate/mod.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -56,7 +56,7 @@ export async function planImport(file: string, options: InitOptions, target: Tar
   const withDashboard = { ...conversion, config: { ...conversion.config, listeners } };
   return {
     text: configText(file, withDashboard, { ...keys, data_dir: dataDirectory }),
-    async save({ anonymous_file: anonymousFile }, undo) {
+    async save(config, undo) {
       undo.defer(() => rmSync(folder, { recursive: true, force: true }));
       for (const { path, content } of conversion.copies.values()) create(path, content, undo);
       for (const [path, content] of conversion.files) create(path, content, undo);
@@ -68,7 +68,8 @@ export async function planImport(file: string, options: InitOptions, target: Tar
       const counts = data === null ? null : await importLines(dataDirectory, data);
       if (counts !== null) undo.defer(() => emptyFolder(dataDirectory));
       if (options.data && conversion.database !== null) lines.push("", dataSummary(conversion, dataDirectory, counts));
-      if (anonymousFile !== null) lines.push("", anonymousAdvice(anonymousFile));
+      if (config.anonymous_file !== null) lines.push("", anonymousAdvice(config.anonymous_file));
+      lines.push(...ownRulesAdvice(config));
       const error = incompleteImport(conversion, { output: configFile, allowUntranslated });
       return { lines: [...lines, ...reportLines(conversion)], error };
     },
@@ -96,6 +97,15 @@ function anonymousAdvice(file: string): string {
   return readFileSync(file, "utf8").trim() === "allow"
     ? "Clients need no password, as in mosquitto. To change that, add users and run: akasa users anonymous deny"
     : "Unlike mosquitto, this data directory refuses anonymous clients. To admit them: akasa users anonymous allow";
+}
+
+/** With `per_listener_settings`, an uploaded rule would seem to restrict listeners that it does not affect. */
+function ownRulesAdvice({ listeners }: Config): string[] {
+  const files = clientListeners(listeners).flatMap(({ settings: { addr, acl } }) =>
+    acl?.file ? [safeText(`  ${addr}: ${acl.file}`)] : [],
+  );
+  const advice = "akasa access and the dashboard do not change the access rules of these listeners. Edit their files:";
+  return files.length === 0 ? [] : ["", advice, ...files];
 }
 
 function create(path: string, content: string | Buffer, undo: AsyncDisposableStack): void {
