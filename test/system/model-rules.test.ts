@@ -164,6 +164,17 @@ it("a guard that fails on the outputs is false, even with on_error: pass", async
   assert.equal(await codeOf('{"x":[1,1],"limit":3}'), 0);
 });
 
+it("on_error: pass excuses a failed change, but no failure of the model before its guard", async () => {
+  const options = { refuse_unless: "output == 0", select: "payload[5]", reason_code: 0x99, on_error: "pass" };
+  await using broker = await start({ allocate: { ...options, memory_mb: 64 } });
+  // Ten failures disable the model for this client.
+  const tooLarge = Array.from({ length: 11 }, () => "[50000000]");
+  for (const payload of ["no JSON", '["a"]', ...tooLarge])
+    assert.equal((await broker.publisher.publishAcked("allocate", payload)).reasonCode, 0x99, payload);
+  await (await broker.connect()).publishAcked("allocate", "[10]");
+  assert.deepEqual(await broker.next(), [10]);
+});
+
 it("a model that hangs or exhausts its memory fails one message, and does not delay another rule", async () => {
   await using broker = await start({ loop: { timeout_milliseconds: 1500 }, allocate: { memory_mb: 64 } });
   const culprit = await broker.connect();

@@ -17,6 +17,7 @@ const trapCauses: Readonly<Record<TrapReason, string>> = {
   input: "a message does not suit its model",
   refuse_unless: "an expression fails",
   drop_unless: "an expression fails",
+  change: "an expression fails",
   disabled: "its module is disabled",
 };
 

@@ -341,6 +341,10 @@ export class RuleHooks implements CountingHooks {
   /** A guard that cannot be evaluated counts as false, whatever `on_error` is. */
   #guardFailed(guard: "refuse_unless" | "drop_unless", error: unknown, broker: HookBroker): Verdict {
     this.#report(error, broker);
+    return this.#rejectBy(guard);
+  }
+
+  #rejectBy(guard: "refuse_unless" | "drop_unless"): Verdict {
     this.#counts[guard === "drop_unless" ? "dropped" : "refused"]++;
     return guard === "drop_unless" ? drop : this.#rule.refusal;
   }
@@ -382,7 +386,8 @@ export class RuleHooks implements CountingHooks {
   /** Other clients' failures must not cost a message, so only `on_error: pass` skips a whole size class. */
   #skippedFor(gate: GuestGate, message: Message, broker: HookBroker): "client" | "size" | null {
     const scope = gate.disabledFor(message, broker);
-    return scope === "size" && this.#rule.onError !== "pass" ? null : scope;
+    if (scope !== "size") return scope;
+    return this.#rule.onError === "pass" && overridingGuardOf(this.#rule) === null ? scope : null;
   }
 
   async #callModuleLater(gate: GuestGate, message: Message, broker: HookBroker): Promise<Verdict> {
@@ -429,7 +434,8 @@ export class RuleHooks implements CountingHooks {
 
   #skip(): Verdict {
     this.#counts.skipped++;
-    return this.#afterFailure(disabled.message);
+    const guard = overridingGuardOf(this.#rule);
+    return guard === null ? this.#afterFailure(disabled.message) : this.#rejectBy(guard);
   }
 
   #applyVerdict(verdict: GuestVerdict, message: Message): Verdict {
@@ -455,7 +461,8 @@ export class RuleHooks implements CountingHooks {
     const reason = error instanceof GuestTrap ? error.reason : null;
     if (reason === "refuse_unless" || reason === "drop_unless") return this.#guardFailed(reason, error, broker);
     this.#health.fail(this.#name, error, broker);
-    const failed = this.#failed(error, broker);
+    const guard = reason === "change" ? null : overridingGuardOf(this.#rule);
+    const failed = guard === null ? this.#failed(error, broker) : this.#guardFailed(guard, error, broker);
     const scope = this.#skippedFor(gate, message, broker);
     if (scope !== null) {
       broker.logger.error("rule module failed repeatedly; disabled for 60 s", {
@@ -525,6 +532,13 @@ export class RuleHooks implements CountingHooks {
     const fields = { rule: this.ruleName, problem: errorSummary(error), restrictedDetail: textOf(error) };
     broker.logger.warn("rule failed on a message; further failures are counted but not logged", fields);
   }
+}
+
+/** The guard that overrides `on_error: pass` if the model has no outputs for it. Bad input must not bypass a guard. */
+function overridingGuardOf({ model, onError }: CompiledRule): "refuse_unless" | "drop_unless" | null {
+  if (model === null || onError !== "pass") return null;
+  if (model.refuseUnless !== null) return "refuse_unless";
+  return model.dropUnless === null ? null : "drop_unless";
 }
 
 function clearsRetained({ retain, payloadBytes }: Message): boolean {

@@ -136,7 +136,7 @@ export class RuleJobs {
       if (refuseUnless !== null && !resultOf(refuseUnless, names)) return this.#refused;
       stage = "drop_unless";
       if (dropUnless !== null && !resultOf(dropUnless, names)) return "dropped";
-      stage = "input";
+      stage = "change";
       return this.#rule.hasChanges ? this.#changed(names, message) : null;
     } catch (error) {
       return trapOf(stage, error);

@@ -37,6 +37,7 @@ import { WebAssembly } from "./web-assembly.ts";
  * `room`: no memory for an input of this size. `busy`: the queue is full.
  * `time`: over the time limit. `input`: the message does not suit a model. `disabled`: the circuit breaker is open.
  * `refuse_unless`, `drop_unless`: that condition cannot be evaluated on a model's outputs.
+ * `change`: a change fails after the message has passed a model's guards.
  */
 export type TrapReason =
   | "fuel"
@@ -48,6 +49,7 @@ export type TrapReason =
   | "busy"
   | "input"
   | "disabled"
+  | "change"
   | "refuse_unless"
   | "drop_unless";
 
@@ -65,7 +67,7 @@ export class GuestTrap extends Error {
 
   /** True if a model's thread has rejected the message at no cost, so that the circuit breaker need not count it. */
   get isBadMessage(): boolean {
-    return this.reason === "input" || this.reason === "refuse_unless" || this.reason === "drop_unless";
+    return ["input", "refuse_unless", "drop_unless", "change"].includes(this.reason);
   }
 
   /** True if the call has used up its fuel or its time. */
