@@ -17,6 +17,7 @@ it("by default, rules do not see the server's messages", async () => {
 it("with hook.check_server_messages, rules apply", async (t) => {
   const flows_dir = temporaryFolder("checked-flows");
   writeFileSync(join(flows_dir, "copy.yaml"), `from: [in]\nto: { topic: "'valve'" }\n`);
+  writeFileSync(join(flows_dir, "valve.yaml"), `source: { http: true }\nto: { payload: payload.command }\n`);
   await using api = await startTestApi({ hooks, flows_dir, hook: { check_server_messages: true } });
   const valve = await RawClient.connected(api.admin, 5, { clientId: "valve" });
   await valve.subscribe("valve/#", { qos: 1 });
@@ -45,9 +46,19 @@ it("with hook.check_server_messages, rules apply", async (t) => {
     assert.deepEqual([await next(), await response], ["b!", { outcome: "acknowledged" }]);
   });
 
-  await t.test("to the output of a flow, which continues after a refusal", async () => {
+  await t.test("to the output of a flow, which makes a dead letter and continues", async () => {
     const publisher = await RawClient.connected(api.admin, 5);
     for (const payload of ["bad", "c"]) await publisher.publishAcked("in", payload);
     assert.equal(await next(), "c!");
+    let items: unknown[] = [];
+    while (items.length === 0) ({ items } = (await api.json("/flows/copy/dead-letters")) as { items: unknown[] });
+    assert.equal(items.length, 1);
+    assert.partialDeepStrictEqual(items, [{ payload: btoa("bad"), reason: "no" }]);
+  });
+
+  await t.test("to an HTTP source, whose sender learns of a refusal", async () => {
+    const statusOf = async (command: string): Promise<number> =>
+      (await api.request("/flows/valve/messages", { method: "POST", body: { command } })).status;
+    assert.deepEqual([await statusOf("bad"), await statusOf("d"), await next()], [422, 204, "d!"]);
   });
 });

@@ -95,6 +95,8 @@ export interface InOrderOptions<Message> {
   readonly mustTake?: (message: Message) => boolean;
   /** The messages wait for full links while this returns true. Default: they do not wait. */
   readonly mayWait?: () => boolean;
+  /** Called in addition to `onImpossible` for a message that the checks refuse. */
+  readonly onRefused?: (message: Message, reason: string) => void;
 }
 
 /**
@@ -106,7 +108,7 @@ export async function publishInOrder<Message extends OutgoingMessage>(
   shard: OperationShard,
   messages: readonly Message[],
   onImpossible: (message: Message, reason: string) => void,
-  { mustTake, mayWait }: InOrderOptions<Message> = {},
+  { mustTake, mayWait, onRefused }: InOrderOptions<Message> = {},
 ): Promise<number> {
   const { router, journal, claims } = shard.context.dependencies;
   const checked = shard.checks === null ? null : await Promise.all(messages.map((one) => checkOutput(shard, one)));
@@ -123,8 +125,10 @@ export async function publishInOrder<Message extends OutgoingMessage>(
       if (verdict?.kind === "busy") break;
       try {
         const whenFull = mustTake?.(message) === true ? "take" : "refuse";
-        if (verdict?.kind === "refused") onImpossible(message, verdict.reason);
-        else if (verdict?.kind !== "dropped")
+        if (verdict?.kind === "refused") {
+          onImpossible(message, verdict.reason);
+          onRefused?.(message, verdict.reason);
+        } else if (verdict?.kind !== "dropped")
           result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex });
       } catch (error) {
         if (!(error instanceof TypeError)) throw error;

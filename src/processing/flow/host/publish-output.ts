@@ -13,7 +13,11 @@ export interface OutputDependencies {
   readonly publish: (
     messages: readonly PublishedMessage[],
     onImpossible: (message: { readonly topic: string }, reason: string) => void,
-    options?: { readonly mustTake?: (message: PublishedMessage) => boolean; readonly mayWait?: () => boolean },
+    options?: {
+      readonly mustTake?: (message: PublishedMessage) => boolean;
+      readonly mayWait?: () => boolean;
+      readonly onRefused?: (message: PublishedMessage, reason: string) => void;
+    },
   ) => Promise<number>;
   readonly logger: Logger;
   readonly clock: Clock;
@@ -25,9 +29,11 @@ export interface OutputDependencies {
 export interface PublishedOutput {
   /** The number of leading messages that were handled. */
   readonly taken: number;
-  /** The indexes of the handled messages that a limit of their tenant has refused. */
-  readonly overLimit: readonly number[];
+  /** The handled messages that a rule or a limit of their tenant has refused. */
+  readonly refusals: readonly (readonly [index: number, reason: string])[];
 }
+
+const tenantLimit = "a quota or a queue of the message's tenant is full";
 
 /** @param flow the batch's flow; undefined if it is closing */
 export async function publishOutput(
@@ -35,20 +41,25 @@ export async function publishOutput(
   flow: Flow | IncomingFlow | undefined,
   bytes: Uint8Array,
 ): Promise<PublishedOutput> {
-  const overLimit: number[] = [];
+  const refusals: [index: number, reason: string][] = [];
   const isShared = flow !== undefined && servesSeveralTenants(flow.definition);
   const messages = readBatch(bytes).map(({ publication }, index) => {
     const message = publishedMessageOf(publication);
-    return isShared && message.tenant ? { ...message, onTenantLimit: () => overLimit.push(index) } : message;
+    return isShared && message.tenant
+      ? { ...message, onTenantLimit: () => refusals.push([index, tenantLimit]) }
+      : message;
   });
   const onImpossible = ({ topic }: { readonly topic: string }, reason: string): void => {
     logger.warn("flow message permanently rejected by this broker", { topic, reason });
   };
+  const onRefused = (message: PublishedMessage, reason: string): void => {
+    refusals.push([messages.indexOf(message), reason]);
+  };
   const startedAt = clock.now();
   const mayWait = (): boolean => flow !== undefined && mayWaitForLinks(flows, flow, clock.now() - startedAt);
-  let taken = await publish(messages, onImpossible, { mayWait });
+  let taken = await publish(messages, onImpossible, { mayWait, onRefused });
   // Messages from a source wait at the source, so they cannot be part of a deadlock.
-  if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, overLimit };
+  if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, refusals };
   const isInCycle = (message: PublishedMessage): boolean => {
     const running = flows.all("running").map((open) => open.flow);
     flow.refusedBy(running.filter((other): other is Flow => other instanceof Flow && other.refuses(message)));
@@ -57,10 +68,10 @@ export async function publishOutput(
   const refused = messages[taken];
   if (refused !== undefined && isInCycle(refused) && flow.mayOverfill) {
     // Each message published this way also leaves this flow's own queue.
-    taken += await publish(messages.slice(taken), onImpossible, { mustTake: isInCycle });
+    taken += await publish(messages.slice(taken), onImpossible, { mustTake: isInCycle, onRefused });
   }
   if (taken === messages.length) flow.refusedBy([]);
-  return { taken, overLimit };
+  return { taken, refusals };
 }
 
 /** A batch must leave before anything repeats it: an HTTP sender, the flow's next version, or a write timeout. */

@@ -22,9 +22,9 @@ interface BrokerTarget {
 export interface BrokerSettings {
   /**
    * Publishes a batch. Resolves with the number of leading messages that are stored at their durability levels, or
-   * whose index was passed to `onTenantLimit` because a limit of their tenant has refused them.
+   * whose index was passed to `onRefused` because a rule or a limit of their tenant has refused them.
    */
-  readonly publish: (batch: Uint8Array, onTenantLimit?: (index: number) => void) => Promise<number>;
+  readonly publish: (batch: Uint8Array, onRefused?: (index: number, reason: string) => void) => Promise<number>;
   /** True if the messages come from another broker, so that they could loop back to it. */
   readonly isBridge: boolean;
 }
@@ -100,11 +100,10 @@ class BrokerDriver implements Driver {
       batch.add(publication, Number(row.id), row.message.receivedAt);
       indexes.push(index);
     }
-    const onTenantLimit = (at: number): void => {
-      const reason = "a quota or a queue of the message's tenant is full";
+    const onRefused = (at: number, reason: string): void => {
       refusals.push({ row: rows[indexes[at] as number] as Row, reason, summary: reason });
     };
-    const count = indexes.length === 0 ? 0 : await this.#settings.publish(batch.take(), onTenantLimit);
+    const count = indexes.length === 0 ? 0 : await this.#settings.publish(batch.take(), onRefused);
     const left = indexes[count];
     if (left === undefined) return refusals;
     const error = withSummary(new Error("this broker is refusing messages: a limit is reached, or its store is full"));

@@ -351,9 +351,13 @@ class FlowThread {
     return { debug: forward("debug"), info: forward("info"), warn: forward("warn"), error: forward("error") };
   }
 
-  async #publish(flow: number, bytes: Uint8Array, onTenantLimit?: (index: number) => void): Promise<number> {
+  async #publish(
+    flow: number,
+    bytes: Uint8Array,
+    onRefused?: (index: number, reason: string) => void,
+  ): Promise<number> {
     const result = await this.#publishing.call((batch) => this.#post({ kind: "publish", flow, batch, bytes }));
-    for (const index of result.overLimit ?? []) onTenantLimit?.(index);
+    for (const [index, reason] of result.refusals ?? []) onRefused?.(index, reason);
     return result.taken;
   }
 

@@ -48,8 +48,8 @@ export type ToFlowThread =
       readonly kind: "published";
       readonly batch: number;
       readonly taken: number;
-      /** Indexes of the messages among `taken` that a limit of their tenant has refused. */
-      readonly overLimit?: readonly number[];
+      /** The messages among `taken` that a rule or a limit of their tenant has refused. */
+      readonly refusals?: readonly (readonly [index: number, reason: string])[];
     }
   | { readonly kind: "close"; readonly flow: number }
   | { readonly kind: "stop" };
