@@ -146,6 +146,19 @@ for (const [where, flag, limit] of [
   });
 }
 
+it("a large message gets 250 ms, but only 50 ms from a client whose failures were slow", async () => {
+  await using broker = await start({ "slow.wasm": chaser });
+  await broker.rules("create slow slow.wasm --filter in");
+  const client = await broker.connect();
+  const limitOfFailure = async (): Promise<string | undefined> => {
+    while ((await client.publishAcked("in", "1".repeat(100_000))).reasonCode !== 0x83);
+    return /time limit of (\d+) ms/.exec(await (await broker.api.request("/rules")).text())?.[1];
+  };
+  assert.equal(await limitOfFailure(), "250");
+  await limitOfFailure();
+  assert.equal(await limitOfFailure(), "50");
+});
+
 const examples = join(import.meta.dirname, "../../examples");
 const classifier = join(examples, "wasm-model/target/wasm32-unknown-unknown/release/classifier.wasm");
 const skip = !existsSync(classifier) && "it is not built: cargo build --release in examples/wasm-model";

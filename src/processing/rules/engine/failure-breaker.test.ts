@@ -44,3 +44,13 @@ it("each failure in a disabled size class pauses it, except for the clients whos
   breaker.count(small, 150, 50);
   assert.deepEqual([breaker.disabledFor(small, 150), breaker.pausedUntil], ["size", 500]);
 });
+
+it("two slow failures make only their client a suspect, for a minute", () => {
+  const breaker = new FailureBreaker();
+  const message = { ...small, publisherId: "bad" };
+  breaker.count(message, 0, 250);
+  assert.equal(breaker.isSuspect(message, 1), false);
+  breaker.count(message, 1, 250);
+  assert.deepEqual([breaker.isSuspect(message, 2), breaker.isSuspect(small, 2)], [true, false]);
+  assert.equal(breaker.isSuspect(message, 60_000), false);
+});

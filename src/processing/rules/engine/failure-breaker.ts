@@ -7,6 +7,9 @@ import { qualified } from "../../../foundation/protocol/mod.ts";
 /** This many failures within a minute disable the module for a client. */
 const clientFailuresMax = 10;
 
+/** Failures that take this long within a minute make a client a suspect, whose calls get less time. */
+const suspectMilliseconds = 400;
+
 /** Failures that take this long within a minute disable the module for a size class. */
 const classMillisecondsMax = 1000;
 
@@ -46,6 +49,7 @@ export class FailureBreaker {
   readonly #classes = new Map<string, Failures>();
   #disabledUntil = 0;
   #pausedUntil = 0;
+  #suspectsUntil = 0;
 
   /** False if the module is enabled for all messages. Does not need the time, so that most messages skip the clock. */
   get mayBeDisabled(): boolean {
@@ -59,6 +63,13 @@ export class FailureBreaker {
     if (isDisabled(this.#clients.get(client), now)) return "client";
     const sizeClass = this.#classes.get(classKeyOf(tenant, payloadBytes));
     return isDisabled(sizeClass, now) && sizeClass?.exempt.has(client) === false ? "size" : null;
+  }
+
+  /** True if the client's recent failures were slow. */
+  isSuspect(message: BreakerMessage, now: number): boolean {
+    if (now >= this.#suspectsUntil) return false;
+    const client = this.#clients.get(qualified(message.tenant, message.publisherId));
+    return client !== undefined && now < client.endsAt && client.milliseconds >= suspectMilliseconds;
   }
 
   /** When the next paced message may run. */
@@ -76,6 +87,8 @@ export class FailureBreaker {
   count({ publisherId, tenant, payloadBytes }: BreakerMessage, now: number, milliseconds: number): void {
     const client = currentOf(this.#clients, qualified(tenant, publisherId), now);
     if (++client.count >= clientFailuresMax) this.#disable(client, now);
+    client.milliseconds += milliseconds;
+    if (client.milliseconds >= suspectMilliseconds) this.#suspectsUntil = now + minute;
     const sizeClass = currentOf(this.#classes, classKeyOf(tenant, payloadBytes), now);
     const cost = Math.max(failureMillisecondsMin, milliseconds);
     sizeClass.milliseconds += cost;

@@ -220,7 +220,8 @@ export class GuestGate {
     const begin = broker.clock.now();
     try {
       const input = inputOf(message, broker);
-      const results = guest.run([input], broker);
+      const isSuspect = this.#breaker.isSuspect(message, begin) && this.#version === this.#breakerDigest;
+      const results = guest.run([input], broker, isSuspect ? "suspect" : "ordinary");
       const verdict = results === null ? null : verdictOf(results[0], input);
       if (this.#breaker.mayBeDisabled) this.#breaker.countSuccess(message);
       return verdict;

@@ -108,6 +108,8 @@ export const stateBytesMax: number = 16 * 1024 * 1024;
 
 /** A running instance of a module. After a {@link GuestTrap}, it must be rolled back or discarded. */
 export class Guest {
+  /** While true, `TimeLimits.suspectMax` applies. */
+  isSuspect = false;
   readonly #exports: Exports;
   readonly #memory: GuestMemory;
   readonly #output: OutputReader;
@@ -342,7 +344,7 @@ export class Guest {
     if (time === undefined || bytes === null) return time?.other ?? 0;
     const grownMebibytes = (this.#exports[pagesExport].value - this.#initialPages) >>> 4;
     const added = time.perKibibyte * (bytes >>> 10) + time.perGrownMebibyte * grownMebibytes;
-    return Math.min(time.message + added, time.messageMax);
+    return Math.min(time.message + added, this.isSuspect ? (time.suspectMax ?? time.messageMax) : time.messageMax);
   }
 
   /** The state for the next version, or null if the module has none. @throws GuestTrap */

@@ -138,10 +138,15 @@ export class LiveGuest {
 
   /**
    * Runs the module on a batch of messages. If no instance is ready, it creates one synchronously.
+   * @param sender `suspect` gets less time, because its recent failures have blocked clients
    * @returns null if all messages pass unchanged
    * @throws GuestTrap if the module fails
    */
-  run(messages: readonly GuestMessage[], services: WatchedFileDependencies): readonly GuestResult[] | null {
+  run(
+    messages: readonly GuestMessage[],
+    services: WatchedFileDependencies,
+    sender: "ordinary" | "suspect" = "ordinary",
+  ): readonly GuestResult[] | null {
     const newest = this.#newest;
     if (newest !== this.#version) {
       this.#state = this.handOver();
@@ -155,18 +160,22 @@ export class LiveGuest {
       this.#givenBytes = 0;
       void this.#prepareMemory(guest);
     }
+    guest.isSuspect = sender === "suspect";
     try {
       const results = guest.run(messages);
       this.#mayHaveState = true;
       this.#failuresInRow = 0;
       return results;
     } catch (error) {
+      guest.isSuspect = false;
       if (!guest.rollBack()) {
         this.#warnOfReset(error, services);
         this.discard();
         throw error;
       }
       void this.#prepareMemory(guest);
+      // A shortened call is no evidence against the state.
+      if (sender === "suspect" && error instanceof GuestTrap && error.reason === "time") throw error;
       if (!this.#mayHaveState || ++this.#failuresInRow % suspectFailures !== 0) throw error;
       return this.#retryWithoutState(messages, error, services);
     }
@@ -180,6 +189,7 @@ export class LiveGuest {
   ): readonly GuestResult[] | null {
     try {
       const fresh = this.#create(services);
+      fresh.isSuspect = failure instanceof GuestTrap && failure.isOverBudget;
       const results = fresh.run(messages);
       this.#warnOfReset(failure, services);
       this.#guest = this.#withRollback(fresh, this.#version);

@@ -31,6 +31,8 @@ export interface TimeLimits {
   readonly perKibibyte: number;
   readonly perGrownMebibyte: number;
   readonly messageMax: number;
+  /** Replaces `messageMax` for a call that is likely to use up its time. */
+  readonly suspectMax?: number;
   /** For starting the module, and for handing over or taking over its state. */
   readonly other: number;
 }
@@ -40,7 +42,9 @@ export const ruleTimeDefault: TimeLimits = {
   message: 20,
   perKibibyte: 4,
   perGrownMebibyte: 8,
-  messageMax: 500,
+  // 100 KB of JSON take up to 150 ms in AssemblyScript, beside a map of 40,000 devices.
+  messageMax: 250,
+  suspectMax: 50,
   other: 1000,
 };
 
