@@ -39,11 +39,20 @@ export async function applicationFolder(packageFolder: string, architecture: Arc
       entry === source || (basename(entry) !== "node_modules" && !isUnneeded(entry));
     cpSync(source, join(folder, path), { recursive: true, filter });
   }
+  addRuntimeLicenses(folder);
   await buildNativeAddons(join(folder, "native/prebuilt"), [systemOf(architecture)]);
   removeForeignAddons(folder, architecture);
   for (const path of ["native/src", "native/install.js"]) rmSync(join(folder, path), { recursive: true });
   writeFileSync(file, `${JSON.stringify({ name, version, type })}\n`);
   return folder;
+}
+
+/** ONNX Runtime has the MIT license, like Akasa, but its npm packages lack the text that each copy must include. */
+export function addRuntimeLicenses(folder: string): void {
+  const copyright = "Copyright (c) Microsoft Corporation. All rights reserved.";
+  const license = readFileSync(join(root, "LICENSE"), "utf8").replace(/^Copyright .*/m, copyright);
+  for (const name of ["onnxruntime-web", "onnxruntime-common"])
+    writeFileSync(join(folder, "node_modules", name, "LICENSE"), license);
 }
 
 /** The directory of a locked package. Null if the package only has types, or is for another platform. */
