@@ -252,7 +252,9 @@ scenario(
     await site.akasa("ca", "issue", "m-", "--count", "3", "--days", "5");
     await using broker = await site.start(start, []);
     await broker.program.line(/device certificates are due for renewal count=3/);
-    await eventually(async () => assert.match(await site.akasa("status", "--json"), /deviceCertificatesExpiring/));
+    const current = async (): Promise<string> =>
+      JSON.stringify((JSON.parse(await site.akasa("status", "--json")) as { alerts: unknown }).alerts);
+    await eventually(async () => assert.match(await current(), /deviceCertificatesExpiring/));
     await site.akasa("users", "remove", "m-3");
     const key = site.read("devices/m-1.key");
     assert.match(await site.akasa("ca", "issue", "m-", "--count", "4"), /Wrote 3 certificates.*2 renewals/);
@@ -264,9 +266,7 @@ scenario(
       "m-2",
       "m-4",
     ]);
-    await eventually(async () =>
-      assert.doesNotMatch(await site.akasa("status", "--json"), /deviceCertificatesExpiring/),
-    );
+    await eventually(async () => assert.doesNotMatch(await current(), /deviceCertificatesExpiring/));
   },
   within,
 );
