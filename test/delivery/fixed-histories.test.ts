@@ -228,6 +228,18 @@ history("a retained replay, a queue and a backlog do not wait for each other", {
   subscribe("a", "t/0"),
 ]);
 
+history("a full store does not refuse a stalled subscriber's own message under No Local", {}, [
+  connect("a", slow),
+  { do: "subscribe", client: "a", filter: "t/0", qos: 1, noLocal: true },
+  settle,
+  { do: "store", state: "full" },
+  wait,
+  publish("t/0"),
+  repeat(2, wait),
+  { do: "publish", client: "a", topic: "t/0", qos: 1 },
+  settle,
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

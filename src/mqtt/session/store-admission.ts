@@ -9,7 +9,7 @@ import {
 } from "../../storage/store/mod.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { Session } from "./session.ts";
-import { UnstoredDelivery } from "./unstored-delivery.ts";
+import { entryFor, UnstoredDelivery } from "./unstored-delivery.ts";
 
 /**
  * How to handle a message while a lossless queue is full or the store rejects writes.
@@ -156,7 +156,7 @@ export class StoreAdmission {
     if (publication.qos === 0) return false;
     const route = this.#router.route(topic);
     const recorded = (entry: Subscription): boolean => {
-      const qos = Math.min(publication.qos, entry.qos);
+      const qos = Math.min(publication.qos, entryFor(publication.publisherId, entry)?.qos ?? 0);
       return (entry.subscriber as Session).durable !== null && (qos === 2 || (qos === 1 && publication.durable));
     };
     if (!publication.durable) return route.direct.some(recorded);

@@ -1,5 +1,5 @@
 // Delivers QoS 1 messages to connected stored sessions while the store admits no new data. See ack-tracker.ts.
-import type { Route, SharedGroup, Subscription } from "../router/mod.ts";
+import { type Route, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import { Publication } from "../../storage/store/mod.ts";
 import type { ClientWriter } from "./client-writer.ts";
 import type { DurableQueue } from "./durable-queue.ts";
@@ -32,7 +32,10 @@ export class UnstoredDelivery {
     publication: Pick<Publication, "accessTopic" | "queuedBytes">,
     { direct, shared }: Pick<Route, "direct" | "shared">,
   ): Session[] | null {
-    const entries = direct.filter(({ subscriber }) => subscriber.mayReceive(publication.accessTopic));
+    const publisherId = publication instanceof Publication ? publication.publisherId : null;
+    const entries = direct
+      .flatMap((entry) => entryFor(publisherId, entry) ?? [])
+      .filter(({ subscriber }) => subscriber.mayReceive(publication.accessTopic));
     for (const group of shared) {
       const { members, crossShard } = group;
       if (crossShard !== null) return null;
@@ -94,6 +97,11 @@ export class UnstoredDelivery {
     queue.awaitedAcks = null;
     this.#sessions.delete(queue);
   }
+}
+
+/** [MQTT-3.8.3-3] Returns the part of a route's entry that gets this publisher's messages, or null. */
+export function entryFor(publisherId: string | null, entry: Subscription): Subscription | null {
+  return entry.subscriber.clientId === publisherId ? withoutNoLocal(entry) : entry;
 }
 
 /** The queue of an in-process client stores messages of every QoS. */
