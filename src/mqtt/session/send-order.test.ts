@@ -106,3 +106,18 @@ for (const kind of kinds) {
     });
   });
 }
+
+it("catches up with a fast QoS 0 publisher whose messages have waited once", async () => {
+  const limits = { max_output_bytes_per_connection: 1024 * 1024, max_output_burst_bytes: 0 };
+  await using pool = await Pool.start({ shards: 1, isDurable: false }, limits);
+  const reader = await pool.connect("reader", 0, slow, ["t"]);
+  const device = await pool.connect("device", 0);
+  for (const text of jobs(5)) device.publish("t", text, { qos: 1 });
+  for (let turn = 0; turn < 12; turn++) {
+    for (const text of jobs(1000)) device.publish("t", text);
+    if (turn === 1) reader.answer("puback", 1);
+    await new Promise(setImmediate);
+  }
+  await pool.settled();
+  assert.deepEqual([reader.take().filter(({ type }) => type === "publish").length, pool.dropped], [12_005, {}]);
+});

@@ -421,7 +421,8 @@ export class SendQueue {
     const { writer, durable, queued } = this.#session;
     if (writer === null || (this.#outbox === null && this.#waiting === null && queued === 0)) return false;
     const outbox = this.openOutbox();
-    let left = pumpedMax;
+    // New QoS 0 messages join the waiting messages, so a fixed budget would never catch up with a fast publisher.
+    let left = pumpedMax + 2 * (this.#waiting?.takeAdded() ?? 0);
     // Sending may close the connection.
     while (left > 0 && this.#session.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
     if (this.#waiting?.bytes === 0) this.#waiting = null;

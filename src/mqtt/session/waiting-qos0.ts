@@ -48,6 +48,7 @@ export class WaitingQos0 {
   readonly #context: SessionContext;
   readonly #lanes = new Set<Lane>();
   readonly #lastOf = new Map<string, Waiting>();
+  #added = 0;
 
   constructor(session: Session, context: SessionContext) {
     this.#session = session;
@@ -69,6 +70,7 @@ export class WaitingQos0 {
     const arrival = order.numberOf(message);
     const waiting = { publication, subscription, retain, arrival, behind, after, staleAt, previous, next: null };
     if (this.bytes === 0) waitingQos0.add(this);
+    this.#added++;
     this.bytes += publication.keptBytes;
     this.#lastOf.set(publisherId, waiting);
     for (const lane of this.#lanes) {
@@ -78,6 +80,13 @@ export class WaitingQos0 {
       return;
     }
     this.#lanes.add({ first: waiting, last: waiting });
+  }
+
+  /** Returns the number of messages that were added since the last call. */
+  takeAdded(): number {
+    const added = this.#added;
+    this.#added = 0;
+    return added;
   }
 
   /** The arrival number of the oldest message that follows no other message; Infinity if there is none. */
