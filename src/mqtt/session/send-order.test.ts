@@ -21,6 +21,32 @@ for (const kind of kinds) {
       });
     }
 
+    it("lets a worker's own messages pass a long backlog before its queue overflows", async () => {
+      await using pool = await Pool.start(kind, { max_in_mem_pending_messages: 200, max_in_db_pending_messages: 0 });
+      for (const name of jobs(2, "absent")) await pool.leave(await pool.connect(name, 1, slow, [filter]));
+      const worker = await pool.connect("worker", 1, { properties: { ...kept, receiveMaximum: 40 } }, [
+        filter,
+        "own/+",
+      ]);
+      await pool.publish(jobs(600));
+      const own = rounds(240, "own");
+      const texts: string[] = [];
+      for (let at = 0; at < own.length; at += 20) {
+        await pool.publish(own.slice(at, at + 20));
+        for (const packet of worker.take()) {
+          if (packet.type !== "publish") continue;
+          texts.push(Buffer.from(packet.payload).toString());
+          worker.answer("puback", packet.packetId);
+        }
+      }
+      assert.deepEqual(pool.dropped, {});
+      texts.push(...(await pool.work(worker, 840 - texts.length)));
+      assert.deepEqual(
+        ["j", "own"].map((name) => texts.filter((text) => text.startsWith(name))),
+        [jobs(600), own],
+      );
+    });
+
     it("keeps the order of two groups for a worker that restarts", async () => {
       await using pool = await Pool.start(kind, paged);
       await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/paid/+", "$share/app/created/+"]));

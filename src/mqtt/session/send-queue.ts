@@ -20,7 +20,7 @@ import { StoredBacklog } from "./stored-backlog.ts";
 import { deliveryOptionsOf } from "./stored-delivery-options.ts";
 import { quotasOf } from "./tenants.ts";
 import { Behind, type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
-import { freeSentBytes, pumpedMax } from "./window-sizes.ts";
+import { freeSentBytes, jobRunMin, pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
@@ -38,6 +38,10 @@ export class SendQueue {
   #adopted: { readonly sequence: number; readonly arrival: number } | null = null;
   /** `SendOrder.jobs` when this queue last left places for jobs. */
   #jobsSeen = 0;
+  /** The jobs that were put before the queued messages since one of those messages was the oldest. */
+  #jobRun = 0;
+  /** The number of queued messages that may still pass older jobs. See {@link #preventOverflow}. */
+  #passes = 0;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
@@ -242,7 +246,7 @@ export class SendQueue {
   #placeOfJob(arrival: number): number {
     const outbox = this.#outbox;
     const { durable, qosMin, sendRoom } = this.#session;
-    if (arrival === Infinity || outbox === null || outbox.queued === 0 || qosMin > 0) return -1;
+    if (arrival === Infinity || outbox === null || outbox.queued === 0 || qosMin > 0 || this.#passes > 0) return -1;
     const { next, last } = outbox;
     for (let position = next; position <= last && position < next + sendRoom; position++) {
       if (outbox.state(position) !== OutState.queued || outbox.subscription(position).group !== null) continue;
@@ -267,10 +271,20 @@ export class SendQueue {
     session.durable?.describe(qos, retain, false);
     session.durable?.recordAt(this.#freeSequence(outbox, place), outbox, publication, subscription);
     outbox.insert(passed, session.keep(publication), subscription, { qos, retain, arrival: offered });
+    this.#jobRun++;
     this.#lastArrivals.note(publication.publisherId, offered, session);
     this.account();
     session.writer?.pumpLater();
     return true;
+  }
+
+  /** Lets a half-full queue pass a long backlog until the queue is empty. The bound keeps jobs from starving. */
+  #preventOverflow(): void {
+    const { queued, queuedBytes, writer } = this.#session;
+    if (queued > 0 && (this.#jobRun < jobRunMin || exceededLimit(this.#session, queued, queuedBytes) === null)) return;
+    this.#jobRun = 0;
+    this.#passes = 2 * queued;
+    writer?.pumpLater();
   }
 
   /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
@@ -299,6 +313,7 @@ export class SendQueue {
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
     const session = this.#session;
     const key = this.newestKey(publication, subscription);
+    if (this.#jobRun + this.#passes > 0) this.#preventOverflow();
     const admission = admit(session, this.#context, { publication, subscription }, key);
     if (admission === "provisional") return this.#putProvisionally(publication, subscription, retain, key);
     const isPromised = admission === "overdraft" && publication.qos > 0 && subscription.qos > 0;
@@ -532,6 +547,13 @@ export class SendQueue {
     const maySend = !expired && this.#session.maySend(writer, publication, 1);
     if (maySend === null) return false;
     this.dequeued(position);
+    if (this.#passes > 0) this.#passes--;
+    if (
+      this.#jobRun > 0 &&
+      subscription.group === null &&
+      !this.#context.order.hasJobBefore(session, outbox.arrival(position))
+    )
+      this.#jobRun = 0;
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend || outbox.qos(position) === 0) {
