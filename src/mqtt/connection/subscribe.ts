@@ -16,7 +16,7 @@ import {
   type TopicFilter,
 } from "../../foundation/protocol/mod.ts";
 import { filterBytes } from "../router/mod.ts";
-import { hasSubscription, Limit, type Session, subscribeSession } from "../session/mod.ts";
+import { hasSubscription, Limit, reservationFor, type Session, subscribeSession } from "../session/mod.ts";
 import type { RetainedStore } from "../../storage/store/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
@@ -96,12 +96,13 @@ export function subscribe(
     return "unstored";
   }
   const isNew = session.subscriptions.get(target) === null;
-  const reached = isNew ? limitFor(connection, session, target.filter) : null;
+  const needsRoom = isNew && reservationFor(session, target) === null;
+  const reached = needsRoom ? limitFor(connection, session, target.filter) : null;
   if (reached !== null) {
     connection.context.statistics.reached(reached);
     return ReasonCode.quotaExceeded;
   }
-  if (isNew && !admitsSubscription(connection, session, local.filter)) return ReasonCode.quotaExceeded;
+  if (needsRoom && !admitsSubscription(connection, session, local.filter)) return ReasonCode.quotaExceeded;
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
   const subscription = subscribeSession(session, dependencies.router, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);

@@ -48,7 +48,7 @@ export {
   limitNames,
   Statistics,
 } from "./statistics.ts";
-export { hasSubscription, subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
+export { hasSubscription, reservationFor, subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
 export type { DueWill, WillPeers } from "./will-peers.ts";

@@ -147,3 +147,12 @@ it("catches up with a fast QoS 0 publisher whose messages have waited once", asy
   await pool.settled();
   assert.deepEqual([reader.take().filter(({ type }) => type === "publish").length, pool.dropped], [12_005, {}]);
 });
+
+it("lets a worker at its subscription limit return to the group whose jobs it has reserved", async () => {
+  await using pool = await Pool.start({ shards: 1, isDurable: false }, { max_subscriptions_per_session: 1 });
+  const worker = await pool.connect("worker", 0, slow, [filter]);
+  await pool.publish(jobs(10));
+  worker.unsubscribe(filter);
+  worker.subscribe(filter);
+  assert.deepEqual(await pool.work(worker, 10), jobs(10));
+});

@@ -21,9 +21,7 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   if (subscription === null) {
     subscription = router.subscribe(session, target, options, identifier);
     session.subscriptions.add(subscription);
-    const { group } = subscription;
-    const reservation =
-      group === null || isReservation(group.filter) ? null : session.subscriptions.get(counterpartOf(group));
+    const reservation = reservationFor(session, target);
     if (reservation !== null) unsubscribeSession(session, router, reservation);
   } else if (hasOptions(subscription, wanted)) {
     // Most clients subscribe again on every reconnect. The first record is committed, or SUBACK still waits for it.
@@ -33,6 +31,11 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   }
   session.recordSubscription(subscription, options.retainHandling);
   return subscription;
+}
+
+/** Returns the reservation that a new subscription to this target replaces, or null. */
+export function reservationFor({ subscriptions }: Session, { shareName, filter }: FilterTarget): Subscription | null {
+  return shareName === null || isReservation(filter) ? null : subscriptions.get(counterpartOf({ shareName, filter }));
 }
 
 /** Removes a subscription, and records that if the session is persistent. */

@@ -12,7 +12,7 @@ export function isReservation(filter: TopicFilter): boolean {
 }
 
 /** Returns the reservation of a group, or the group of a reservation. */
-export function counterpartOf({ shareName, filter }: GroupName): GroupName {
+export function counterpartOf({ shareName, filter }: Pick<GroupName, "shareName" | "filter">): GroupName {
   const local = isReservation(filter) ? localName(filter).slice(prefix.length) : prefix + localName(filter);
   return new GroupName(shareName, qualified(tenantOf(filter), local) as TopicFilter);
 }
