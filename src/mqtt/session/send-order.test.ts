@@ -109,6 +109,18 @@ for (const kind of kinds) {
       });
     }
 
+    it("keeps the QoS 0 messages of another publisher during a long catch-up", async () => {
+      await using pool = await Pool.start(kind);
+      await pool.leave(await pool.connect("reader", 1, slow, ["t"]));
+      await pool.publish(jobs(8));
+      const reader = await pool.connect("reader", 1, slow);
+      (await pool.connect("bystander", 0)).publish("t", "other");
+      await pool.settled();
+      for (let second = 0; second < 7; second++) await pool.broker.advance(1);
+      assert.deepEqual(pool.dropped, {});
+      assert.deepEqual((await pool.work(reader, 9)).toSorted(), [...jobs(8), "other"]);
+    });
+
     it("refuses commands at a full queue, while telemetry drops only its own oldest messages", async () => {
       await using pool = await Pool.start(kind, {
         max_in_mem_pending_messages: 4,

@@ -182,7 +182,8 @@ export class SendQueue {
       for (const backlog of order.backlogsOf(this.#session))
         lastJob = Math.max(lastJob, backlog.lastArrivalOf(publisherId));
     const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
-    return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after };
+    const isPresumed = lastJob < 0 && after === this.#lastArrivals.unknownTo;
+    return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after, isPresumed };
   }
 
   /** Drops the QoS 0 messages that wait, because their connection has ended. */

@@ -19,6 +19,8 @@ export type Behind = (typeof Behind)[keyof typeof Behind];
 export interface Obstruction {
   readonly behind: Behind;
   readonly after: number;
+  /** True if the publishers of those messages are unknown. A wait that may be needless must not cost the message. */
+  readonly isPresumed?: boolean;
 }
 
 interface Waiting extends Obstruction {
@@ -60,10 +62,11 @@ export class WaitingQos0 {
     return this.#lastOf.get(publisherId) ?? (this.oldest < Infinity ? onlyOutput : null);
   }
 
-  add(message: Publication, subscription: Subscription, retain: boolean, { behind, after }: Obstruction): void {
+  add(message: Publication, subscription: Subscription, retain: boolean, obstruction: Obstruction): void {
+    const { behind, after, isPresumed = false } = obstruction;
     const { order, now, hasDueWill, waitingQos0 } = this.#context;
     const { publisherId } = message;
-    const isKept = (retain && !subscription.retainAsPublished) || hasDueWill(publisherId);
+    const isKept = isPresumed || (retain && !subscription.retainAsPublished) || hasDueWill(publisherId);
     const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
     const previous = this.#lastOf.get(publisherId) ?? null;
     const publication = message.keepPooled();
