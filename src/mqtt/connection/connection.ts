@@ -491,7 +491,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // A claim from another thread can arrive before this socket is polled. In a cluster, leftover input would make
     // each takeover wait for all nodes.
     const mayBeUnread = isClaim === true && context.dependencies.journal.isReplicated !== true;
-    if (session === null || !(mayBeUnread || this.#mayHaveInput)) return;
+    const expectsInput = this.#mayHaveInput;
+    if (session === null || !(mayBeUnread || expectsInput)) return;
     assert(this.#input.state !== "leftover", "a connection loses its session once");
     const { sessions, connectionOrder, loop } = context.dependencies;
     const isResumed = !cleanStart && session.outlivesConnection;
@@ -500,7 +501,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     loop.wheel.cancel(this);
     limiterOf(this);
     const isKept = !isLate && context.departed.add(this);
-    const leftover = new LeftoverInput(this, { isResumed });
+    const leftover = new LeftoverInput(this, { isResumed, expectsInput });
     this.#input = { state: "leftover", refusal: this.#input.refusal, leftover };
     this.#held &= messageHolds;
     try {

@@ -37,12 +37,17 @@ export class LeftoverInput implements WheelEntry {
   readonly #takenOverAt: number;
   readonly #isResumed: boolean;
   readonly #wasStored: boolean;
+  #expectsInput: boolean;
   #state: State = { name: "probing", turns: 0 };
   /** After one dropped message, all later messages are dropped, because they may use its topic alias. */
   #isFull = false;
 
-  /** @param takeover `isResumed`: the new connection continues the session */
-  constructor(connection: Connection, takeover: { readonly isResumed: boolean }) {
+  /**
+   * @param takeover `isResumed`: the new connection continues the session. `expectsInput`: the connection shows signs
+   *   of unread messages
+   */
+  constructor(connection: Connection, takeover: { readonly isResumed: boolean; readonly expectsInput: boolean }) {
+    this.#expectsInput = takeover.expectsInput;
     this.#connection = connection;
     this.#takenOverAt = connection.context.turn.now;
     this.#wasStored = connection.session?.persistent === true;
@@ -93,6 +98,9 @@ export class LeftoverInput implements WheelEntry {
 
   /** Call for each read from the socket. */
   onInput(bytes: number): void {
+    // A small read has emptied the socket. Waiting for a pause would delay the takeover of every active client.
+    this.#expectsInput ||= bytes >= backlog.readBytes;
+    if (!this.#expectsInput) return;
     const { turn, dependencies } = this.#connection.context;
     const latest = this.#takenOverAt + (bytes < backlog.readBytes ? readingMillisecondsMax : backlog.millisecondsMax);
     if (this.#state.name === "publishing" || turn.now >= latest) return;
