@@ -19,6 +19,11 @@ const within = { within: 300_000 };
 const start = ["--config", "akasa.yaml"];
 const [serverCa, deviceCa] = ["akasa-data/managed/tls", "akasa-data/managed/device-ca"];
 
+/** The status also lists the problems that have recently ended. */
+async function currentProblems(site: Site): Promise<string> {
+  return JSON.stringify((JSON.parse(await site.akasa("status", "--json")) as { alerts: unknown }).alerts);
+}
+
 scenario(
   "three commands lead to mutual TLS for a thousand devices, and a revocation disconnects only its device",
   async () => {
@@ -110,11 +115,11 @@ scenario(
     const target = { port: await broker.portOf("wss"), ca: site.read(`${serverCa}/ca.crt`), servername: "localhost" };
     const old = await nextCertificate(target);
     await broker.program.line(/renewal failed.*--ca-key/);
-    await eventually(async () => assert.match(await site.akasa("status", "--json"), /certificateRenewalFailed/));
+    await eventually(async () => assert.match(await currentProblems(site), /certificateRenewalFailed/));
     cpSync(site.at("offline.key"), site.at(`${serverCa}/ca.key`));
     const renewed = await nextCertificate(target, old);
     assert.ok(renewed.validToDate > old.validToDate && renewed.publicKey.equals(old.publicKey));
-    await eventually(async () => assert.doesNotMatch(await site.akasa("status", "--json"), /certificateRenewalFailed/));
+    await eventually(async () => assert.doesNotMatch(await currentProblems(site), /certificateRenewalFailed/));
     rmSync(site.at(`${serverCa}/ca.key`));
     await site.refuses(/is not the key/, "ca", "renew", "--ca-key", `${serverCa}/server.key`);
     await site.akasa("ca", "renew", "--ca-key", "offline.key", "--new-key");
@@ -252,9 +257,7 @@ scenario(
     await site.akasa("ca", "issue", "m-", "--count", "3", "--days", "5");
     await using broker = await site.start(start, []);
     await broker.program.line(/device certificates are due for renewal count=3/);
-    const current = async (): Promise<string> =>
-      JSON.stringify((JSON.parse(await site.akasa("status", "--json")) as { alerts: unknown }).alerts);
-    await eventually(async () => assert.match(await current(), /deviceCertificatesExpiring/));
+    await eventually(async () => assert.match(await currentProblems(site), /deviceCertificatesExpiring/));
     await site.akasa("users", "remove", "m-3");
     const key = site.read("devices/m-1.key");
     assert.match(await site.akasa("ca", "issue", "m-", "--count", "4"), /Wrote 3 certificates.*2 renewals/);
@@ -266,7 +269,7 @@ scenario(
       "m-2",
       "m-4",
     ]);
-    await eventually(async () => assert.doesNotMatch(await current(), /deviceCertificatesExpiring/));
+    await eventually(async () => assert.doesNotMatch(await currentProblems(site), /deviceCertificatesExpiring/));
   },
   within,
 );
