@@ -134,9 +134,11 @@ it("uncaught errors of a plugin's sink", async (t) => {
   };
   const untilWritten = (step: string): Promise<void> =>
     until(() => faults.every((name) => server.topics.has(`${name}/${step}`)));
+  const problems = async (): Promise<string> =>
+    JSON.stringify((JSON.parse(await site.text("/api/v1/status")) as { alerts: unknown }).alerts);
   const untilBlamed = (flows: readonly string[]): Promise<void> =>
     until(async () => {
-      const status = await site.text("/api/v1/status");
+      const status = await problems();
       const blamed = [...faults, "other"].filter((name) => status.includes(`uncaught error (flow ${name})`));
       return blamed.join() === flows.join();
     });
@@ -160,7 +162,7 @@ it("uncaught errors of a plugin's sink", async (t) => {
   await t.test("are also confined if the timeout of a write causes them", async () => {
     server.isHung = true;
     await publish("hung");
-    await until(async () => (await site.text("/api/v1/status")).includes("uncaught error (flow event)"));
+    await until(async () => (await problems()).includes("uncaught error (flow event)"));
     server.isHung = false;
     await untilWritten("hung");
   });
