@@ -20,7 +20,7 @@ export function* checkJobOrder(broker: ReferenceBroker): Generator<{ rule: strin
   }
 }
 
-/** Messages that compete for the client's window are served oldest first, whoever has published them. */
+/** Messages that compete for the client's window are served oldest first, regardless of their publisher. */
 function mustFollow(broker: ReferenceBroker, early: Identified, late: Identified): boolean {
   if ((early.group === null && late.group === null) || broker.isNewestValue(early.topic)) return false;
   if (early.qos > 0 && late.qos > 0) return broker.precedes(late.message, early.message);

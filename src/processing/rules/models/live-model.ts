@@ -39,7 +39,7 @@ export interface ModelThreadData extends Pick<ModelOptions, "rule"> {
 
 const program = new URL(`./model-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 
-/** The active version of a model file. Its methods are those of {@link RuleThread}. */
+/** The active version of a model file. It has the same methods as {@link RuleThread}. */
 export class LiveModel {
   /** If set before the start, a rule logs the inputs and outputs of each message. Only for `akasa rules test`. */
   logsTensors = false;
