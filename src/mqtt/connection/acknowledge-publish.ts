@@ -31,6 +31,13 @@ const queueFull: PublishRefusal = {
 
 const delayedFull: PublishRefusal = { ...queueFull, reason: "delayed message limit reached" };
 
+/** Counts an authorized message as it was received. */
+export function countForTenant({ namespace, session }: Connection, { payloadStart, payloadEnd }: Publication): void {
+  if (namespace === null || session === null || session.tenant === null) return;
+  session.tenant.messagesReceived++;
+  session.tenant.payloadBytesReceived += payloadEnd - payloadStart;
+}
+
 /** Dispatches a publication and acknowledges or rejects its PUBLISH. */
 export function publishAndAcknowledge(
   connection: Connection,
@@ -72,6 +79,7 @@ export function publishAndAcknowledge(
 function awaitsBroadcast(connection: Connection, { qos, packetId }: PublishOrigin, message: Publication): boolean {
   const delivered = connection.context.dependencies.dispatcher.broadcasts.pendingOf(message.publisherId);
   if (delivered === null || qos !== 1) return false;
+  connection.armGates();
   if (connection.leftover === null) connection.respond(broadcastAck(connection, packetId, delivered));
   return true;
 }

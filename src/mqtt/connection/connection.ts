@@ -52,6 +52,7 @@ import type { Namespace } from "./namespace.ts";
 import type { PublishRefusal } from "./temporary-refusals.ts";
 import { quietMilliseconds } from "./unread-input.ts";
 import type { WaitingPings } from "./waiting-pings.ts";
+import { connectionGates } from "./publish-gates.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
 const progressBytes = 512;
@@ -117,6 +118,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   lastTopic: Topic | null = null;
   /** The client's permissions; null if unrestricted. */
   permissions: Permissions | null = null;
+  /** The armed gates: see `publish-gates.ts`. */
+  gates: number = connectionGates;
   receivedAliases: ReceivedAliases | null = null;
   /** Pending retained message replays for new subscriptions; null if there are none. */
   pendingRetained: PendingRetained[] | null = null;
@@ -177,6 +180,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   get leftover(): LeftoverInput | null {
     return this.#input.leftover;
+  }
+
+  /** Makes the next PUBLISH meet every gate. */
+  armGates(): void {
+    this.gates = connectionGates;
   }
 
   /** Accepts no further message on this connection. */
@@ -254,8 +262,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     try {
       if (this.connectBytes === 0) recognizeProtocol(this, bytes, start, end);
       if (this.context.hookBudget.isSpent && this.#mayPublish(bytes[start] as number)) this.rest();
-      if (this.#buffersInput) {
-        if (this.#watchesLogin && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);
+      if (this.#buffersInput()) {
+        if (this.#watchesLogin() && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);
         keep(this, bytes, start, end);
         this.#endReadAhead();
         if (this.session === null) notePendingConnection(this);
@@ -276,7 +284,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     if (this.rateLimiter === null || this.rateLimiter.admits(first, bytes, start, end)) {
       handleFrame(this, first, bytes, start, end);
     }
-    return !this.#buffersInput && !this.isOver;
+    return !this.#buffersInput() && !this.isOver;
   }
 
   /** True if input that starts with this byte may begin or complete a PUBLISH. */
@@ -285,13 +293,13 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** True while the client waits for its authentication and has sent nothing since CONNECT: see `Hold.login`. */
-  get #watchesLogin(): boolean {
+  #watchesLogin(): boolean {
     return (this.#held & Hold.login) !== 0 && this.partial === null && !this.isOver;
   }
 
   /** True while the channel is read although packets have to wait. */
   get readsAhead(): boolean {
-    if (this.leftover !== null || this.#watchesLogin) return true;
+    if (this.leftover !== null || this.#watchesLogin()) return true;
     return (this.#held & ~(Hold.publish | Hold.shards)) === 0 && (this.partial?.length ?? 0) < readAheadBytes;
   }
 
@@ -302,14 +310,14 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** True while input is buffered instead of parsed. Leftover input is always parsed, into the backlog. */
-  get #buffersInput(): boolean {
+  #buffersInput(): boolean {
     return (this.#held & ~(Hold.output | Hold.store)) !== 0 && this.leftover === null;
   }
 
   /** True while received messages wait, or the will has to wait for the messages of an earlier connection. */
   get hasWaitingInput(): boolean {
     if (this.isOver) return false;
-    if ((this.#held & messageHolds) !== 0 || this.#hasBacklog) return true;
+    if ((this.#held & messageHolds) !== 0 || this.#hasBacklog()) return true;
     return this.rateLimiter?.followsLeftover === true && this.session !== null && this.session.will !== null;
   }
 
@@ -351,8 +359,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** Handles buffered input and resumes reading. */
   #resumeInput(): void {
-    if ((this.#hasBacklog || this.leftover !== null) && !this.isBusy) this.pumpLater();
-    if (this.#buffersInput || this.isOver) return;
+    if ((this.#hasBacklog() || this.leftover !== null) && !this.isBusy) this.pumpLater();
+    if (this.#buffersInput() || this.isOver) return;
     // The pause does not count towards the client's Keep Alive.
     this.lastReceived = this.context.turn.now;
     if (this.#deferredClose !== null) this.pumpLater();
@@ -375,7 +383,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** True while packets wait for a rate limit. */
-  get #hasBacklog(): boolean {
+  #hasBacklog(): boolean {
     return this.rateLimiter?.hasBacklog === true;
   }
 
@@ -389,7 +397,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   onEnded(): void {
     if (this.isOver) return this.channel.end();
-    if (this.#defersClose) return this.#deferClose(() => this.onEnded());
+    if (this.#defersClose()) return this.#deferClose(() => this.onEnded());
     this.#deferredClose = null;
     // The peer closed its side without DISCONNECT. Its packets have been handled, and its will is published.
     guarded(this, () => closeConnection(this, null));
@@ -399,9 +407,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
    * True while input that arrived before the channel closed waits to be handled. That includes the packets behind a
    * CONNECT, because some devices publish and close without waiting for CONNACK.
    */
-  get #defersClose(): boolean {
+  #defersClose(): boolean {
     if (this.hasWaitingInput || (this.leftover !== null && !this.isOver)) return true;
-    if (this.isOver || this.#watchesLogin || (this.#held & (Hold.packet | Hold.connack)) === 0) return false;
+    if (this.isOver || this.#watchesLogin() || (this.#held & (Hold.packet | Hold.connack)) === 0) return false;
     if (this.#deferredClose !== null) return true;
     if (this.partial === null) return false;
     // A postponed CONNECT is still in the buffer.
@@ -416,7 +424,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   onClosed(cause: string | null): void {
-    if (this.#defersClose) return this.#deferClose(() => this.onClosed(cause));
+    if (this.#defersClose()) return this.#deferClose(() => this.onClosed(cause));
     this.#deferredClose = null;
     if (!this.isOver && cause !== null) {
       this.context.debug("connection lost", () => ({ address: this.channel.remoteAddress, cause }));
@@ -468,7 +476,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // Release the topic, so that it and its route can be garbage collected.
     this.lastTopic = null;
     // Time during which the broker pauses reading does not count.
-    const isPaused = this.#buffersInput || this.#hasBacklog || this.#isAckQueueFull || (this.#held & Hold.store) !== 0;
+    const isPaused =
+      this.#buffersInput() || this.#hasBacklog() || this.#isAckQueueFull() || (this.#held & Hold.store) !== 0;
     const due = (isPaused ? this.context.turn.now : this.lastReceived) + this.keepAliveTimeoutMilliseconds;
     if (this.context.turn.now < due) {
       this.context.dependencies.loop.wheel.schedule(this, due);
@@ -479,9 +488,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** True if the client has probably sent messages that have not been handled, including messages in its socket. */
-  get #mayHaveInput(): boolean {
+  #mayHaveInput(): boolean {
     if (this.hasWaitingInput || (this.#held & (Hold.store | Hold.packet)) !== 0) return true;
-    if (this.#buffersInput && this.partial !== null) return true;
+    if (this.#buffersInput() && this.partial !== null) return true;
     const isBurst = this.messagesIn >= burst.messages || this.bytesIn + this.waitingBytes >= burst.bytes;
     return isBurst && this.context.turn.now - this.lastReceived < quietMilliseconds;
   }
@@ -491,7 +500,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // A claim from another thread can arrive before this socket is polled. In a cluster, leftover input would make
     // each takeover wait for all nodes.
     const mayBeUnread = isClaim === true && context.dependencies.journal.isReplicated !== true;
-    const expectsInput = this.#mayHaveInput;
+    const expectsInput = this.#mayHaveInput();
     if (session === null || !(mayBeUnread || expectsInput)) return;
     assert(this.#input.state !== "leftover", "a connection loses its session once");
     const { sessions, connectionOrder, loop } = context.dependencies;
@@ -749,10 +758,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   #pauseInput(): void {
     const { outputBytesHard } = this.context.settings;
-    if ((this.#held & Hold.output) !== 0 || (this.outputBytes <= outputBytesHard && !this.#isAckQueueFull)) return;
+    if ((this.#held & Hold.output) !== 0 || (this.outputBytes <= outputBytesHard && !this.#isAckQueueFull())) return;
     // Messages from other publishers do not count towards pausing this client's input.
     const fanOutBytes = Math.max(this.context.reserve.lentTo(this), this.channel.large?.sharedBytes ?? 0);
-    if (this.outputBytes - fanOutBytes <= outputBytesHard && !this.#isAckQueueFull) return;
+    if (this.outputBytes - fanOutBytes <= outputBytesHard && !this.#isAckQueueFull()) return;
     // Stop reading from a client that sends requests without reading the responses.
     this.hold(Hold.output);
     // If the socket accepts all output at the end of this turn, there will be no drain event.
@@ -760,13 +769,13 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** True while too many acknowledgements are waiting for the store. */
-  get #isAckQueueFull(): boolean {
+  #isAckQueueFull(): boolean {
     return this.#acks?.isFull === true;
   }
 
   /** Resumes reading after the output has drained. */
   #releaseOutputHold(): void {
-    if (!this.#isAckQueueFull) this.release(Hold.output);
+    if (!this.#isAckQueueFull()) this.release(Hold.output);
   }
 
   pumpLater(): void {

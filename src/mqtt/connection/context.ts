@@ -40,6 +40,7 @@ import { Hold } from "./state.ts";
 import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 import type { StreamSubscriptions } from "./stream-subscriptions.ts";
 import { Namespaces } from "./namespace.ts";
+import type { Passage } from "./passage.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
 export interface ConnectionDependencies {
@@ -101,6 +102,8 @@ export class ConnectionContext {
   readonly ackFrame: AckFrame = new AckFrame();
   /** The message being handled. */
   readonly live: LivePublication = new LivePublication({ name: topicName("-"), bytes: Buffer.from("-") });
+  /** That message at its gates; null before the first message. */
+  passage: Passage | null = null;
   readonly publishWriter: PublishWriter;
   readonly namespaces: Namespaces;
   readonly retainedAuthors: RetainedAuthors = new RetainedAuthors();

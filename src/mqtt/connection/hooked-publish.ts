@@ -1,4 +1,3 @@
-import type { PublishFrame } from "../../foundation/codec/mod.ts";
 import {
   type Delayed,
   type Dropped,
@@ -9,139 +8,51 @@ import {
   type Refused,
 } from "../hooks/mod.ts";
 import { PacketType, ReasonCode } from "../../foundation/protocol/mod.ts";
-import type { Topic } from "../router/mod.ts";
-import type { Publication } from "../../storage/store/mod.ts";
 import { DropReason, PublishOutcome, type Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
 import {
   acknowledgePublish,
   delayAndAcknowledge,
   publishAndAcknowledge,
-  type PublishOrigin,
   refuseForNow,
   refusePublish,
+  countForTenant,
 } from "./acknowledge-publish.ts";
 import { authorizeTarget, targetDenied, targetUnchecked } from "./authorize-target.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
-import { awaitResult, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
-import { type PublishPreview, RuleLookahead } from "./rule-lookahead.ts";
-import { keepAliveWhileWaiting } from "./waiting-pings.ts";
+import { RuleLookahead } from "./rule-lookahead.ts";
+import type { Gate, GateResult, Passage } from "./passage.ts";
+import { isHooked } from "./read-publish.ts";
 
 type PublishVerdict = Refused | Dropped | Delayed | null;
 
-/**
- * Runs the publish hooks on the shard's `live` message and applies their verdict.
- * @returns the remaining steps if a hook is asynchronous
- */
-export function publishThroughHooks(
-  connection: Connection,
-  session: Session,
-  frame: PublishFrame,
-  topic: Topic,
-  preview: PublishPreview,
-): PacketSteps | null {
-  const { live, dependencies, turn, hookBudget, lookaheads } = connection.context;
+/** Runs the publish hooks, and applies their verdict. */
+export const hooksGate: Gate = (connection, passage) => {
+  const { dependencies, turn, hookBudget, lookaheads } = connection.context;
+  if (!isHooked(dependencies.hooks, passage.topic)) return "pass";
+  countForTenant(connection, passage.publication);
   const lookahead = lookaheads.get(connection);
   const early = lookahead?.take();
-  if (early !== undefined)
-    return checkAndFinish(connection, session, frame, early.message.show(live), topic, early.verdict);
-  const { hooks } = dependencies;
-  const message = new HookMessage(live, new ConnectedClient(session.clientId, connection));
-  const begin = turn.elapsed;
-  const verdict = lookahead?.decide(message, preview) ?? runHooks(hooks, message);
-  hookBudget.use(turn.elapsed - begin);
-  if (!(verdict instanceof Promise)) return checkAndFinish(connection, session, frame, message, topic, verdict);
-  message.keep();
-  const origin = { qos: frame.qos, packetId: frame.packetId };
-  return finishLater(connection, session, origin, message, topic, verdict);
-}
-
-function* finishLater(
-  connection: Connection,
-  session: Session,
-  origin: PublishOrigin,
-  message: HookMessage,
-  topic: Topic,
-  verdict: Promise<PublishVerdict>,
-): PacketSteps {
-  const result = yield* awaitResult(verdict);
-  const { lookaheads } = connection.context;
-  if (connection.partial !== null && !lookaheads.has(connection))
-    lookaheads.set(connection, new RuleLookahead(connection));
-  const rest = checkAndFinish(connection, session, origin, message, topic, result);
-  if (rest !== null) yield* rest;
-}
-
-/** Applies the verdict of the hooks, after checking a rewritten topic if the configuration requires that. */
-function checkAndFinish(
-  connection: Connection,
-  session: Session,
-  origin: PublishOrigin,
-  message: HookMessage,
-  topic: Topic,
-  verdict: PublishVerdict,
-): PacketSteps | null {
-  const isPublished = verdict?.kind !== "refused" && verdict?.kind !== "dropped";
-  const needsCheck =
-    connection.context.settings.checksRewrittenTopics && isPublished && message.routedTopic !== topic.name;
-  const refusal = needsCheck ? authorizeTarget(connection, rightOf(message)) : null;
-  const reachable = isPublished ? waitForLinks(connection, origin, message, topic, verdict) : null;
-  if (!(refusal instanceof Promise) && reachable === null) {
-    finish(connection, session, origin, message, topic, refusal ?? verdict);
-    return null;
+  if (early !== undefined) {
+    passage.message = early.message.show(passage.publication);
+    return applyVerdict(connection, passage, early.verdict);
   }
-  message.keep();
-  // `origin` may be the shard's scratch frame, which the next packet overwrites.
-  const { qos, packetId } = origin;
-  if (reachable !== null) keepAliveWhileWaiting(connection);
-  const check = {
-    target: message.topic,
-    refusal: Promise.all([refusal, reachable]).then(([result]) => result),
-    verdict,
+  passage.message = new HookMessage(passage.publication, new ConnectedClient(connection.clientId, connection));
+  const begin = turn.elapsed;
+  const verdict = lookahead?.decide(passage.message) ?? runHooks(dependencies.hooks, passage.message);
+  hookBudget.use(turn.elapsed - begin);
+  return verdict instanceof Promise ? verdict.then(lateVerdictGate) : applyVerdict(connection, passage, verdict);
+};
+
+function lateVerdictGate(verdict: PublishVerdict): Gate {
+  return (connection, passage) => {
+    const { lookaheads } = connection.context;
+    if (connection.partial !== null && !lookaheads.has(connection))
+      lookaheads.set(connection, new RuleLookahead(connection));
+    return applyVerdict(connection, passage, verdict);
   };
-  return finishAfterCheck(connection, session, { qos, packetId }, message, topic, check);
-}
-
-/** See `SessionClaims.reachable` and `SessionClaims.pace`. */
-function waitForLinks(
-  { context }: Connection,
-  { qos }: PublishOrigin,
-  message: HookMessage,
-  topic: Topic,
-  verdict: PublishVerdict,
-): Promise<void> | null {
-  const { claims, router } = context.dependencies;
-  if (claims === null) return null;
-  const { routedTopic } = message;
-  const target = routedTopic === topic.name ? topic : router.topics.findName(routedTopic);
-  // A delayed message is paced when it is due.
-  const mustPace = verdict?.kind !== "delayed" && claims.mustPace(message, message.payloadBytes, target);
-  if (!mustPace) return qos > 0 ? claims.reachable(target) : null;
-  message.keep();
-  return claims.pace(message.result(), target);
-}
-
-/** An asynchronous check of a rewritten topic, and the verdict that applies if the check passes. */
-interface PendingCheck {
-  readonly target: string;
-  readonly refusal: Promise<Refused | null>;
-  readonly verdict: PublishVerdict;
-}
-
-function* finishAfterCheck(
-  connection: Connection,
-  session: Session,
-  origin: PublishOrigin,
-  message: HookMessage,
-  topic: Topic,
-  check: PendingCheck,
-): PacketSteps {
-  const refusal = yield* awaitResult(check.refusal);
-  // A hook that timed out is still running, and may have changed the topic again during the check.
-  const verdict = message.topic === check.target ? check.verdict : targetDenied;
-  finish(connection, session, origin, message, topic, refusal ?? verdict);
 }
 
 function runHooks(hooks: HookRunner, message: HookMessage): PublishVerdict | Promise<PublishVerdict> {
@@ -161,63 +72,79 @@ function rightOf({ client, topic, qos, retain }: HookMessage): PublishRight {
   return { client: client as ConnectedClient, topic, qos, retain, will: false };
 }
 
-function finish(
-  connection: Connection,
-  session: Session,
-  origin: PublishOrigin,
-  message: HookMessage,
-  topic: Topic,
-  verdict: PublishVerdict,
-): void {
-  const { live, dependencies } = connection.context;
-  const { hooks, router } = dependencies;
+function applyVerdict(connection: Connection, passage: Passage, verdict: PublishVerdict): GateResult {
+  const { session, context } = connection;
+  const message = passage.message as HookMessage;
   // A hook may have disconnected the publisher.
-  if (connection.phase !== "open") return;
-  if (verdict?.kind === "refused") {
-    const { reasonCode, reason = "a hook refused the message", summary = reason } = verdict;
-    const code = failureIn(PacketType.puback, reasonCode);
-    note(connection, message, summary);
-    reportDenied(connection, "publish", message.topic, code, summary);
-    message.seal();
-    // An error is not temporary: a message that makes a hook throw would block its publisher forever.
-    const isTemporary = verdict === targetUnchecked || hookFailureOf(verdict) === "overload";
-    if (isTemporary) refuseForNow(connection, origin, { reasonCode: code, reason, dropReason: DropReason.rateLimited });
-    else refusePublish(connection, origin, code, reason);
-    return;
-  }
+  if (session === null) return "end";
+  if (verdict?.kind === "refused") return refuse(connection, passage, verdict);
   if (verdict?.kind === "dropped") {
     note(connection, message, "");
     message.seal();
-    connection.context.dependencies.journal.begin();
-    acknowledgePublish(connection, session, origin, verdict.reasonCode ?? ReasonCode.success);
-    return;
+    context.dependencies.journal.begin();
+    acknowledgePublish(connection, session, passage, verdict.reasonCode ?? ReasonCode.success);
+    return "end";
   }
+  passage.delay = verdict;
   const { routedTopic } = message;
-  const target = routedTopic === topic.name ? topic : router.topics.findName(routedTopic);
-  const refusal = target === topic ? null : router.refusalOf(target);
-  if (refusal !== null) {
+  if (routedTopic === passage.topic.name) return "pass";
+  passage.topic = context.dependencies.router.topics.findName(routedTopic);
+  const denial = context.settings.checksRewrittenTopics ? authorizeTarget(connection, rightOf(message)) : null;
+  if (!(denial instanceof Promise)) return checkTarget(connection, passage, denial);
+  return denial.then(
+    (later): Gate =>
+      (...resumed) =>
+        checkTarget(...resumed, later),
+  );
+}
+
+/** Checks the topic that the hooks have set. @param denial the result of {@link authorizeTarget} */
+function checkTarget(connection: Connection, passage: Passage, denial: Refused | null): GateResult {
+  if (connection.isOver) return "end";
+  if (denial !== null) return refuse(connection, passage, denial);
+  const refusal = connection.context.dependencies.router.refusalOf(passage.topic);
+  if (refusal === null) return "pass";
+  passage.message?.seal();
+  refusePublish(connection, passage, refusal.reasonCode, refusal.reason);
+  return "end";
+}
+
+function refuse(connection: Connection, passage: Passage, verdict: Refused): "end" {
+  const message = passage.message as HookMessage;
+  const { reasonCode, reason = "a hook refused the message", summary = reason } = verdict;
+  const code = failureIn(PacketType.puback, reasonCode);
+  note(connection, message, summary);
+  reportDenied(connection, "publish", message.topic, code, summary);
+  message.seal();
+  // An error is not temporary: a message that makes a hook throw would block its publisher forever.
+  const isTemporary = verdict === targetUnchecked || hookFailureOf(verdict) === "overload";
+  if (isTemporary) refuseForNow(connection, passage, { reasonCode: code, reason, dropReason: DropReason.rateLimited });
+  else refusePublish(connection, passage, code, reason);
+  return "end";
+}
+
+/** Publishes a message that has passed all gates, with the changes of the hooks. */
+export function publishHooked(connection: Connection, session: Session, passage: Passage): "end" {
+  const { live, dependencies } = connection.context;
+  const { hooks } = dependencies;
+  const { topic, delay } = passage;
+  const message = passage.message as HookMessage;
+  const hasWaited = !message.shows(live);
+  // A hook that timed out is still running, and may have changed the topic again since the check.
+  if (hasWaited && message.routedTopic !== topic.name) return refuse(connection, passage, targetDenied);
+  if (!hasWaited) message.applyTo(live, topic);
+  const publication = hasWaited ? message.result() : live;
+  if (delay !== null) delayAndAcknowledge(connection, session, passage, { publication, topic, delay });
+  const outcome = delay === null ? publishAndAcknowledge(connection, session, passage, publication, topic) : null;
+  if (outcome === null || hooks.afterPublish === null) {
     message.seal();
-    refusePublish(connection, origin, refusal.reasonCode, refusal.reason);
-    return;
-  }
-  let publication = live as Publication;
-  if (message.shows(live)) message.applyTo(live, target);
-  else publication = message.result();
-  if (verdict?.kind === "delayed") {
-    delayAndAcknowledge(connection, session, origin, { publication, topic: target, delay: verdict });
-    message.seal();
-    return;
-  }
-  const outcome = publishAndAcknowledge(connection, session, origin, publication, target);
-  if (hooks.afterPublish === null) {
-    message.seal();
-    return;
+    return "end";
   }
   // Pass the message as it was published, including the changes made by hooks.
   const published = message.changed ? new HookMessage(publication, message.client) : message;
   if (message.changed) message.seal();
-  const event = { message: published, matched: outcome === PublishOutcome.matched };
-  hooks.observe(hooks.afterPublish, event, published);
+  hooks.observe(hooks.afterPublish, { message: published, matched: outcome === PublishOutcome.matched }, published);
+  return "end";
 }
 
 /** Records the refusal for later diagnosis. */

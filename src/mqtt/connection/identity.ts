@@ -20,6 +20,7 @@ export function renewIdentity(connection: Connection, identity: AuthenticationRe
   if (session === null) return;
   setIdentity(connection, identity);
   connection.permissions = permissionsOf(connection, session.clientId, identity);
+  connection.armGates();
   session.permissions = connection.permissions;
   reapplyLimits(connection, identity);
 }

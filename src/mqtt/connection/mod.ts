@@ -16,7 +16,7 @@ export type { ClientIdRules, ListenerContext } from "./listener-context.ts";
 export { announcedOf, type ClientLimits } from "./client-limits.ts";
 export { closeConnection } from "./close.ts";
 export { reserveConnectBytes } from "./connect-memory.ts";
-export { topicLimit } from "./handle-publish.ts";
+export { topicLimit } from "./read-publish.ts";
 export type { ConnectionSettings } from "./settings.ts";
 export { fitsLimits, limitFor } from "./subscribe.ts";
 export { resolveTenant } from "./join-tenant.ts";

@@ -14,7 +14,7 @@ import type { Connection } from "./connection.ts";
 import type { ClientIdRules } from "./listener-context.ts";
 import { SentAliases } from "./sent-aliases.ts";
 import type { ConnectionSettings } from "./settings.ts";
-import { findTopic, refusalOf, strictDollarRefusal } from "./handle-publish.ts";
+import { findTopic, refusalOf, strictDollarRefusal } from "./read-publish.ts";
 
 /** The negotiated parameters of a connection. */
 export interface ConnectParameters {

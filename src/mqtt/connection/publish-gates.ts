@@ -1,51 +1,134 @@
-// What a PUBLISH may wait for. Meanwhile its client's later packets wait too, and other clients are served.
-import { allowed, type Decision } from "../../security/authentication/mod.ts";
+// Everything that a PUBLISH may wait for. Meanwhile its client's later packets wait too, and other clients are served.
+import type { Decision } from "../../security/authentication/mod.ts";
+import { localName, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
+import { DeniedAction, dropUnhandled } from "../session/mod.ts";
+import { publishAndAcknowledge, refusePublish, countForTenant } from "./acknowledge-publish.ts";
 import type { Connection } from "./connection.ts";
-
-/** Checks the PUBLISH in the scratch frame. Returns null to let it pass, a decision, or what it has to wait for. */
-type Gate = (connection: Connection, topic: Topic) => Decision | Promise<Decision | "again" | void> | null;
+import { hooksGate, publishHooked } from "./hooked-publish.ts";
+import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { reportDenied } from "./report-denial.ts";
+import { Hold } from "./state.ts";
+import { keepAliveWhileWaiting } from "./waiting-pings.ts";
+import { type Gate, type GateResult, Passage } from "./passage.ts";
 
 /** The subscriptions that other nodes accepted during a pause, and the wills of the client's earlier connections. */
 const earlierEvents: Gate = ({ context, session }) => {
   const { claims, sessions } = context.dependencies;
   const wait = claims?.caughtUp() ?? (session === null ? null : sessions.wills.beforePublish(session));
-  return wait?.then(() => "again" as const) ?? null;
+  // Only another shard can announce an earlier will after the connection's first message.
+  return wait?.then(() => earlierEvents) ?? (claims === null ? "disarm" : "pass");
 };
 
-const broadcast: Gate = ({ context, clientId }) => {
-  const { broadcasts } = context.dependencies.dispatcher;
-  return broadcasts.count === 0 ? null : broadcasts.pendingOf(clientId);
-};
+/** The delivery of the client's previous message to very many subscribers. */
+const broadcast: Gate = ({ context, clientId }) =>
+  context.dependencies.dispatcher.broadcasts.pendingOf(clientId) ?? "disarm";
 
-const authorization: Gate = ({ permissions }, topic) => {
-  const decision = permissions?.mayPublish(topic.name) ?? allowed;
-  return decision === allowed ? null : decision;
+const authorization: Gate = (connection, passage) => {
+  const decision = connection.permissions?.mayPublish(passage.topic.name);
+  if (decision === undefined) return "disarm";
+  if (!(decision instanceof Promise)) return applyDecision(connection, passage, decision);
+  return decision.then(
+    (later): Gate =>
+      (...resumed) =>
+        applyDecision(...resumed, later),
+  );
 };
 
 /** Whether the subscribers on other shards can take a message that the store does not admit. */
-const probe: Gate = ({ context: { publishFrame, dependencies } }, topic) =>
-  publishFrame.qos === 1 && !publishFrame.retain ? dependencies.dispatcher.storeAdmission.probe(topic) : null;
+const probe: Gate = ({ context }, { qos, publication, topic }) => {
+  const { claims, dispatcher } = context.dependencies;
+  if (claims === null) return "disarm";
+  return (qos === 1 && !publication.retain ? dispatcher.storeAdmission.probe(topic) : null) ?? "pass";
+};
 
-/** The gates before the hooks, in order. */
-export const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe];
+/** Pacing and reachability: the links to other nodes must have room, and must not be stalled. */
+const links: Gate = (connection, { qos, publication, topic, message, delay }) => {
+  const { claims } = connection.context.dependencies;
+  if (claims === null) return "disarm";
+  const size = message?.payloadBytes ?? publication.payloadEnd - publication.payloadStart;
+  let wait: Promise<void> | null = null;
+  // A delayed message is paced when it is due.
+  if (delay === null && claims.mustPace(message ?? publication, size, topic)) {
+    message?.keep();
+    wait = claims.pace(message?.result() ?? publication.keep(), topic);
+  } else if (qos > 0) wait = claims.reachable(topic);
+  if (wait !== null) keepAliveWhileWaiting(connection);
+  return wait ?? "pass";
+};
 
-/** A gate that has stopped a PUBLISH, and its result. */
-export interface Stop {
-  readonly gate: Gate;
-  readonly result: NonNullable<ReturnType<Gate>>;
+/** In order. A set of gates has one bit for each index. */
+const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe, hooksGate, links];
+
+const hooksBit = 1 << gates.indexOf(hooksGate);
+
+/** The set that a connection arms at first, and when its permissions change or it starts a broadcast. */
+export const connectionGates: number = (1 << gates.length) - 1 - hooksBit;
+
+/** Returns the set of gates that may stop the connection's next message. The shard's hooks arm their own gate. */
+export function armedGates(connection: Connection): number {
+  return connection.gates | (Number(connection.context.dependencies.hooks.publishes) * hooksBit);
 }
 
-/** Returns the first of the {@link gates} that stops a PUBLISH, or null. Unlike a loop, these calls are inlined. */
-export function firstStop(connection: Connection, topic: Topic): Stop | null {
-  return (
-    stopAt(earlierEvents, earlierEvents(connection, topic)) ??
-    stopAt(broadcast, broadcast(connection, topic)) ??
-    stopAt(authorization, authorization(connection, topic)) ??
-    stopAt(probe, probe(connection, topic))
-  );
+/** Takes the shard's current PUBLISH, whose first byte is `first`, through the armed gates, and publishes it. */
+export function passGates(connection: Connection, first: number, topic: Topic): void {
+  const { context } = connection;
+  const passage = (context.passage ??= new Passage(context.live, topic));
+  passage.qos = context.publishFrame.qos;
+  passage.packetId = context.publishFrame.packetId;
+  passage.publication = context.live;
+  passage.topic = topic;
+  passage.message = null;
+  passage.delay = null;
+  const result = passFrom(connection, passage, 0);
+  if (result !== "end") handleInSteps(connection, waitAtGates(connection, first, passage.keep(), result), Hold.publish);
 }
 
-function stopAt(gate: Gate, result: ReturnType<Gate>): Stop | null {
-  return result === null ? null : { gate, result };
+function passFrom(connection: Connection, passage: Passage, start: number): GateResult {
+  const armed = armedGates(connection);
+  for (let index = start; armed >> index !== 0; index++) {
+    if ((armed & (1 << index)) === 0) continue;
+    passage.gate = index;
+    const result = (gates[index] as Gate)(connection, passage);
+    if (result === "disarm") connection.gates &= ~(1 << index);
+    else if (result !== "pass") return result;
+  }
+  // A hook may have disconnected the publisher.
+  if (connection.session === null) return "end";
+  if (passage.message !== null) return publishHooked(connection, connection.session, passage);
+  countForTenant(connection, passage.publication);
+  publishAndAcknowledge(connection, connection.session, passage, passage.publication, passage.topic);
+  return "end";
+}
+
+function* waitAtGates(connection: Connection, first: number, passage: Passage, wait: GateResult): PacketSteps {
+  for (let result = wait; result instanceof Promise;) {
+    const gate = yield* awaitResult(result);
+    if (passage.qos > 0 && isSkipped(connection, first)) return;
+    passage.topic = connection.context.dependencies.router.topics.findName(passage.topic.name);
+    result = gate?.(connection, passage) ?? "pass";
+    if (result === "pass" || result === "disarm") result = passFrom(connection, passage, passage.gate + 1);
+    // A module reuses the memory of its output.
+    if (result !== "end") passage.message?.keep();
+  }
+}
+
+/** Returns true if a takeover or a refusal has left the message to the client's retransmission. */
+export function isSkipped({ input: { leftover, refusal }, context, clientId }: Connection, first: number): boolean {
+  if (refusal === null) return leftover?.skips(first) === true;
+  dropUnhandled(context.dependencies, clientId, 1, refusal.dropReason);
+  return true;
+}
+
+function applyDecision(connection: Connection, passage: Passage, decision: Decision): GateResult {
+  if (decision.allowed) return "pass";
+  // MQTT 3.1.1 could only acknowledge and discard the message. After a disconnect, the client sends it again.
+  if (decision.isTemporary === true && passage.qos > 0) {
+    throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
+  }
+  const { denied } = connection.context.statistics;
+  denied[DeniedAction.publish] = (denied[DeniedAction.publish] as number) + 1;
+  reportDenied(connection, "publish", localName(passage.topic.name), ReasonCode.notAuthorized, decision.reason);
+  refusePublish(connection, passage, ReasonCode.notAuthorized, decision.reason);
+  return "end";
 }
