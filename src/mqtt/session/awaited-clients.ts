@@ -1,29 +1,18 @@
-import type { TimerWheel } from "../../foundation/base/mod.ts";
-import type { Journal, StoredDelayed } from "../../storage/store/mod.ts";
+import type { StoredDelayed } from "../../storage/store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
 import { recordNoWill } from "./session-records.ts";
 import { Session } from "./session.ts";
-import type { WillPublisher } from "./will-publisher.ts";
-
-/** Dependencies of {@link AwaitedClients}. */
-export interface AwaitedClientsOptions {
-  readonly wheel: TimerWheel;
-  readonly journal: Journal;
-  readonly wills: WillPublisher;
-  /** Context of the placeholder sessions, whose timers publish the wills. */
-  readonly context: SessionContext;
-}
 
 /**
  * Clients without a stored session that were connected when the process stopped. Only their wills are stored. A will is
  * published unless its client reconnects in time. The same applies to clients that a drain has disconnected.
  */
 export class AwaitedClients {
-  readonly #options: AwaitedClientsOptions;
+  readonly #context: SessionContext;
   readonly #placeholders = new Map<string, Session>();
 
-  constructor(options: AwaitedClientsOptions) {
-    this.#options = options;
+  constructor(context: SessionContext) {
+    this.#context = context;
   }
 
   get size(): number {
@@ -41,9 +30,9 @@ export class AwaitedClients {
 
   /** @param will `due` is the number of milliseconds that the client has to reconnect */
   add({ shardIndex, number, due: graceMilliseconds, publication }: StoredDelayed): void {
-    const { wheel, journal, context } = this.#options;
+    const context = this.#context;
     const { publisherId: clientId } = publication;
-    const { log } = journal;
+    const { log } = context.journal;
     if (log !== null && shardIndex === (log.shardIndex ?? 0)) log.lastWillNumber = Math.max(log.lastWillNumber, number);
     this.returned(clientId);
     const placeholder = new Session(clientId, context);
@@ -54,7 +43,7 @@ export class AwaitedClients {
     placeholder.will = { publication, delaySeconds: 0, forget, restoredConnection: "" };
     placeholder.waitFor(Infinity, context.now() + graceMilliseconds);
     this.#placeholders.set(clientId, placeholder);
-    placeholder.schedule(wheel);
+    placeholder.schedule();
   }
 
   /**
@@ -63,7 +52,7 @@ export class AwaitedClients {
    */
   hold(session: Session, graceMilliseconds: number): void {
     const { will, clientId, expirySeconds, permissions } = session;
-    const { log } = this.#options.journal;
+    const { log } = this.#context.journal;
     if (will === null || log === null) return;
     if (Math.min(will.delaySeconds, expirySeconds) * 1000 >= graceMilliseconds) return;
     const { publication } = will;
@@ -81,7 +70,7 @@ export class AwaitedClients {
   returned(clientId: string, claimedAt: number = Infinity): void {
     const placeholder = this.#placeholders.get(clientId);
     if (placeholder === undefined || placeholder.claimedAt >= claimedAt) return;
-    placeholder.stopWaiting(this.#options.wheel);
-    this.#options.wills.cancel(placeholder);
+    placeholder.stopWaiting();
+    this.#context.sessions.wills.cancel(placeholder);
   }
 }

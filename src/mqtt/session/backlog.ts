@@ -1,10 +1,9 @@
-// The unsent messages of a session, behind one interface for memory and the store. Queue policies use nothing else.
-import type { Subscription } from "../router/mod.ts";
+// The unsent messages of a session, in memory; `StoredBacklog` adds the store. Queue policies use nothing else.
+import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
-import { OutState } from "./outbox.ts";
+import { OutState, type StoredName } from "./outbox.ts";
 import type { Session } from "./session.ts";
-import type { StoredName } from "./stored-slots.ts";
 
 /** Identifies an unsent message. Sequence numbers grow along a queue, with gaps, and never change. */
 export interface BacklogEntry extends Readonly<StoredName> {
@@ -16,11 +15,9 @@ export interface BacklogEntry extends Readonly<StoredName> {
 export interface BacklogMessage extends BacklogEntry {
   /** Null if the message was replaced during the read. */
   readonly publication: Publication | null;
-  readonly identifiers: readonly number[] | null;
-  /** True if the message came through a shared subscription. */
+  readonly options: DeliveryOptions;
+  /** True if the message came through a shared subscription, even if the session no longer knows its group. */
   readonly isShared: boolean;
-  /** The shared group, if the session still knows it. */
-  readonly group: Subscription["group"];
 }
 
 /** Selects up to `count` messages with sequence numbers in (after, last]. */
@@ -40,34 +37,19 @@ export interface BacklogPage {
 export type DeferredRead = (take: (page: BacklogPage | null) => void) => Promise<void>;
 
 /** The messages of a session that have never been sent. A backlog checks no limit and counts no drop. */
-export interface Backlog {
-  /** The sequence number of the message that was added last. */
-  readonly last: number;
-  /** Adds a message at the end. Returns false if the store cannot take the message. */
-  add(publication: Publication, subscription: Subscription, retain: boolean): boolean;
-  /** Puts a message in the place of `entry`. Returns false, and changes nothing, if that place cannot hold it. */
-  replace(entry: BacklogEntry, publication: Publication, subscription: Subscription, retain: boolean): boolean;
-  /** Returns the entry of the message that was just added or put in place. */
-  written(sequence: number, storedBytes: number): BacklogEntry;
-  remove(entry: BacklogEntry): void;
-  /** Returns the message if it is in memory, and otherwise null. */
-  peek(entry: BacklogEntry): Publication | null;
-  /** Reads the start of a range. Only one deferred read may run at a time. */
-  read(range: BacklogRange): BacklogPage | DeferredRead;
-}
-
-/** A backlog that is entirely in the session's outbox. */
-export class MemoryBacklog implements Backlog {
+export class Backlog {
   protected readonly session: Session;
 
   constructor(session: Session) {
     this.session = session;
   }
 
+  /** The sequence number of the message that was added last. */
   get last(): number {
-    return this.session.queue.openOutbox().lastOrdinal;
+    return this.session.queue.openOutbox().name.sequence;
   }
 
+  /** Adds a message at the end. Returns false if the store cannot take the message. */
   add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { session } = this;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
@@ -77,6 +59,7 @@ export class MemoryBacklog implements Backlog {
     return true;
   }
 
+  /** Puts a message in the place of an entry. Returns false, and changes nothing, if that place cannot hold it. */
   replace({ sequence }: BacklogEntry, publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { session } = this;
     const outbox = session.queue.openOutbox();
@@ -85,6 +68,7 @@ export class MemoryBacklog implements Backlog {
     return true;
   }
 
+  /** Returns the entry of the message that was just added or put in place. */
   written(sequence: number, storedBytes: number): BacklogEntry {
     return { sequence, handle: 0, body: 0, storedBytes };
   }
@@ -94,31 +78,27 @@ export class MemoryBacklog implements Backlog {
     outbox.remove(outbox.positionOf(sequence));
   }
 
+  /** Returns the message if it is in memory, and otherwise null. */
   peek({ sequence }: BacklogEntry): Publication | null {
     const outbox = this.session.queue.openOutbox();
     return outbox.publication(outbox.positionOf(sequence));
   }
 
+  /** Reads the start of a range. Only one deferred read may run at a time. */
   read({ after, last, count }: BacklogRange): BacklogPage | DeferredRead {
     const { outbox } = this.session;
     const messages: BacklogMessage[] = [];
     if (outbox === null) return { messages, end: last };
     for (let position = outbox.seek(after + 1); position <= outbox.last; position++) {
-      const sequence = outbox.ordinal(position);
+      const sequence = outbox.sequence(position);
       if (sequence > last) break;
       if (outbox.state(position) !== OutState.queued) continue;
       const publication = outbox.publication(position) as Publication;
-      const { identifiers, group } = outbox.subscription(position);
-      messages.push({
-        sequence,
-        handle: outbox.handle(position),
-        body: outbox.body(position),
-        storedBytes: publication.queuedBytes(identifiers),
-        publication,
-        identifiers,
-        isShared: group !== null,
-        group,
-      });
+      const options = outbox.subscription(position);
+      const storedBytes = publication.queuedBytes(options.identifiers);
+      const handle = outbox.handle(position);
+      const body = outbox.body(position);
+      messages.push({ sequence, handle, body, storedBytes, publication, options, isShared: options.group !== null });
       if (messages.length === count) return { messages, end: sequence };
     }
     return { messages, end: last };

@@ -1,13 +1,20 @@
-/** An item of a {@link DeadlineHeap}. Only the heap writes these fields. */
+/** An item of a {@link DeadlineHeap}. Only the heap writes the deadline and the index. */
 export interface HeapItem {
   /** Infinity while the item is not in the heap. */
   deadline: number;
   heapIndex: number;
+  /** Among equal deadlines, the smaller number goes first. */
+  readonly order?: number;
 }
 
 /** A binary min-heap whose items can be rescheduled. Unlike the timer wheel, it is exact between two ticks. */
 export class DeadlineHeap<Item extends HeapItem> {
   readonly #items: Item[] = [];
+
+  /** All items. The earliest is first, and the rest have no order. */
+  get items(): readonly Item[] {
+    return this.#items;
+  }
 
   /** Adds or moves an item. A deadline of Infinity removes the item. */
   set(item: Item, deadline: number): void {
@@ -28,19 +35,15 @@ export class DeadlineHeap<Item extends HeapItem> {
 
   #sift(item: Item, from: number): void {
     let at = from;
-    while (at > 0 && this.#deadlineAt((at - 1) >> 1) > item.deadline) at = this.#move((at - 1) >> 1, at);
+    while (at > 0 && isBefore(item, this.#items[(at - 1) >> 1])) at = this.#move((at - 1) >> 1, at);
     for (;;) {
       const left = 2 * at + 1;
-      const child = this.#deadlineAt(left + 1) < this.#deadlineAt(left) ? left + 1 : left;
-      if (this.#deadlineAt(child) >= item.deadline) break;
+      const child = isBefore(this.#items[left + 1], this.#items[left]) ? left + 1 : left;
+      if (!isBefore(this.#items[child], item)) break;
       at = this.#move(child, at);
     }
     this.#items[at] = item;
     item.heapIndex = at;
-  }
-
-  #deadlineAt(index: number): number {
-    return this.#items[index]?.deadline ?? Infinity;
   }
 
   /** Returns the index that has become free. */
@@ -50,4 +53,9 @@ export class DeadlineHeap<Item extends HeapItem> {
     item.heapIndex = to;
     return from;
   }
+}
+
+function isBefore(one: HeapItem | undefined, other: HeapItem | undefined): boolean {
+  if (one === undefined || other === undefined) return false;
+  return one.deadline === other.deadline ? (one.order ?? 0) < (other.order ?? 0) : one.deadline < other.deadline;
 }

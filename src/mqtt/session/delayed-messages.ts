@@ -1,28 +1,19 @@
-import type { Loop, WheelEntry } from "../../foundation/base/mod.ts";
-import type { HookRunner } from "../hooks/mod.ts";
+import type { WheelEntry } from "../../foundation/base/mod.ts";
 import { tenantOf } from "../../foundation/protocol/mod.ts";
-import type { Router, Topic } from "../router/mod.ts";
-import { admissionBytes, type Journal, type Publication, type StoredDelayed } from "../../storage/store/mod.ts";
+import type { Topic } from "../router/mod.ts";
+import { admissionBytes, type Publication, type StoredDelayed } from "../../storage/store/mod.ts";
 import type { SessionClaims } from "./claims.ts";
-import { type DelayedMessage, DelayedQueue } from "./delayed-queue.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import { DeadlineHeap, type HeapItem } from "./deadline-heap.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import { dropMessage } from "./drop-message.ts";
 import { shareLeft } from "./fair-share.ts";
-import { DropReason, type Statistics } from "./statistics.ts";
+import { DropReason } from "./statistics.ts";
 import { quotasOf } from "./tenants.ts";
-import type { SessionSettings } from "./settings.ts";
+import type { ShardServices } from "./session-context.ts";
 
 /** Dependencies of {@link DelayedMessages}. */
-export interface DelayedDependencies {
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
+export interface DelayedDependencies extends ShardServices {
   readonly levels: DurabilityLevels;
-  readonly journal: Journal;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
-  readonly loop: Loop;
-  readonly settings: Pick<SessionSettings, "tenants">;
   /** Returns null in a broker with one shard. */
   readonly pacing: () => Pick<SessionClaims, "mustPace" | "pace"> | null;
 }
@@ -55,6 +46,16 @@ export const DelayOutcome = {
 /** One of {@link DelayOutcome}'s values. */
 export type DelayOutcome = (typeof DelayOutcome)[keyof typeof DelayOutcome];
 
+interface DelayedMessage extends HeapItem {
+  readonly publication: Publication;
+  /** Monotonic milliseconds. */
+  readonly due: number;
+  /** Null if the message is not stored. */
+  readonly stored: Pick<StoredDelayed, "shardIndex" | "number"> | null;
+  /** The result of a check of the sender for which the due message has waited. */
+  readonly isAllowed?: boolean | undefined;
+}
+
 /** Messages published per step when many are due together, for example after a long downtime. */
 const messagesPerStep = 64;
 
@@ -71,7 +72,7 @@ export class DelayedMessages implements WheelEntry {
   wheelSlot = -1;
   wheelDue = -1;
   readonly #dependencies: DelayedDependencies;
-  readonly #queue = new DelayedQueue();
+  readonly #queue = new DeadlineHeap<DelayedMessage>();
   readonly #withoutTenant = { delayedMessages: 0, delayedBytes: 0 };
   #guard: DelayGuard | null = null;
   /** Due messages that have left the queue until their sender is checked, and their links have room. */
@@ -94,7 +95,7 @@ export class DelayedMessages implements WheelEntry {
   /** Number of messages that are in memory only, and are lost when the process stops. */
   get unstored(): number {
     let count = 0;
-    for (const { stored } of [...this.#queue.values(), ...this.#checking]) if (stored === null) count++;
+    for (const { stored } of [...this.#queue.items, ...this.#checking]) if (stored === null) count++;
     return count;
   }
 
@@ -142,15 +143,15 @@ export class DelayedMessages implements WheelEntry {
 
   /** The messages that are not published yet. */
   publications(): Publication[] {
-    return [...this.#queue.values(), ...this.#checking].map(({ publication }) => publication);
+    return [...this.#queue.items, ...this.#checking].map(({ publication }) => publication);
   }
 
   #remove(matches: (message: Publication) => boolean): DelayedMessage[] {
-    const removed = this.#queue.remove(({ publication }) => matches(publication));
-    for (const message of this.#checking) {
-      if (matches(message.publication) && this.#checking.delete(message)) removed.push(message);
-    }
-    for (const { publication, stored } of removed) {
+    const removed = [...this.#queue.items, ...this.#checking].filter(({ publication }) => matches(publication));
+    for (const message of removed) {
+      const { publication, stored } = message;
+      this.#queue.set(message, Infinity);
+      this.#checking.delete(message);
       this.#count(publication, -1);
       if (stored !== null) this.#dependencies.journal.log?.undelayed(stored);
     }
@@ -178,10 +179,10 @@ export class DelayedMessages implements WheelEntry {
     this.#dependencies.loop.workLater(() => this.#publishSome());
   }
 
-  #enqueue(message: DelayedMessage): void {
-    this.#queue.add(message);
+  #enqueue(message: Omit<DelayedMessage, "deadline" | "heapIndex">): void {
+    this.#queue.set({ ...message, deadline: Infinity, heapIndex: 0 }, message.due);
     this.#count(message.publication, 1);
-    if (this.#queue.first === message) this.#schedule();
+    if (this.#queue.items[0]?.publication === message.publication) this.#schedule();
   }
 
   #count({ topic, keptBytes }: Publication, change: 1 | -1): void {
@@ -196,7 +197,7 @@ export class DelayedMessages implements WheelEntry {
   }
 
   #schedule(): void {
-    const { first } = this.#queue;
+    const [first = null] = this.#queue.items;
     if (this.#isStarted && !this.#publishing && first !== null) this.#dependencies.loop.wheel.schedule(this, first.due);
   }
 
@@ -204,13 +205,12 @@ export class DelayedMessages implements WheelEntry {
   #publishSome(): boolean {
     const now = this.#dependencies.loop.now();
     for (let count = 0; count < messagesPerStep; count++) {
-      const { first } = this.#queue;
-      if (first === null || first.due > now) {
+      const first = this.#queue.takeDue(now);
+      if (first === null) {
         this.#publishing = false;
         this.#schedule();
         return true;
       }
-      this.#queue.shift();
       this.#publish(first, now);
     }
     return false;
@@ -239,7 +239,7 @@ export class DelayedMessages implements WheelEntry {
       const isStale = wasAllowed && this.#pacedCount !== pacedBefore;
       const isAllowed = isStale ? await (this.#guard?.allows(publication) ?? true) : wasAllowed;
       if (this.#lastChecks.get(publisherId) === check) this.#lastChecks.delete(publisherId);
-      if (this.#checking.delete(message)) this.#queue.add({ ...message, isAllowed });
+      if (this.#checking.delete(message)) this.#queue.set({ ...message, isAllowed }, message.due);
       this.#schedule();
     });
     this.#checking.add(message);
@@ -265,7 +265,7 @@ export class DelayedMessages implements WheelEntry {
     const { publication, stored } = message;
     if (stored !== null && this.#mustWait(message, now)) {
       // Neither the deliveries nor the removal can be recorded, so keep the message, as the store does.
-      this.#queue.add({ ...message, due: this.#retryAt, isAllowed: undefined });
+      this.#queue.set({ ...message, due: this.#retryAt, isAllowed: undefined }, this.#retryAt);
       return;
     }
     const isAllowed = message.isAllowed ?? this.#checkSender(message);

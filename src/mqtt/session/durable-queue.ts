@@ -13,10 +13,10 @@ import {
 } from "../../storage/store/mod.ts";
 import type { AwaitedAcks } from "./ack-tracker.ts";
 import type { BacklogEntry } from "./backlog.ts";
-import { type Outbox, OutState } from "./outbox.ts";
+import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
-import { onlineMessagesMax } from "./window-sizes.ts";
+import { onlineMessagesMax, scannedBytes } from "./window-sizes.ts";
 
 /** Maximum number of messages per read from the store. */
 const pageMessages = 256;
@@ -33,11 +33,12 @@ export type LoadedMessage = StoredMessage & { readonly handle?: number };
 /** What became of a message since it was read. An `outdated` message must be read again. */
 type Change = LoadedMessage | "removed" | "outdated";
 
-/** An entry of a stored queue without its message. */
-export type RecordedEntry = Pick<StoredMessage, "sequence" | "storedBytes" | "shared" | "body">;
+/** Receives the store's keys for the message that is being recorded. */
+type Named = Pick<Outbox, "name">;
 
 /** Receives messages read from the store. */
 export interface MessageConsumer {
+  readonly readAhead: ReadAhead;
   /** @param messages empty if the queued messages are not committed yet; null if the read must be retried */
   take(messages: readonly StoredMessage[] | null): void;
   failed(error: unknown): void;
@@ -107,18 +108,10 @@ export class DurableQueue {
   }
 
   /** Takes over a queue from another shard, or takes it back after a cancelled handoff. */
-  static from(part: StoredPart, journal: Journal, log: EventLog): DurableQueue {
-    const queue = new DurableQueue(part.session, journal, log, part.expirySeconds);
-    queue.lastSequence = part.lastSequence;
-    queue.loadedTo = part.loadedTo;
-    queue.sentTo = part.sentTo;
-    queue.unsureCount = part.unsureCount;
-    queue.unsureTo = part.unsureTo;
-    queue.messages = part.messages;
-    queue.bytes = part.bytes;
-    queue.hasWill = part.hasWill;
-    queue.#unsettled = part.isUnsettled === true;
-    return queue;
+  static from({ isUnsettled = false, ...cursors }: StoredPart, journal: Journal, log: EventLog): DurableQueue {
+    const queue = new DurableQueue(cursors.session, journal, log, cursors.expirySeconds);
+    queue.#unsettled = isUnsettled;
+    return Object.assign(queue, cursors);
   }
 
   /** Returns the state that another shard needs to take over the queue. */
@@ -153,7 +146,7 @@ export class DurableQueue {
 
   /** True while a read from the store is pending. */
   get loading(): boolean {
-    return this.#reader?.loading === true;
+    return this.#reader !== null && this.#reader.state !== "idle";
   }
 
   /**
@@ -171,7 +164,7 @@ export class DurableQueue {
    * Assigns the next sequence number in `outbox.name`, and records the message with the flags from {@link describe} if
    * its topic is durable. With `storeOnly`, the message is not kept in memory and is always recorded.
    */
-  record(outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions, storeOnly: boolean): void {
+  record(outbox: Named, publication: Publication, options: DeliveryOptions, storeOnly: boolean): void {
     this.lastSequence++;
     if (!storeOnly) this.loadedTo = this.lastSequence;
     this.recordAt(this.lastSequence, outbox, publication, options);
@@ -190,7 +183,7 @@ export class DurableQueue {
   }
 
   /** Like {@link record}, under a sequence number that no message has. */
-  recordAt(sequence: number, outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
+  recordAt(sequence: number, outbox: Named, publication: Publication, options: DeliveryOptions): void {
     const { entry } = this.log;
     // QoS 2 is always recorded: after a crash, a packet identifier that the client holds must not be reused.
     entry.awaited = publication.durable || entry.qos === 2;
@@ -204,7 +197,7 @@ export class DurableQueue {
   }
 
   /** Call after {@link record} for each store-only message. @param publication null if there is no memory for it */
-  copyToTail(holder: Pick<Outbox, "name">, publication: Publication | null): void {
+  copyToTail(holder: Named, publication: Publication | null): void {
     if (this.#tail === null) return;
     if (publication === null || this.#tail.messages.length === onlineMessagesMax) {
       this.#tail = null;
@@ -214,7 +207,7 @@ export class DurableQueue {
     this.#tail.bytes += this.log.entry.storedBytes + messageMemoryBytes;
   }
 
-  #lastRecorded({ name }: Pick<Outbox, "name">, publication: Publication): LoadedMessage {
+  #lastRecorded({ name }: Named, publication: Publication): LoadedMessage {
     const { qos, retain, retainAsPublished, identifiers, shared, storedBytes } = this.log.entry;
     return { ...name, qos, retain, retainAsPublished, identifiers, shared, storedBytes, isLost: false, publication };
   }
@@ -230,19 +223,14 @@ export class DurableQueue {
     return sequence <= this.unsureTo;
   }
 
-  #number({ name }: Pick<Outbox, "name">, sequence: number): void {
+  #number({ name }: Named, sequence: number): void {
     name.sequence = sequence;
     name.handle = 0;
     name.body = 0;
     this.awaitedAcks?.added(sequence);
   }
 
-  #record(
-    outbox: Pick<Outbox, "name">,
-    publication: Publication,
-    options: DeliveryOptions,
-    kept: KeptMessage | null,
-  ): void {
+  #record(outbox: Named, publication: Publication, options: DeliveryOptions, kept: KeptMessage | null): void {
     const { log } = this;
     const { entry } = log;
     entry.session = this.session;
@@ -290,9 +278,8 @@ export class DurableQueue {
     this.stopReading();
     this.revision++;
     const { sentBytes } = outbox;
-    const sentMessages = sentCountOf(outbox);
-    const { count, bytes } = outbox.evict(kept);
-    this.#countSent(sentMessages - sentCountOf(outbox), sentBytes - outbox.sentBytes);
+    const { count, bytes, sent } = outbox.evict(kept);
+    this.#countSent(sent, sentBytes - outbox.sentBytes);
     if (count === 0) return;
     this.messages += count;
     this.bytes += bytes;
@@ -306,7 +293,7 @@ export class DurableQueue {
   }
 
   /** Passes the next messages to the consumer, immediately or after reading them. */
-  load(readAhead: ReadAhead, consumer: MessageConsumer): void {
+  load(consumer: MessageConsumer): void {
     const tail = this.#tail;
     if (tail !== null && tail.after <= this.loadedTo && !this.loading) {
       this.stopReading();
@@ -314,7 +301,7 @@ export class DurableQueue {
       if (rest.length === this.messages) return consumer.take(rest);
     }
     if (this.messages <= onlineMessagesMax) this.#tail ??= { after: this.lastSequence, messages: [], bytes: 0 };
-    return (this.#reader ??= new QueueReader(this, this.#journal)).load(readAhead, consumer);
+    return (this.#reader ??= new QueueReader(this, this.#journal, consumer)).load();
   }
 
   /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
@@ -328,18 +315,34 @@ export class DurableQueue {
     return this.#journal.settled().then(() => this.#journal.readPage(request));
   }
 
-  /** Reads the stored entries after a sequence number, without their messages. */
-  async readAfter(sequence: number): Promise<RecordedEntry[]> {
-    const found: RecordedEntry[] = [];
-    for (;;) {
-      const after = found.at(-1)?.sequence ?? sequence;
-      const request = { session: this.session, after, messagesMax: pageMessages, bytesMax: 1024 * 1024 };
-      const messages = await this.#journal.readQueue(request);
-      if (messages.length === 0) return found;
-      for (const each of messages) {
-        found.push({ sequence: each.sequence, storedBytes: each.storedBytes, shared: each.shared, body: each.body });
-      }
+  /** Yields the stored messages after a sequence number. Pages start small, because many callers stop early. */
+  async *scan(start: number, recordedTo: number | null = null): AsyncGenerator<StoredMessage> {
+    for (let after = start, count = 4; after < this.lastSequence; count = Math.min(4 * count, 4 * pageMessages)) {
+      const page = await this.readMessages(after, count, scannedBytes, recordedTo);
+      yield* page;
+      after = page.at(-1)?.sequence ?? Infinity;
     }
+  }
+
+  /**
+   * Counts the stored messages that may have been sent, and returns the last one's sequence number. After a crash, the
+   * store knows only how many messages at the head of the queue were in flight at most.
+   */
+  async readSent(): Promise<number> {
+    const { loadedTo, sentTo, unsureCount, unsureTo, revision } = this;
+    const sent = { messages: 0, bytes: 0 };
+    const mayBeSent = (sequence: number): boolean =>
+      sequence <= sentTo || (sent.messages < unsureCount && sequence <= unsureTo);
+    if (!mayBeSent(loadedTo + 1)) return 0;
+    let end = 0;
+    for await (const { sequence, storedBytes } of this.scan(loadedTo)) {
+      if (!mayBeSent(sequence)) break;
+      sent.messages++;
+      sent.bytes += storedBytes;
+      end = sequence;
+    }
+    if (end > 0 && this.revision === revision && this.loadedTo === loadedTo) this.sent = sent;
+    return end;
   }
 
   /**
@@ -377,7 +380,7 @@ export class DurableQueue {
   }
 
   /** Deletes a store-only message that was redelivered to another session or is a duplicate. */
-  handedOver(message: RecordedEntry): void {
+  handedOver(message: StoredMessage): void {
     if (message.sequence <= Math.max(this.sentTo, this.unsureTo)) this.#countSent(-1, -message.storedBytes);
     this.revision++;
     this.messages--;
@@ -399,7 +402,7 @@ export class DurableQueue {
   }
 
   /** Like {@link record}, but under the sequence number of an unsent message, which the same commit deletes. */
-  rewrite(old: BacklogEntry, outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
+  rewrite(old: BacklogEntry, outbox: Named, publication: Publication, options: DeliveryOptions): void {
     const { sequence } = old;
     const { entry } = this.log;
     this.#erase(sequence, old.handle, old.body);
@@ -459,80 +462,58 @@ export class DurableQueue {
   }
 }
 
-function sentCountOf(outbox: Outbox): number {
-  let count = 0;
-  outbox.forEach((position) => {
-    if (outbox.state(position) !== OutState.queued) count++;
-  });
-  return count;
-}
-
 /** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */
 class QueueReader implements Reader {
   readonly #queue: DurableQueue;
   readonly #journal: Journal;
-  loading = false;
-  /** True while waiting for a read-ahead slot. */
-  #waiting = false;
-  /** The read-ahead scheduler; set while reading or holding a page. */
-  #readAhead: ReadAhead | null = null;
-  #consumer: MessageConsumer | null = null;
+  readonly #consumer: MessageConsumer;
+  /** A reader is `waiting` for a read-ahead slot. The result of a `cancelled` read is discarded. */
+  state: "idle" | "waiting" | "reading" | "cancelled" = "idle";
   #pageBytes = 0;
   /** Messages read from the store but not yet moved to the outbox. */
   #page: StoredPage | null = null;
   /** Size of the last batch moved to the outbox. */
   lastBatchSize = 0;
-  /** Incremented to invalidate a read in progress. */
-  #generation = 0;
 
-  constructor(queue: DurableQueue, journal: Journal) {
+  constructor(queue: DurableQueue, journal: Journal, consumer: MessageConsumer) {
     this.#queue = queue;
     this.#journal = journal;
+    this.#consumer = consumer;
   }
 
   /** True while messages are being read, or have been read and not yet consumed. */
   get isAhead(): boolean {
-    return this.loading || this.#page !== null;
+    return this.state !== "idle" || this.#page !== null;
   }
 
-  load(readAhead: ReadAhead, consumer: MessageConsumer): void {
-    if (this.loading) return;
-    this.#consumer = consumer;
-    if (this.#page !== null) {
-      this.#deliverPage(this.#page);
-      return;
-    }
-    this.loading = true;
-    this.#readAhead = readAhead;
-    this.#waiting = !readAhead.enter(this);
-    if (!this.#waiting) this.onTurn();
+  load(): void {
+    if (this.state !== "idle") return;
+    if (this.#page !== null) return this.#deliverPage(this.#page);
+    this.state = "waiting";
+    if (this.#consumer.readAhead.enter(this)) this.onTurn();
   }
 
   onTurn(): void {
-    this.#waiting = false;
-    const generation = this.#generation;
+    this.state = "reading";
     const { committed } = this.#journal;
-    this.#pageBytes = this.#readAhead?.pageBytes ?? 0;
+    this.#pageBytes = this.#consumer.readAhead.pageBytes;
     this.#queue.readPage(this.#pageBytes).then(
       (page) => {
-        this.loading = false;
         // A commit may have finished during the read. There will be no second notification, so retry.
-        const isStale = page.isEmpty && committed !== this.#journal.committed;
-        if (isStale) this.#releasePage();
-        if (isStale || generation !== this.#generation) this.#consumer?.take(null);
-        else this.#deliverPage(page);
+        const isStale = this.state === "cancelled" || (page.isEmpty && committed !== this.#journal.committed);
+        this.state = "idle";
+        if (!isStale) return this.#deliverPage(page);
+        this.#releasePage();
+        return this.#consumer.take(null);
       },
-      (error: unknown) => {
-        this.loading = false;
-        this.#fail(error);
-      },
+      (error: unknown) => this.#fail(error),
     );
   }
 
   #fail(error: unknown): void {
-    const consumer = this.#consumer;
+    this.state = "idle";
     this.stop();
-    consumer?.failed(error);
+    this.#consumer.failed(error);
   }
 
   #deliverPage(page: StoredPage): void {
@@ -540,12 +521,11 @@ class QueueReader implements Reader {
     try {
       messages = page.take(this.#pageBytes / 8);
     } catch (error) {
-      this.#fail(error);
-      return;
+      return this.#fail(error);
     }
     this.#page = page;
     this.lastBatchSize = messages.length;
-    this.#consumer?.take(messages);
+    this.#consumer.take(messages);
     // The consumer ignores the messages if the client has disconnected.
     const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
     if (isExhausted && this.#page === page) this.#releasePage();
@@ -553,17 +533,12 @@ class QueueReader implements Reader {
 
   #releasePage(): void {
     this.#page = null;
-    this.#readAhead?.leave(this);
-    this.#readAhead = null;
+    this.#consumer.readAhead.leave(this);
   }
 
   stop(): void {
     this.#releasePage();
     this.lastBatchSize = 0;
-    this.#generation++;
-    // A read in progress still completes and is discarded. A read that is waiting for a slot is cancelled.
-    if (this.#waiting) this.loading = false;
-    this.#waiting = false;
-    if (!this.loading) this.#consumer = null;
+    if (this.state !== "idle") this.state = this.state === "waiting" ? "idle" : "cancelled";
   }
 }

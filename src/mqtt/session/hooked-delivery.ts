@@ -1,5 +1,5 @@
 import { HookMessage, type HookPoint, type HookRunner } from "../hooks/mod.ts";
-import { clientFields, filterText, localName, type ReasonCode } from "../../foundation/protocol/mod.ts";
+import { clientFields, filterText, localName } from "../../foundation/protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 
@@ -22,25 +22,6 @@ export function admitted(
     result.publishedTopic = result.topic.name === accessTopic ? null : accessTopic;
   }
   return result;
-}
-
-/** Calls the `acknowledged` hooks. */
-export function notifyAcknowledged(
-  hooks: HookRunner,
-  point: HookPoint<"acknowledged">,
-  clientId: string,
-  ack: {
-    readonly packetId: number;
-    readonly qos: 1 | 2;
-    readonly reasonCode: number;
-    readonly publication: Publication | null;
-  },
-): void {
-  const { packetId, qos, publication } = ack;
-  // The codec has already validated the reason code.
-  const reasonCode = ack.reasonCode as ReasonCode;
-  const message = publication === null ? null : new HookMessage(publication, null);
-  hooks.observe(point, { ...clientFields(clientId), packetId, qos, reasonCode, message }, message);
 }
 
 function filterOf({ group, node }: Subscription): string {

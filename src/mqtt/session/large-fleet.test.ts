@@ -91,7 +91,7 @@ test("a broadcast to a large fleet", async (t) => {
   };
   const isCommitted = async (): Promise<boolean> => {
     assert.equal(broker.shard.dispatcher.broadcasts.count, 0);
-    return (await lastDevice.readAfter(lastDevice.lastSequence - 1)).length === 1;
+    return (await lastDevice.readMessages(lastDevice.lastSequence - 1, 2, 1024, 0)).length === 1;
   };
 
   await t.test("lets other publishers pass, but not its publisher's next message", async () => {

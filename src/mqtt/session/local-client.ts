@@ -6,7 +6,7 @@ import type { LocalSession } from "./local-session.ts";
 import { type ClientWriter, SendResult } from "./client-writer.ts";
 import type { SessionRegistry } from "./registry.ts";
 import type { QueueLimits } from "./settings.ts";
-import { subscribeSession } from "./subscribe-session.ts";
+import { subscribeSession, unsubscribeSession } from "./subscribe-session.ts";
 
 /** Shard services that a {@link LocalClient} depends on. */
 export interface LocalClientDependencies {
@@ -54,8 +54,6 @@ export class LocalClient implements ClientWriter {
   /** Ring buffers with the packet identifiers and sizes of unacknowledged messages. */
   readonly #packetIds: Uint16Array;
   readonly #bytes: Float64Array;
-  /** Arrival times, in monotonic milliseconds. */
-  readonly #receivedAt: Float64Array;
   readonly #numbers: Float64Array;
   /** The packet identifiers of the messages that were set aside, by message number. */
   readonly #aside = new Map<number, number>();
@@ -67,20 +65,17 @@ export class LocalClient implements ClientWriter {
   #closed = false;
 
   constructor(options: LocalClientOptions, dependencies: LocalClientDependencies) {
-    const { clientId, queueLimits, refusesWhenFull = false, filtersOut = () => false, windowMessages } = options;
+    const { windowMessages, isInternal } = options;
     this.#options = options;
     this.#dependencies = dependencies;
     this.#packetIds = new Uint16Array(windowMessages);
     this.#bytes = new Float64Array(windowMessages);
-    this.#receivedAt = new Float64Array(windowMessages);
     this.#numbers = new Float64Array(windowMessages);
     const numberBase = firstFlowNumber(dependencies.random);
     // Used if there is no store to provide sequence numbers.
     this.#lastNumber = numberBase;
     dependencies.beginTurn();
-    const request = { clientId, writer: this, queueLimits, refusesWhenFull, filtersOut, numberBase };
-    this.session = dependencies.sessions.openLocal(request);
-    const { isInternal } = options;
+    this.session = dependencies.sessions.openLocal(options, this, numberBase);
     if (isInternal !== undefined)
       dependencies.router.setInternal(this.session, this.session.subscriptions, { isInternal });
   }
@@ -114,7 +109,7 @@ export class LocalClient implements ClientWriter {
 
   /** Returns the age of the oldest unacknowledged message in seconds. @param now monotonic milliseconds */
   oldestSeconds(now: number): number {
-    return this.#count === 0 ? 0 : Math.max(0, now - (this.#receivedAt[this.#oldest] as number)) / 1000;
+    return Math.max(0, now - (this.message(0)?.receivedAt ?? now)) / 1000;
   }
 
   get congested(): boolean {
@@ -123,17 +118,11 @@ export class LocalClient implements ClientWriter {
 
   /** Replaces the session's subscriptions with these filters. Queued messages are kept. */
   subscribe(filters: readonly TopicFilter[]): void {
-    const { router, journal } = this.#dependencies;
+    const { router } = this.#dependencies;
     const { subscriptions } = this.session;
-    this.#dependencies.beginTurn();
-    journal.begin();
+    this.#beginChange();
     const removed = [...subscriptions].filter(({ node }) => !filters.includes(node.filter));
-    for (const subscription of removed) {
-      const { filter } = subscription.node;
-      router.unsubscribe(subscription);
-      subscriptions.delete(subscription);
-      this.session.recordUnsubscription(filter);
-    }
+    for (const subscription of removed) unsubscribeSession(this.session, router, subscription);
     const options = { qos: 1 as Qos, noLocal: false, retainAsPublished: true, retainHandling: 2 } as const;
     for (const filter of filters) {
       const target = parseFilter(filter);
@@ -143,9 +132,13 @@ export class LocalClient implements ClientWriter {
 
   /** Replaces the session's state records. The change is committed at the end of the turn. */
   replaceRecords(records: readonly StateRecord[]): void {
+    this.#beginChange();
+    this.session.replaceRecords(records);
+  }
+
+  #beginChange(): void {
     this.#dependencies.beginTurn();
     this.#dependencies.journal.begin();
-    this.session.replaceRecords(records);
   }
 
   /** Starts delivery, beginning with the queued messages. */
@@ -177,8 +170,7 @@ export class LocalClient implements ClientWriter {
   /** Acknowledges messages that were set aside. */
   acknowledgeAside(numbers: readonly number[]): void {
     if (this.#closed) return;
-    this.#dependencies.beginTurn();
-    this.#dependencies.journal.begin();
+    this.#beginChange();
     for (const number of numbers) {
       const packetId = this.#aside.get(number);
       this.#aside.delete(number);
@@ -189,10 +181,8 @@ export class LocalClient implements ClientWriter {
 
   /** Acknowledges the oldest `count` messages, which removes them permanently. */
   acknowledge(count: number): void {
-    const { journal, beginTurn } = this.#dependencies;
     if (this.#closed) return;
-    beginTurn();
-    journal.begin();
+    this.#beginChange();
     for (let left = Math.min(count, this.#count); left > 0; left--) this.session.puback(this.#shift());
     this.session.noteRoom();
     if (this.session.queued > 0) this.pumpLater();
@@ -208,11 +198,9 @@ export class LocalClient implements ClientWriter {
 
   /** Disconnects, and deletes the session with its subscriptions and messages. */
   deleteSession(): void {
-    const { sessions, journal, beginTurn } = this.#dependencies;
     this.#closed = true;
-    beginTurn();
-    journal.begin();
-    sessions.end(this.session);
+    this.#beginChange();
+    this.#dependencies.sessions.end(this.session);
   }
 
   /** Resolves when everything recorded so far is durable. */
@@ -234,16 +222,14 @@ export class LocalClient implements ClientWriter {
   }
 
   sendPublish(publication: Publication, _: DeliveryOptions, _flags: number, packetId: number): SendResult {
-    const { outbox } = this.session;
-    const sequence = outbox?.sequence(outbox.find(packetId)) ?? 0;
+    const { outbox, persistent } = this.session;
     const index = (this.#oldest + this.#count) % this.#packetIds.length;
     const bytes = publication.keptBytes;
     this.#count++;
     this.#packetIds[index] = packetId;
     this.#bytes[index] = bytes;
-    this.#receivedAt[index] = publication.receivedAt;
     this.#windowBytes += bytes;
-    const number = sequence === 0 ? ++this.#lastNumber : sequence;
+    const number = persistent && outbox !== null ? outbox.sequence(outbox.find(packetId)) : ++this.#lastNumber;
     this.#numbers[index] = number;
     this.#options.receive(publication, number);
     return SendResult.sent;

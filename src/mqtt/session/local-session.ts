@@ -13,7 +13,7 @@ import { MessageSlab, Publication, type StateRecord } from "../../storage/store/
 import { shareLeft } from "./fair-share.ts";
 import type { Outbox } from "./outbox.ts";
 import { QueueShares } from "./queue-shares.ts";
-import type { SessionContext } from "./session-context.ts";
+import { queueMemoryFilled, type SessionContext } from "./session-context.ts";
 import { Session } from "./session.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason, dropReasonNames } from "./statistics.ts";
@@ -64,15 +64,13 @@ export class LocalSession extends Session {
   #records = new Map<string, StateRecord>();
   /** What each tenant has in this queue. */
   readonly shares: QueueShares;
-  readonly #settings: SessionContext["settings"];
+  readonly #context: SessionContext;
   readonly #slab = new MessageSlab();
   #isFull = false;
-  readonly #noteFull: SessionContext["noteFull"];
 
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);
-    this.#noteFull = context.noteFull;
-    this.#settings = context.settings;
+    this.#context = context;
     const gauge = clientId.startsWith("$dead/") ? "deadLetters" : "flowBytes";
     this.shares = new QueueShares(this, context.statistics.tenants, gauge);
     // After a restart, other shards deliver acknowledged messages before the client has set its limits. With the
@@ -116,7 +114,7 @@ export class LocalSession extends Session {
     const isFull = this.refusesWhenFull && !this.#hasCapacityAfter(0);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
-    this.#noteFull(isFull);
+    this.#context.dispatcher.fullQueues.noteOwn(isFull);
     if (isFull) this.queue.indexSoon();
   }
 
@@ -138,10 +136,9 @@ export class LocalSession extends Session {
     const isFull = this.refusesOthers(arriving);
     if (!this.refusesWhenFull || (!isFull && atQuota.length === 0)) return [];
     const filters = Array.from(this.subscriptions, ({ node }) => node.filter);
-    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
     const hasReserve =
-      shareLeft(0, this.load + arriving, queuedMessagesMax + storedMessagesMax) > 0 &&
-      shareLeft(0, this.queuedBytes, queuedBytesMax) > 0;
+      shareLeft(0, this.load + arriving, this.#capacity()) > 0 &&
+      shareLeft(0, this.queuedBytes, this.queueLimits.queuedBytesMax) > 0;
     if (isFull && (!hasReserve || this.#hasCapacityAfter(arriving))) return filters;
     const isOverShare = (owner: Tenant | null): boolean => isFull && !this.#hasShare(owner, arriving);
     const tenants = [...new Set([...atQuota, ...[...this.shares.all.keys()].filter(isOverShare)])];
@@ -153,21 +150,22 @@ export class LocalSession extends Session {
 
   /** Returns true if a tenant, or the clients without a tenant, may add a message although the queue may be full. */
   #hasShare(owner: Tenant | null, arriving: number): boolean {
-    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
-    const { load, queuedBytes, shares } = this;
-    const share = owner === null ? undefined : shares.all.get(owner);
-    const messages = owner === null ? load - shares.total.messages : (share?.messages ?? 0);
-    const bytes = owner === null ? Math.max(0, queuedBytes - shares.total.bytes) : (share?.bytes ?? 0);
-    return (
-      shareLeft(messages + arriving, load + arriving, queuedMessagesMax + storedMessagesMax) > 0 &&
-      shareLeft(bytes, queuedBytes, queuedBytesMax) > 0
-    );
+    const messages = this.shares.of(owner).messages + arriving;
+    return shareLeft(messages, this.load + arriving, this.#capacity()) > 0 && this.#bytesLeftFor(owner) > 0;
+  }
+
+  #bytesLeftFor(owner: Tenant | null): number {
+    return shareLeft(this.shares.of(owner).bytes, this.queuedBytes, this.queueLimits.queuedBytesMax);
+  }
+
+  #capacity(): number {
+    return this.queueLimits.queuedMessagesMax + this.queueLimits.storedMessagesMax;
   }
 
   /** Returns true, and counts a rejection, if the message's tenant has reached its quota for flows. */
   #exceedsQuota(publication: Publication): boolean {
-    const tenant = this.#settings.tenants?.limitsFlows === true ? this.shares.tenantOf(publication) : null;
-    if (tenant === null || !isAtFlowQuota(this.#settings, tenant) || this.filtersOut(publication)) return false;
+    const tenant = this.#context.settings.tenants?.limitsFlows === true ? this.shares.tenantOf(publication) : null;
+    if (tenant === null || !isAtFlowQuota(this.#context.settings, tenant) || this.filtersOut(publication)) return false;
     tenant.quotaRejections++;
     return true;
   }
@@ -176,25 +174,22 @@ export class LocalSession extends Session {
   admitsDeadLetter(publication: Publication, messagesMax: number): boolean {
     const { shares, load } = this;
     const tenant = shares.tenantOf(publication);
-    const own = tenant === null ? load - shares.total.messages : (shares.all.get(tenant)?.messages ?? 0);
-    if (shareLeft(own, load, messagesMax) <= 0) return false;
+    if (shareLeft(shares.of(tenant).messages, load, messagesMax) <= 0) return false;
     if (tenant === null) return true;
-    const { deadLettersMax, deadLetterBytesMax } = quotasOf(this.#settings, tenant.name);
+    const { deadLettersMax, deadLetterBytesMax } = quotasOf(this.#context.settings, tenant.name);
     // The size is known only once the reason is attached, so one free byte admits the message.
     return tenant.admits("deadLetters", 1, deadLettersMax) && tenant.admits("deadLetterBytes", 1, deadLetterBytesMax);
   }
 
   #hasCapacityAfter(arriving: number): boolean {
-    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
     // Unacknowledged messages count towards the limit.
-    return this.load + arriving < queuedMessagesMax + storedMessagesMax && this.queuedBytes < queuedBytesMax;
+    return this.load + arriving < this.#capacity() && this.queuedBytes < this.queueLimits.queuedBytesMax;
   }
 
   /** Queue usage from 0 to 1. Without a store, the shared memory limit may be reached first. */
   get filled(): number {
-    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
-    const own = Math.max(this.load / (queuedMessagesMax + storedMessagesMax), this.queuedBytes / queuedBytesMax);
-    return Math.min(1, this.durable === null ? Math.max(own, this.memoryFilled) : own);
+    const own = Math.max(this.load / this.#capacity(), this.queuedBytes / this.queueLimits.queuedBytesMax);
+    return Math.min(1, this.durable === null ? Math.max(own, queueMemoryFilled(this.#context)) : own);
   }
 
   /** The message that fills the queue is not rejected, so it must fit. */
@@ -256,18 +251,10 @@ export class LocalSession extends Session {
 
   /** Queues a message beyond the limits if other owners have used them up; see `shareLeft`. */
   #deliverToReserve(publication: Publication, subscription: Subscription, retain: boolean): void {
-    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
     const tenant = this.shares.tenantOf(publication);
-    const own =
-      tenant === null ? this.queuedBytes - this.shares.total.bytes : (this.shares.all.get(tenant)?.bytes ?? 0);
-    const bytesLeft = shareLeft(Math.max(0, own), this.queuedBytes, queuedBytesMax);
-    const hasShare = this.#hasShare(tenant, 0);
-    if (!hasShare && !this.#hasCapacityAfter(0)) return this.drop(DropReason.queueFull, publication);
-    const limits = {
-      queuedMessagesMax: 2 * (queuedMessagesMax + storedMessagesMax),
-      storedMessagesMax: 0,
-      queuedBytesMax: this.queuedBytes + bytesLeft,
-    };
+    if (!this.#hasShare(tenant, 0) && !this.#hasCapacityAfter(0)) return this.drop(DropReason.queueFull, publication);
+    const queuedBytesMax = this.queuedBytes + this.#bytesLeftFor(tenant);
+    const limits = { queuedMessagesMax: 2 * this.#capacity(), storedMessagesMax: 0, queuedBytesMax };
     this.#deliver(publication, subscription, limits, retain);
   }
 

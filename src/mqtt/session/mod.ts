@@ -26,7 +26,7 @@ export { type ClientWriter, PublishFlag, SendResult, type Successor } from "./cl
 export { DurabilityLevels, type DurabilityRule } from "./durability-levels.ts";
 export type { Receiver } from "./receiver.ts";
 export type { RecentDrops } from "./recent-drops.ts";
-export type { LocalRequest, OpenRequest } from "./open-request.ts";
+export type { OpenRequest } from "./open-request.ts";
 export { type RegistryDependencies, SessionRegistry } from "./registry.ts";
 export { Session } from "./session.ts";
 export type { SessionContext } from "./session-context.ts";

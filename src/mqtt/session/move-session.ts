@@ -1,9 +1,8 @@
 // Converts sessions to and from plain data for a handoff between shards.
 import type { SubscriptionOptions } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Router, Subscription } from "../router/mod.ts";
-import { durableHandle } from "../../storage/store/mod.ts";
 import { LocalSession } from "./local-session.ts";
-import { Outbox, OutState } from "./outbox.ts";
+import { Outbox } from "./outbox.ts";
 import { handedOff } from "./send-order.ts";
 import type { Session } from "./session.ts";
 import type { SavedMessage, SavedSubscription, SavedDeliveryOptions, SessionState } from "./session-state.ts";
@@ -24,8 +23,7 @@ export function saveSubscription(subscription: Subscription): SavedSubscription 
 
 /** Returns the complete state of an offline session. @param now monotonic milliseconds */
 export function saveSession(session: Session, now: number): SessionState {
-  const subscriptions: Subscription[] = [];
-  for (const subscription of session.subscriptions) subscriptions.push(subscription);
+  const subscriptions = [...session.subscriptions];
   const known = new Map<DeliveryOptions, number>();
   const options: SavedDeliveryOptions[] = [];
   const deliveryOptionsOf = (delivery: DeliveryOptions): number => {
@@ -43,15 +41,14 @@ export function saveSession(session: Session, now: number): SessionState {
   const messages: SavedMessage[] = [];
   const { outbox } = session;
   outbox?.forEach((position) => {
-    const packetId = outbox.state(position) === OutState.queued ? 0 : outbox.packetId(position);
     messages.push({
       state: outbox.state(position),
-      packetId,
+      packetId: outbox.packetId(position),
       qos: outbox.qos(position),
       retain: outbox.retain(position),
       publication: outbox.publication(position),
       options: deliveryOptionsOf(outbox.subscription(position)),
-      sequence: outbox.sequence(position),
+      sequence: session.persistent ? outbox.sequence(position) : 0,
       body: outbox.body(position),
       isStored: outbox.handle(position) !== 0,
       handle: outbox.handle(position),
@@ -94,9 +91,6 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
   }
   const outbox = new Outbox(state.stored !== null);
   for (const message of state.messages) {
-    outbox.name.sequence = message.sequence;
-    outbox.name.handle = message.handle ?? (message.isStored ? durableHandle : 0);
-    outbox.name.body = message.body;
     outbox.restore(message, options[message.options] as DeliveryOptions);
     outbox.arrived(handedOff);
   }

@@ -2,7 +2,6 @@ import type { ClientWriter } from "./client-writer.ts";
 import type { QueueLimits } from "./settings.ts";
 import type { ArmedWill } from "./will.ts";
 import type { Permissions } from "../../security/authentication/mod.ts";
-import type { Publication } from "../../storage/store/mod.ts";
 
 /** The session parameters of a CONNECT. */
 export interface OpenRequest {
@@ -23,18 +22,4 @@ export interface OpenRequest {
   readonly keepAliveSeconds?: number;
   /** The result of `encodeLastConnection` for the new connection. A stored session has it after a crash. */
   readonly lastConnection?: string;
-}
-
-/** The session parameters of an in-process client. */
-export interface LocalRequest {
-  /** Must satisfy `isReservedClientId`. */
-  readonly clientId: string;
-  readonly writer: ClientWriter;
-  readonly queueLimits: QueueLimits;
-  /** True to reject publishers while the queue is full. By default, messages are dropped and counted. */
-  readonly refusesWhenFull?: boolean;
-  /** Returns true for messages that the client filters out, which never cause a rejection. */
-  readonly filtersOut: (publication: Publication) => boolean;
-  /** Message numbers of a new session start above this value. */
-  readonly numberBase: number;
 }

@@ -111,7 +111,7 @@ test("what was sent is not given up as expired", () => {
   const outbox = new Outbox();
   outbox.begin(message, subscription, 1, false);
   outbox.rewind();
-  assert.throws(() => outbox.dropNext(), AssertionError);
+  assert.throws(() => outbox.remove(outbox.next), AssertionError);
 });
 
 test("a QoS 2 message that the client has is not held any longer", () => {

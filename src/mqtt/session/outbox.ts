@@ -1,9 +1,8 @@
 import { assert } from "../../foundation/base/mod.ts";
 import { ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions } from "../router/mod.ts";
-import { type KeptMessage, messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
+import { durableHandle, type KeptMessage, messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
 import type { ClientWriter } from "./client-writer.ts";
-import { type StoredName, StoredSlots } from "./stored-slots.ts";
 import type { SavedMessage } from "./session-state.ts";
 
 /** The state of an outgoing message (MQTT 5.0 sections 4.3.2, 4.3.3). */
@@ -22,6 +21,18 @@ export const OutState = {
 
 /** One of {@link OutState}'s values. */
 export type OutState = (typeof OutState)[keyof typeof OutState];
+
+/** The store's keys for one message. */
+export interface StoredName {
+  /** Identifies the message within its session, and determines its packet identifier. */
+  sequence: number;
+  /** The event log's handle; 0 if the message is not stored. */
+  handle: number;
+  body: number;
+}
+
+/** The numbers that are adjacent for each slot: a {@link StoredName}, and the arrival number of `SendOrder`. */
+const Key = { sequence: 0, handle: 1, body: 2, arrival: 3, count: 4 } as const;
 
 const initialSlots = 4;
 const packetIdMax = 0xffff;
@@ -78,18 +89,14 @@ export class Outbox {
   #sentBytes = 0;
   /** Positions by identifier; null while identifiers have no gaps. */
   #byId: Map<number, number> | null = null;
-  /** Null if the session is not stored. */
-  #stored: StoredSlots | null = null;
-  /** How the store identifies the next message that is added; set by the caller if the session is stored. */
+  readonly #isStored: boolean;
+  /** See {@link Key}. Null until a message is stored or has to wait. */
+  #keys: number[] | null = null;
+  /** A stored session sets this before it adds a message. Otherwise the outbox counts the sequence itself. */
   readonly name: StoredName = { sequence: 0, handle: 0, body: 0 };
-  /** The ordinals of a session that is not stored; null until one is needed. See {@link ordinal}. */
-  #ordinals: { values: number[]; last: number } | null = null;
-  /** The arrival numbers of unsent messages; null until a message has one. See `SendOrder`. */
-  #arrivals: number[] | null = null;
 
-  /** @param named true if the session is stored, so that {@link name} applies */
-  constructor(named = false) {
-    if (named) this.#stored = new StoredSlots(this.#mask + 1);
+  constructor(isStored = false) {
+    this.#isStored = isStored;
   }
 
   /** Number of messages sent on this connection whose exchange is not complete. */
@@ -132,42 +139,34 @@ export class Outbox {
     assert(this.#waiting === 0, "a message must not overtake queued messages");
     // Reading `next` passes the slots of removed messages.
     if (this.#idEnd !== this.#tail) assert(this.next < 0, "only removed messages may lack an identifier");
-    const slot = this.#push(publication, options, qos, retain);
+    const slot = this.#push(publication, options, wordOf(0, OutState.done, qos, retain));
     this.#sentEnd = this.#tail;
     return this.#assign(slot, qos);
   }
 
   /** Adds a message to the end of the queue. */
   enqueue(publication: Publication, options: DeliveryOptions, qos: Qos, retain: boolean): void {
-    const slot = this.#push(publication, options, qos, retain);
-    this.#setState(slot, OutState.queued);
+    this.#push(publication, options, wordOf(0, OutState.queued, qos, retain));
     this.#queuedBytes += publication.queuedBytes(options.identifiers);
     this.#waiting++;
   }
 
-  /** Adds a message before the unsent message with the ordinal `passed`. Earlier messages get new positions. */
-  insert(
-    passed: number,
-    publication: Publication,
-    options: DeliveryOptions,
-    as: { qos: Qos; retain: boolean; arrival: number },
-  ): void {
-    if (this.#tail - this.#head > this.#mask) this.#makeRoom();
-    const position = this.positionOf(passed);
-    this.enqueue(publication, options, as.qos, as.retain);
-    this.arrived(as.arrival);
+  /** Moves the last message before the unsent message with the sequence `passed`. All positions may change. */
+  moveLastBefore(passed: number): void {
     const mask = this.#mask;
-    const stored = this.#stored === null ? [] : [this.#stored.sequences, this.#stored.handles, this.#stored.bodies];
-    // Ordinals must not decrease along the unsent messages.
-    if (this.#ordinals !== null) this.#ordinals.values[this.last & mask] = this.ordinalBefore(position);
-    const columns = [this.#words, this.#publications, this.#options, this.#arrivals, this.#ordinals?.values, ...stored];
-    for (const column of columns as (unknown[] | null | undefined)[]) {
-      if (column === null || column === undefined) continue;
-      const moved = column[this.last & mask];
-      if (typeof moved === "object") column[this.last & mask] = null;
-      // The messages in flight are fewer than the queued messages, so they move.
-      for (let at = this.#head; at < position; at++) column[(at - 1) & mask] = column[at & mask];
-      column[(position - 1) & mask] = moved;
+    let position = this.#idEnd;
+    while (this.sequence(position) !== passed) position++;
+    const keys = this.#keys as number[];
+    // Sequences must not decrease along the unsent messages.
+    if (!this.#isStored) keys[(this.last & mask) * Key.count] = this.sequenceBefore(position);
+    // The messages in flight are fewer than the queued messages, so they move.
+    for (let from = this.last, to = this.#head - 1; to < position; from = to++) {
+      const one = from & mask;
+      const other = to & mask;
+      swap(this.#words, one, other);
+      swap(this.#publications, one, other);
+      swap(this.#options, one, other);
+      for (let key = 0; key < Key.count; key++) swap(keys, one * Key.count + key, other * Key.count + key);
     }
     // One turn of the ring keeps the positions from becoming negative.
     const shift = this.#head === 0 ? mask : -1;
@@ -178,19 +177,19 @@ export class Outbox {
     if (this.#byId !== null) this.#makeTable();
   }
 
-  /** Returns the ordinal in the slot before `position`; 0 if no slot of an unsent message precedes it. */
-  ordinalBefore(position: number): number {
-    return position > this.#idEnd ? this.ordinal(position - 1) : 0;
+  /** Returns the sequence in the slot before `position`; 0 if no slot of an unsent message precedes it. */
+  sequenceBefore(position: number): number {
+    return position > this.#idEnd ? this.sequence(position - 1) : 0;
   }
 
   /** The arrival number of a message; 0 if it was sent before. */
   arrival(position: number): number {
-    return this.state(position) === OutState.queued ? (this.#arrivals?.[position & this.#mask] ?? 0) : 0;
+    return this.state(position) === OutState.queued ? this.#key(position, Key.arrival) : 0;
   }
 
   /** Sets the arrival number of the last message. */
   arrived(arrival: number): void {
-    (this.#arrivals ??= this.#words.map(() => 0))[this.last & this.#mask] = arrival;
+    if (this.#keys !== null) this.#keys[(this.last & this.#mask) * Key.count + Key.arrival] = arrival;
   }
 
   /**
@@ -199,10 +198,10 @@ export class Outbox {
    */
   resume(publication: Publication | null, subscription: DeliveryOptions, qos: Qos, retain: boolean): void {
     assert(this.#idEnd === this.#tail, "resumed messages must precede unsent messages");
-    const slot = this.#push(publication, subscription, qos, retain);
     const sent = qos === 1 ? OutState.awaitsPuback : OutState.awaitsPubrec;
-    this.#giveId(slot, this.#tail - 1);
-    this.#setState(slot, publication === null ? OutState.awaitsPubcomp : sent);
+    const state = publication === null ? OutState.awaitsPubcomp : sent;
+    const slot = this.#push(publication, subscription, wordOf(0, state, qos, retain));
+    this.#giveId(slot, this.last);
     this.#idEnd = this.#tail;
     this.#waiting++;
     this.#sentBytes += this.#keptBytesAt(slot);
@@ -232,7 +231,10 @@ export class Outbox {
    * @param keep true to keep its publication, which may have to be sent again
    */
   sendNext(keep: boolean): number {
-    const position = this.#takeNext();
+    const position = this.next;
+    assert(position >= 0, "no message is queued");
+    this.#sentEnd++;
+    this.#waiting--;
     const slot = position & this.#mask;
     if (this.state(position) !== OutState.queued) {
       this.#countInflight(slot, 1);
@@ -243,55 +245,28 @@ export class Outbox {
     return this.#assign(slot, this.qos(position));
   }
 
-  /** Drops the next message, which has never been sent, for example because it has expired. */
-  dropNext(): void {
-    const slot = this.#takeNext() & this.#mask;
-    assert(this.state(slot) === OutState.queued, "only unsent messages can be dropped");
-    this.#queuedBytes -= this.#bytesAt(slot);
-    this.#free(slot);
-    this.#idEnd = this.#sentEnd;
-    this.#advance();
-    // The drop leaves a gap, so positions can no longer be derived from packet identifiers.
-    if (this.#head !== this.#idEnd && this.#byId === null) this.#makeTable();
-  }
-
   /** Position of the message that was added last. */
   get last(): number {
     return this.#tail - 1;
   }
 
-  /** A number that grows along the outbox and, unlike a position, never changes: the sequence of a stored session. */
-  ordinal(position: number): number {
-    return (this.#stored?.sequences ?? this.#numbered().values)[position & this.#mask] as number;
-  }
-
-  /** The highest {@link ordinal} so far. Only for a session that is not stored. */
-  get lastOrdinal(): number {
-    return this.#numbered().last;
-  }
-
-  #numbered(): { values: number[]; last: number } {
-    return (this.#ordinals ??= {
-      values: this.#words.map((_, slot) => ((slot - this.#head) & this.#mask) + 1),
-      last: this.#tail - this.#head,
-    });
-  }
-
-  /** Returns the first position without a packet identifier whose ordinal is at least `ordinal`. */
-  seek(ordinal: number): number {
+  /** Returns the first position without a packet identifier whose sequence is at least `sequence`. */
+  seek(sequence: number): number {
     let low = this.#idEnd;
     for (let high = this.#tail; low < high;) {
       const middle = low + ((high - low) >>> 1);
-      if (this.ordinal(middle) < ordinal) low = middle + 1;
+      if (this.sequence(middle) < sequence) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 
-  /** Returns the position of the unsent message with this ordinal. */
-  positionOf(ordinal: number): number {
-    const position = this.seek(ordinal);
-    assert(position < this.#tail && this.ordinal(position) === ordinal, "the message must be in the outbox");
+  /** Returns the position of the unsent message with this sequence. */
+  positionOf(sequence: number): number {
+    let position = this.seek(sequence);
+    // A job may share its sequence with a removed message.
+    while (position < this.last && this.state(position) === OutState.done) position++;
+    assert(position < this.#tail && this.sequence(position) === sequence, "the message must be in the outbox");
     return position;
   }
 
@@ -308,16 +283,13 @@ export class Outbox {
     this.#publications[slot] = publication;
     this.#options[slot] = options;
     this.#words[slot] = wordOf(0, OutState.queued, as.qos, as.retain);
-    this.#stored?.set(slot, this.name);
+    if (this.#isStored) this.#setName(slot);
   }
 
   /** Removes a message that has never been sent. The other messages keep their positions. */
   remove(position: number): void {
-    const slot = position & this.#mask;
-    assert(this.state(slot) === OutState.queued, "only unsent messages can be removed");
-    this.#queuedBytes -= this.#bytesAt(slot);
-    this.#waiting--;
-    this.#free(slot);
+    assert(this.state(position) === OutState.queued, "only unsent messages can be removed");
+    this.#free(position);
     // A queue that has expired must not keep its large ring.
     if (this.#waiting === 0 && this.next < 0) this.#advance();
   }
@@ -329,7 +301,7 @@ export class Outbox {
     const oldest = this.packetId(this.#head);
     const distance = packetId >= oldest ? packetId - oldest : packetId + packetIdMax - oldest;
     const guess = this.#head + distance;
-    return guess < this.#idEnd && this.#has(guess, packetId) ? guess : -1;
+    return guess < this.#idEnd && this.packetId(guess) === packetId && this.state(guess) !== OutState.done ? guess : -1;
   }
 
   /**
@@ -352,7 +324,7 @@ export class Outbox {
 
   /** Returns true if a message in flight has the packet identifier that follows from this message's sequence. */
   isIdTaken(position: number): boolean {
-    return this.#stored !== null && this.find(idOf(this.sequence(position))) >= 0;
+    return this.#isStored && this.find(idOf(this.sequence(position))) >= 0;
   }
 
   /** Sequence number of the last message; 0 if there is none. */
@@ -360,19 +332,19 @@ export class Outbox {
     return this.#head === this.#tail ? 0 : this.sequence(this.#tail - 1);
   }
 
-  /** Sequence number of a message; 0 if the session is not stored. */
+  /** A number that grows along the outbox and, unlike a position, never changes. */
   sequence(position: number): number {
-    return this.#stored?.sequences[position & this.#mask] ?? 0;
+    return this.#key(position, Key.sequence);
   }
 
   /** The event log's handle of a message; 0 if the message is not stored. */
   handle(position: number): number {
-    return this.#stored?.handles[position & this.#mask] ?? 0;
+    return this.#key(position, Key.handle);
   }
 
   /** The store's number for the body of a message. */
   body(position: number): number {
-    return this.#stored?.bodies[position & this.#mask] ?? 0;
+    return this.#key(position, Key.body);
   }
 
   state(position: number): OutState {
@@ -405,69 +377,48 @@ export class Outbox {
     this.#setState(slot, OutState.awaitsPubcomp);
     this.#sentBytes -= this.#keptBytesAt(slot);
     this.#publications[slot] = null;
-    if (this.#stored !== null) this.#stored.bodies[slot] = 0;
+    if (this.#keys !== null) this.#keys[slot * Key.count + Key.body] = 0;
   }
 
   /** Completes the exchange of a message, and releases its packet identifier. */
   finish(position: number): void {
-    this.#byId?.delete(this.packetId(position));
-    this.#sentBytes -= this.#keptBytesAt(position & this.#mask);
-    this.#free(position & this.#mask);
-    // After a reconnect, a client may acknowledge a message that it had received before, before it is sent again.
-    if (position < this.#sentEnd) this.#countInflight(position, -1);
-    else this.#waiting--;
+    this.#free(position);
     this.#advance();
   }
 
   /** Removes all messages for which `wanted` is true, and returns them in order, to be sent to other subscribers. */
   extract(wanted: (position: number) => boolean): ExtractedMessage[] {
     const taken: ExtractedMessage[] = [];
-    const kept: number[] = [];
-    for (let position = this.#head; position < this.#tail; position++) {
-      const state = this.state(position);
-      if (state === OutState.done) continue;
+    this.forEach((position) => {
       const message = this.#publications[position & this.#mask] ?? null;
-      if (message === null || state === OutState.awaitsPubcomp || !wanted(position)) {
-        kept.push(position);
-        continue;
-      }
-      if (this.subscription(position).group !== null) this.#shared--;
+      if (message === null || !wanted(position)) return;
       taken.push({ publication: message.keep(), subscription: this.subscription(position) });
-      if (state === OutState.queued) this.#queuedBytes -= this.#bytesAt(position & this.#mask);
-      else this.#sentBytes -= message.keptBytes;
-      if (position < this.#sentEnd) this.#countInflight(position, -1);
-      else this.#waiting--;
-    }
-    if (taken.length > 0) this.#rebuild(kept, this.#mask + 1);
+      this.#free(position);
+    });
+    if (taken.length > 0) this.#rebuild(this.#mask + 1);
     return taken;
   }
 
   /**
    * Removes stored messages from the end until only `kept` are left, to save memory. The client has to be offline.
-   * @returns the number of removed messages, and the total of their `Publication.queuedBytes`
+   * @returns the number of removed messages, their `Publication.queuedBytes`, and how many of them were sent
    */
-  evict(kept: number): { count: number; bytes: number } {
+  evict(kept: number): { count: number; bytes: number; sent: number } {
     assert(this.#inflight === 0, "cannot evict while messages are in flight");
-    let count = 0;
-    let bytes = 0;
+    const evicted = { count: 0, bytes: 0, sent: 0 };
     for (; this.#tail - this.#head > kept; this.#tail--) {
-      const position = this.#tail - 1;
-      const slot = position & this.#mask;
-      if (this.state(slot) !== OutState.done) {
+      const position = this.last;
+      if (this.state(position) !== OutState.done) {
         if (this.handle(position) === 0) break;
-        count++;
-        const size = this.#bytesAt(slot);
-        if (this.state(slot) === OutState.queued) this.#queuedBytes -= size;
-        else this.#sentBytes -= this.#keptBytesAt(slot);
-        bytes += size;
-        this.#byId?.delete(this.packetId(position));
-        this.#free(slot);
+        evicted.count++;
+        evicted.bytes += this.#bytesAt(position & this.#mask);
+        if (position < this.#idEnd) evicted.sent++;
+        this.#free(position);
       }
       this.#idEnd = Math.min(this.#idEnd, position);
     }
-    this.#waiting -= count;
     this.#advance();
-    return { count, bytes };
+    return evicted;
   }
 
   /** Copies a message that stays long, so that it does not keep the buffer of its neighbors alive. */
@@ -489,15 +440,12 @@ export class Outbox {
 
   /** Adds a message from another outbox, with its state, as if the client had reconnected. */
   restore(message: SavedMessage, options: DeliveryOptions): void {
-    const { publication, qos, retain, state, packetId } = message;
-    const slot = this.#push(publication, options, qos, retain);
-    this.#words[slot] = wordOf(packetId, state, qos, retain);
+    const { publication, qos, retain, state, packetId, sequence, body, isStored } = message;
+    const { handle = isStored ? durableHandle : 0 } = message;
+    if (this.#isStored) Object.assign(this.name, { sequence, handle, body });
+    if (state === OutState.queued) return this.enqueue(publication as Publication, options, qos, retain);
+    this.#sentBytes += this.#keptBytesAt(this.#push(publication, options, wordOf(packetId, state, qos, retain)));
     this.#waiting++;
-    if (state === OutState.queued) {
-      this.#queuedBytes += this.#bytesAt(slot);
-      return;
-    }
-    this.#sentBytes += this.#keptBytesAt(slot);
     this.#idEnd = this.#tail;
   }
 
@@ -509,17 +457,31 @@ export class Outbox {
     else this.#makeTable();
   }
 
-  #push(publication: KeptMessage | null, options: DeliveryOptions, qos: Qos, retain: boolean): number {
-    if (this.#tail - this.#head > this.#mask) this.#makeRoom();
-    const slot = this.#tail & this.#mask;
-    this.#tail++;
+  #push(publication: KeptMessage | null, options: DeliveryOptions, word: number): number {
+    const slots = this.#mask + 1;
+    // One message that is never acknowledged must not make the ring grow with every later one that is.
+    if (this.#tail - this.#head === slots)
+      this.#rebuild(this.#inflight + this.#waiting > slots / 2 ? slots * 2 : slots);
+    const slot = this.#tail++ & this.#mask;
     if (options.group !== null) this.#shared++;
     this.#publications[slot] = publication;
     this.#options[slot] = options;
-    this.#words[slot] = wordOf(0, OutState.done, qos, retain);
-    if (this.#stored !== null) this.#stored.set(slot, this.name);
-    else if (this.#ordinals !== null) this.#ordinals.values[slot] = ++this.#ordinals.last;
+    this.#words[slot] = word;
+    if (!this.#isStored && this.state(slot) !== OutState.queued) return slot;
+    if (!this.#isStored) this.name.sequence++;
+    this.#setName(slot);
     return slot;
+  }
+
+  #setName(slot: number): void {
+    const keys = (this.#keys ??= new Array<number>((this.#mask + 1) * Key.count).fill(0));
+    keys[slot * Key.count + Key.sequence] = this.name.sequence;
+    keys[slot * Key.count + Key.handle] = this.name.handle;
+    keys[slot * Key.count + Key.body] = this.name.body;
+  }
+
+  #key(position: number, key: number): number {
+    return this.#keys === null ? 0 : (this.#keys[(position & this.#mask) * Key.count + key] as number);
   }
 
   #assign(slot: number, qos: number): number {
@@ -538,7 +500,7 @@ export class Outbox {
 
   /** Assigns a packet identifier to the message at `position`, the first that has none. */
   #giveId(slot: number, position: number): number {
-    const wanted = this.#stored === null ? this.#nextPacketId : idOf(this.#stored.sequences[slot] as number);
+    const wanted = this.#isStored ? idOf(this.sequence(slot)) : this.#nextPacketId;
     let packetId = wanted;
     // [MQTT-2.2.1-4] After 65,535 messages an identifier may still be in use by an unacknowledged message.
     while (this.find(packetId) >= 0) packetId = idAfter(packetId);
@@ -551,16 +513,8 @@ export class Outbox {
 
   /** True if the identifier is as far from the oldest one as their positions are apart. */
   #follows(packetId: number, position: number): boolean {
-    if (this.#stored === null || this.#head === this.#idEnd) return true;
+    if (!this.#isStored || this.#head === this.#idEnd) return true;
     return idOf(this.packetId(this.#head) + position - this.#head) === packetId;
-  }
-
-  #takeNext(): number {
-    const position = this.next;
-    assert(position >= 0, "no message is queued");
-    this.#sentEnd++;
-    this.#waiting--;
-    return position;
   }
 
   #bytesAt(slot: number): number {
@@ -571,16 +525,20 @@ export class Outbox {
     return this.#publications[slot]?.keptBytes ?? 0;
   }
 
-  #has(position: number, packetId: number): boolean {
-    return this.packetId(position) === packetId && this.state(position) !== OutState.done;
-  }
-
   #setState(slot: number, state: OutState): void {
     this.#words[slot] = ((this.#words[slot] as number) & ~(7 << stateShift)) | (state << stateShift);
   }
 
-  #free(slot: number): void {
-    if ((this.#options[slot]?.group ?? null) !== null) this.#shared--;
+  /** Takes a message in any state out of all totals. */
+  #free(position: number): void {
+    const slot = position & this.#mask;
+    this.#byId?.delete(this.packetId(slot));
+    if (this.state(slot) === OutState.queued) this.#queuedBytes -= this.#bytesAt(slot);
+    else this.#sentBytes -= this.#keptBytesAt(slot);
+    // After a reconnect, a client may acknowledge a message that it had received before, before it is sent again.
+    if (position < this.#sentEnd) this.#countInflight(slot, -1);
+    else this.#waiting--;
+    if (this.subscription(slot).group !== null) this.#shared--;
     this.#setState(slot, OutState.done);
     this.#publications[slot] = null;
     this.#options[slot] = null;
@@ -590,45 +548,32 @@ export class Outbox {
     while (this.#head < this.#idEnd && this.state(this.#head) === OutState.done) this.#head++;
     if (this.#sentEnd < this.#head) this.#sentEnd = this.#head;
     if (this.#head === this.#idEnd) this.#byId = null;
-    if (this.#head === this.#tail && this.#mask >= 256) this.#rebuild([], initialSlots);
+    if (this.#head === this.#tail && this.#mask >= 256) this.#rebuild(initialSlots);
   }
 
-  #makeRoom(): void {
-    const live: number[] = [];
-    for (let position = this.#head; position < this.#tail; position++) {
-      if (this.state(position) !== OutState.done) live.push(position);
-    }
-    const slots = this.#mask + 1;
-    // One message that is never acknowledged must not make the ring grow with every later one that is.
-    this.#rebuild(live, live.length > slots / 2 ? slots * 2 : slots);
-  }
-
-  #rebuild(positions: readonly number[], slots: number): void {
-    const { words, publications, options } = emptyArrays(slots);
-    const stored = this.#stored === null ? null : new StoredSlots(slots);
-    let sent = 0;
-    let withId = 0;
+  /** Copies the messages that are not done to the start of a new ring. */
+  #rebuild(slots: number): void {
+    const positions: number[] = [];
+    this.forEach((position) => positions.push(position));
+    const words = new Array<number>(slots).fill(0);
+    const publications = new Array<KeptMessage | null>(slots).fill(null);
+    const options = new Array<DeliveryOptions | null>(slots).fill(null);
+    const keys = this.#keys && new Array<number>(slots * Key.count).fill(0);
     for (const [index, position] of positions.entries()) {
-      const slot = position & this.#mask;
-      words[index] = this.#words[slot] as number;
-      publications[index] = this.#publications[slot] as KeptMessage | null;
-      options[index] = this.#options[slot] as DeliveryOptions | null;
-      if (this.#stored !== null) stored?.copy(index, this.#stored, slot);
-      if (position < this.#sentEnd) sent++;
-      if (position < this.#idEnd) withId++;
+      words[index] = this.#words[position & this.#mask] as number;
+      publications[index] = this.#publications[position & this.#mask] ?? null;
+      options[index] = this.subscription(position);
+      if (keys !== null)
+        for (let key = 0; key < Key.count; key++) keys[index * Key.count + key] = this.#key(position, key);
     }
-    if (this.#ordinals !== null) {
-      this.#ordinals.values = words.map((_, index) => this.ordinal(positions[index] ?? 0));
-    }
-    if (this.#arrivals !== null) this.#arrivals = words.map((_, index) => this.arrival(positions[index] ?? 0));
     this.#words = words;
     this.#publications = publications;
     this.#options = options;
-    this.#stored = stored;
+    this.#keys = keys;
     this.#mask = slots - 1;
     this.#head = 0;
-    this.#sentEnd = sent;
-    this.#idEnd = withId;
+    this.#sentEnd = this.#inflight;
+    this.#idEnd = positions.findLastIndex((position) => position < this.#idEnd) + 1;
     this.#tail = positions.length;
     if (this.#isRegular()) this.#byId = null;
     else this.#makeTable();
@@ -639,7 +584,7 @@ export class Outbox {
     for (let position = this.#head; position < this.#idEnd; position++) {
       const last = position + 1 === this.#idEnd;
       // For stored sessions, the next identifier is checked when it is assigned.
-      if (last && this.#stored !== null) return true;
+      if (last && this.#isStored) return true;
       const next = last ? this.#nextPacketId : this.packetId(position + 1);
       if (next !== idAfter(this.packetId(position))) return false;
     }
@@ -670,14 +615,8 @@ function idOf(sequence: number): number {
   return (((sequence - 1) % packetIdMax) + 1) | 0;
 }
 
-function emptyArrays(slots: number): {
-  words: number[];
-  publications: (KeptMessage | null)[];
-  options: (DeliveryOptions | null)[];
-} {
-  return {
-    words: new Array<number>(slots).fill(0),
-    publications: new Array<KeptMessage | null>(slots).fill(null),
-    options: new Array<DeliveryOptions | null>(slots).fill(null),
-  };
+function swap(column: unknown[], one: number, other: number): void {
+  const value = column[one];
+  column[one] = column[other];
+  column[other] = value;
 }

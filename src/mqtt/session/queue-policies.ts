@@ -283,9 +283,9 @@ export class QueuePolicies implements Sweepable {
   }
 
   #indexInherited(message: BacklogMessage): void {
-    const { publication, identifiers, isShared } = message;
+    const { publication, options, isShared } = message;
     if (publication === null || isShared) return;
-    const key = this.#session.queue.newestKey(publication, { group: null, identifiers });
+    const key = this.#session.queue.newestKey(publication, options);
     if (key === null) return;
     const newest = (this.#newest ??= new NewestValues());
     const older = newest.getInherited(key);
@@ -353,14 +353,10 @@ export class QueuePolicies implements Sweepable {
   }
 
   #overflow(message: BacklogMessage, limit: QueueLimit): void {
-    const { group, publication } = message;
-    if (
-      group !== null &&
-      publication !== null &&
-      this.#context.returnToGroup(this.#session, group, publication, "overflow")
-    ) {
+    const { publication, options } = message;
+    const { returns } = this.#context.sessions.groups;
+    if (options.group && publication && returns.undeliverable(this.#session, options.group, publication, "overflow"))
       return this.#remove(message, publication);
-    }
     const { tenant } = this.#session;
     if (limit === "quota" && tenant !== null) tenant.quotaRejections++;
     this.#drop(message, dropReasonOf[limit], message.publication);

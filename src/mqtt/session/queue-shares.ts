@@ -50,6 +50,13 @@ export class QueueShares {
     return this.#shares;
   }
 
+  /** Returns the share of a tenant, or of all clients without a tenant. */
+  of(owner: Tenant | null): QueueShare {
+    if (owner !== null) return this.#shares.get(owner) ?? { messages: 0, bytes: 0 };
+    const { load, queuedBytes } = this.#queue;
+    return { messages: load - this.total.messages, bytes: Math.max(0, queuedBytes - this.total.bytes) };
+  }
+
   /** Returns the tenant of a message, or null if it has none. The first tenant starts the count. */
   tenantOf({ topic: { name } }: Publication): Tenant | null {
     if (!isQualified(name)) return null;

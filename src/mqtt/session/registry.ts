@@ -1,44 +1,38 @@
-import { assert, type Loop, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
-import type { HookRunner } from "../hooks/mod.ts";
-import type { Router, Subscription } from "../router/mod.ts";
-import { decodeLastConnection, isDeleteOnly, type Journal } from "../../storage/store/mod.ts";
+import { assert, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
+import type { Subscription } from "../router/mod.ts";
+import { decodeLastConnection, isDeleteOnly } from "../../storage/store/mod.ts";
 import { clientFields, localName } from "../../foundation/protocol/mod.ts";
-import type { Dispatcher } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
-import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
+import { DurableQueue } from "./durable-queue.ts";
 import { BacklogQueue, isBacklogId } from "./groups/backlog-queue.ts";
 import { isReservation } from "./groups/reservation.ts";
-import { createSharedGroups, type SharedGroups } from "./groups/shared-groups.ts";
+import { Backlogs } from "./groups/backlogs.ts";
+import { GroupDelivery } from "./groups/group-delivery.ts";
+import { MemberReturns } from "./groups/member-returns.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
-import type { LocalRequest, OpenRequest } from "./open-request.ts";
+import type { OpenRequest } from "./open-request.ts";
 import type { OverflowPolicy } from "./overflow-policy.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { SendOrder } from "./send-order.ts";
 import { Session } from "./session.ts";
-import type { SessionContext } from "./session-context.ts";
+import type { SessionContext, ShardServices } from "./session-context.ts";
 import { recordExpiry, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
 import { sessionUser } from "./session-user.ts";
 import { neverExpires, type SessionSettings } from "./settings.ts";
-import type { Statistics } from "./statistics.ts";
 import { restoreSession } from "./move-session.ts";
 import type { SessionState } from "./session-state.ts";
 import { SweepScheduler } from "./sweep-scheduler.ts";
 import { WillPublisher } from "./will-publisher.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
+import type { ClientWriter } from "./client-writer.ts";
+import type { LocalClientOptions } from "./local-client.ts";
 
 /** The pause between two searches of a full store for queues whose expiry times are unknown. */
 const expiryPauseMilliseconds = 2000;
 
 /** Dependencies of {@link SessionRegistry}. */
-export interface RegistryDependencies {
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
-  readonly settings: SessionSettings;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
-  readonly loop: Loop;
-  readonly journal: Journal;
+export interface RegistryDependencies extends ShardServices {
   /** Called when queued messages cannot be read from the store. */
   readonly onUnreadable: (session: Session, error: unknown) => void;
   /** Called before a handoff. Must deliver all pending messages to the session before it returns. */
@@ -82,7 +76,6 @@ export class SessionRegistry {
   readonly #sessions = new StripedMap<Session>(({ clientId }) => clientId);
   readonly #local = new Map<string, LocalSession>();
   #stopping = false;
-  readonly #dependencies: RegistryDependencies;
   readonly #context: SessionContext;
   readonly awaited: AwaitedClients;
   readonly wills: WillPublisher;
@@ -90,7 +83,7 @@ export class SessionRegistry {
   #held = new Set<Session>();
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
   readonly #ending = new Map<string, number>();
-  readonly groups: SharedGroups;
+  readonly groups: { readonly delivery: GroupDelivery; readonly backlogs: Backlogs; readonly returns: MemberReturns };
   /** When a full store is next searched for expired messages. */
   #expirySearchAt = 0;
   /** The queues that the current search has not visited yet. */
@@ -99,18 +92,14 @@ export class SessionRegistry {
   #firedTimers = 0;
 
   constructor(dependencies: RegistryDependencies) {
-    this.#dependencies = dependencies;
     this.wills = new WillPublisher(dependencies);
     this.#context = {
-      settings: dependencies.settings,
-      statistics: dependencies.statistics,
-      hooks: dependencies.hooks,
+      ...dependencies,
+      sessions: this,
       now: dependencies.loop.now,
       overflow: dependencies.dispatcher.overflow,
       order: new SendOrder(dependencies.journal),
-      backlogOf: (group) => this.groups.backlogs.get(group),
       waitingQos0: new Set(),
-      hasDueWill: (clientId) => this.wills.gate.isClosed(clientId),
       readAhead: new ReadAhead({
         bytesMax: dependencies.settings.readAheadBytesMax,
         statistics: dependencies.statistics,
@@ -118,34 +107,26 @@ export class SessionRegistry {
       }),
       totals: { excessSentBytes: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
-      onUnreadable: dependencies.onUnreadable,
-      noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
       onTimer: (session) => this.#paceTimer(session),
-      returnToGroup: (...message) => this.groups.returns.undeliverable(...message),
       sweeps: new SweepScheduler(dependencies.loop),
-      fullSessions: dependencies.dispatcher.fullQueues.sessions,
       storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
     };
-    this.groups = createSharedGroups({
-      ...dependencies,
-      context: this.#context,
-      choice: dependencies.dispatcher.choice,
-      levels: dependencies.dispatcher.levels,
-      sessionOf: (clientId) => this.get(clientId),
-      isStopping: () => this.#stopping,
-    });
-    dependencies.dispatcher.groups = this.groups.delivery;
-    this.awaited = new AwaitedClients({
-      wheel: dependencies.loop.wheel,
-      journal: dependencies.journal,
-      wills: this.wills,
-      context: this.#context,
-    });
+    const backlogs = new Backlogs(this.#context);
+    const delivery = new GroupDelivery(this.#context, backlogs);
+    this.groups = { backlogs, delivery, returns: new MemberReturns(this.#context, backlogs, delivery) };
+    dependencies.router.onGroupChanged = (group, where) => backlogs.membersChanged(group, where);
+    dependencies.dispatcher.groups = delivery;
+    this.awaited = new AwaitedClients(this.#context);
+  }
+
+  /** True after {@link stop}. */
+  get isStopping(): boolean {
+    return this.#stopping;
   }
 
   /** The settings shared by all sessions. */
   get settings(): SessionSettings {
-    return this.#dependencies.settings;
+    return this.#context.settings;
   }
 
   get overflow(): OverflowPolicy {
@@ -179,7 +160,7 @@ export class SessionRegistry {
 
   /** Returns false if the client's new will would exceed the memory limit for all wills. */
   hasRoomFor(will: ArmedWill, clientId: string): boolean {
-    const { settings, statistics } = this.#dependencies;
+    const { settings, statistics } = this.#context;
     const others = statistics.willBytes + statistics.otherShards.willBytes - bytesOf(this.get(clientId)?.will ?? null);
     return others + bytesOf(will) <= settings.queuedBytesOfAllMax;
   }
@@ -189,7 +170,6 @@ export class SessionRegistry {
     this.#stopping = true;
     this.wills.stop();
     this.#context.sweeps.stop();
-    this.groups.backlogs.stop();
   }
 
   /** Iterates over the sessions of network clients. */
@@ -214,7 +194,7 @@ export class SessionRegistry {
    */
   open(request: OpenRequest): { session: Session; present: boolean; promises: boolean } {
     const { clientId, cleanStart } = request;
-    const { hooks } = this.#dependencies;
+    const { hooks } = this.#context;
     this.awaited.returned(clientId);
     let session = this.#takeOver(clientId, cleanStart);
     if (session !== null && !mayResume(session, request)) session = this.#takeOver(clientId, true);
@@ -225,23 +205,23 @@ export class SessionRegistry {
       this.#add(session);
     }
     // [MQTT-3.1.3-9] Reconnecting in time cancels the pending will. The new CONNECT replaces it.
-    session.stopWaiting(this.#dependencies.loop.wheel);
+    session.stopWaiting();
     session.will = request.will;
     session.claimedAt = Math.max(session.claimedAt, request.claimedAt ?? 0);
     session.hasPublished = false;
-    session.expirySeconds = Math.min(request.expirySeconds, this.#dependencies.settings.sessionExpirySecondsMax);
+    session.expirySeconds = Math.min(request.expirySeconds, this.#context.settings.sessionExpirySecondsMax);
     session.writer = request.writer;
     session.lastConnection = "";
     session.lostMessages = 0;
     session.permissions = request.permissions;
-    session.queueLimits = request.queueLimits ?? this.#dependencies.settings;
-    const { journal } = this.#dependencies;
+    session.queueLimits = request.queueLimits ?? this.#context.settings;
+    const { journal } = this.#context;
     // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
     const discards = this.isEnding(clientId) && journal.admit("add") === "admitted";
     const promises = recordOpen(session, present, journal, request) || discards;
     if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
     this.#countClient(session, 1);
-    for (const subscription of session.subscriptions.shared) this.#dependencies.router.refresh(subscription);
+    for (const subscription of session.subscriptions.shared) this.#context.router.refresh(subscription);
     const point = present ? hooks.sessionResumed : hooks.sessionCreated;
     if (point !== null) hooks.observe(point, clientFields(clientId));
     return { session, present, promises };
@@ -249,10 +229,10 @@ export class SessionRegistry {
 
   /**
    * Resumes or creates the session of an in-process client. No hooks run, and the statistics count neither the client
-   * nor the session. Call {@link leaveLocal} to disconnect.
+   * nor the session. Call {@link leaveLocal} to disconnect. A new session's message numbers follow `numberBase`.
    */
-  openLocal(request: LocalRequest): LocalSession {
-    const { clientId, writer, queueLimits, refusesWhenFull = false, numberBase } = request;
+  openLocal(options: LocalClientOptions, writer: ClientWriter, numberBase: number): LocalSession {
+    const { clientId, queueLimits, refusesWhenFull = false, filtersOut = () => false } = options;
     const known = this.#local.get(clientId);
     const session = known ?? new LocalSession(clientId, this.#context);
     assert(session.writer === null, "in-process client is already connected");
@@ -260,12 +240,12 @@ export class SessionRegistry {
     session.expirySeconds = neverExpires;
     session.writer = writer;
     session.queueLimits = queueLimits;
-    recordOpen(session, known !== undefined, this.#dependencies.journal);
-    if (known === undefined && session.durable !== null) session.durable.lastSequence = numberBase;
+    recordOpen(session, known !== undefined, this.#context.journal);
+    if (known === undefined) session.durable?.skip(numberBase);
     session.durable?.reserve();
     session.rewind();
     session.refusesWhenFull = refusesWhenFull;
-    session.filtersOut = request.filtersOut;
+    session.filtersOut = filtersOut;
     session.noteRoom();
     return session;
   }
@@ -283,18 +263,18 @@ export class SessionRegistry {
   #add(session: Session): void {
     // A restored session can replace an older session with the same key.
     const isNew = session.tenant !== null && this.get(session.clientId) === null;
-    if (isNew) this.#dependencies.statistics.tenants.count(session.tenant, "sessions", 1);
+    if (isNew) this.#context.statistics.tenants.count(session.tenant, "sessions", 1);
     this.#sessions.add(session);
     if (session instanceof LocalSession) this.#local.set(session.clientId, session);
   }
 
   #remove(session: Session): void {
     this.#sessions.delete(session);
-    this.#dependencies.statistics.tenants.count(session.tenant, "sessions", -1);
+    this.#context.statistics.tenants.count(session.tenant, "sessions", -1);
   }
 
   #countClient({ tenant }: Session, change: 1 | -1): void {
-    const { statistics } = this.#dependencies;
+    const { statistics } = this.#context;
     statistics.clients += change;
     if (tenant !== null) statistics.tenantClients += change;
     statistics.tenants.count(tenant, "clients", change);
@@ -302,12 +282,12 @@ export class SessionRegistry {
 
   /** Restores a stored session at startup. */
   restore(clientId: string, session: number, expirySeconds: number): Session {
-    const { log } = this.#dependencies.journal;
+    const { log } = this.#context.journal;
     assert(log !== null, "restoring a session requires a store");
     const kind = isBacklogId(clientId) ? BacklogQueue : isReservedClientId(clientId) ? LocalSession : Session;
     const restored = new kind(clientId, this.#context);
     restored.expirySeconds = expirySeconds;
-    restored.durable = new DurableQueue(session, this.#dependencies.journal, log, expirySeconds);
+    restored.durable = new DurableQueue(session, this.#context.journal, log, expirySeconds);
     if (restored instanceof BacklogQueue) return restored;
     const older = this.get(clientId);
     // A client has two stored sessions if one had ended and the process stopped before redelivering its shared
@@ -335,7 +315,7 @@ export class SessionRegistry {
     this.#firedTimers = 0;
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
-    if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
+    if (isDeleteOnly(this.#context.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
     this.#context.sweeps.onTick();
     for (const waiting of this.#context.waitingQos0) waiting.dropStale(now);
   }
@@ -364,22 +344,22 @@ export class SessionRegistry {
   }
 
   #forgetEnded(): void {
-    const { journal } = this.#dependencies;
+    const { journal } = this.#context;
     for (const [clientId, handle] of this.#ending) if (journal.isSafe(handle)) this.#ending.delete(clientId);
   }
 
   /** Detaches the client's session from any previous connection. Returns null if there is no session to resume. */
   #takeOver(clientId: string, cleanStart: boolean): Session | null {
     const old = this.get(clientId);
-    if (old !== null && this.#dependencies.loop.wheel.now >= Math.min(old.endsAt, old.willAt)) {
+    if (old !== null && this.#context.loop.wheel.now >= Math.min(old.endsAt, old.willAt)) {
       // After a restart, the client may reconnect before the timer wheel has fired an overdue timer.
-      old.unschedule(this.#dependencies.loop.wheel);
+      old.unschedule();
       this.#onTimer(old);
     }
     if (old?.writer) {
-      this.#dependencies.statistics.takeovers++;
+      this.#context.statistics.takeovers++;
       const writer = old.writer;
-      const { hooks } = this.#dependencies;
+      const { hooks } = this.#context;
       if (hooks.sessionTakenOver !== null) hooks.observe(hooks.sessionTakenOver, clientFields(clientId));
       writer.live?.leave(old);
       this.#detach(old, cleanStart ? "end" : "resume");
@@ -399,16 +379,16 @@ export class SessionRegistry {
    */
   surrender(clientId: string, cleanStart: boolean): Session | null {
     this.awaited.returned(clientId);
-    this.#dependencies.onClaimed?.(clientId, this.get(clientId));
+    this.#context.onClaimed?.(clientId, this.get(clientId));
     const wasOnline = this.get(clientId)?.online === true;
     const session = this.#takeOver(clientId, cleanStart);
     if (session === null) return null;
     if (session instanceof LocalSession) session.liftLimits();
     this.#local.delete(clientId);
-    this.#dependencies.onSurrender(session);
-    if (wasOnline) this.#startTimers(session, this.#dependencies.loop.now());
+    this.#context.onSurrender(session);
+    if (wasOnline) this.#startTimers(session, this.#context.loop.now());
     session.rewind();
-    session.unschedule(this.#dependencies.loop.wheel);
+    session.unschedule();
     session.durable?.leave();
     this.#remove(session);
     return session;
@@ -437,7 +417,7 @@ export class SessionRegistry {
     const { durable, expirySeconds, endsAt, lastConnection } = session;
     if (durable === null) return;
     recordExpiry(session);
-    const offline = endsAt === Infinity ? this.#dependencies.loop.now() : endsAt - expirySeconds * 1000;
+    const offline = endsAt === Infinity ? this.#context.loop.now() : endsAt - expirySeconds * 1000;
     const offlineSince = durable.log.time.storedOf(offline);
     // Flows need the exact arrival times, which only the stored messages have.
     if (session instanceof LocalSession) session.evict(0);
@@ -451,14 +431,14 @@ export class SessionRegistry {
   /** Adopts a session handed off by another shard. Its client is not connected yet. */
   adopt(state: SessionState): Session {
     const session = new (isReservedClientId(state.clientId) ? LocalSession : Session)(state.clientId, this.#context);
-    const { log } = this.#dependencies.journal;
+    const { log } = this.#context.journal;
     if (state.stored !== null && log !== null) {
-      session.durable = DurableQueue.from(state.stored, this.#dependencies.journal, log);
+      session.durable = DurableQueue.from(state.stored, this.#context.journal, log);
     }
     this.#add(session);
-    restoreSession(session, state, this.#dependencies.router, this.#dependencies.loop.now());
+    restoreSession(session, state, this.#context.router, this.#context.loop.now());
     if (log !== null && log.shardIndex !== null) this.handOver(session, log.shardIndex);
-    session.schedule(this.#dependencies.loop.wheel);
+    session.schedule();
     return session;
   }
 
@@ -466,7 +446,7 @@ export class SessionRegistry {
   unload(session: Session): void {
     if (this.#local.get(session.clientId) === session) this.#local.delete(session.clientId);
     if (this.get(session.clientId) === session) this.#remove(session);
-    for (const subscription of session.subscriptions) this.#dependencies.router.unsubscribe(subscription);
+    for (const subscription of session.subscriptions) this.#context.router.unsubscribe(subscription);
     session.clear();
   }
 
@@ -475,13 +455,13 @@ export class SessionRegistry {
     return this.#ending.has(clientId);
   }
 
-  /** Reads the session's queue entries after a sequence number. Returns an empty list if the read fails. */
-  async readRecorded(session: Session, after: number): Promise<readonly RecordedEntry[]> {
+  /** Deletes the session's own stored messages with sequence numbers in (after, last], as far as they can be read. */
+  async deleteStored(session: Session, after: number, last: number): Promise<void> {
     try {
-      return (await session.durable?.readAfter(after)) ?? [];
+      for await (const message of session.durable?.scan(after, 0) ?? [])
+        if (message.shared === "" && message.sequence <= last) session.durable?.handedOver(message);
     } catch (error) {
-      this.#dependencies.onUnreadable(session, error);
-      return [];
+      this.#context.onUnreadable(session, error);
     }
   }
 
@@ -492,7 +472,7 @@ export class SessionRegistry {
 
   /** Ends a session: publishes its pending will and discards all of its state. */
   end(session: Session): void {
-    session.unschedule(this.#dependencies.loop.wheel);
+    session.unschedule();
     if (this.#sessions.get(session.clientId) === session) this.#remove(session);
     const isLocal = session instanceof LocalSession;
     if (isLocal) {
@@ -517,12 +497,12 @@ export class SessionRegistry {
     this.#unsubscribeAll(session);
     this.wills.publish(session);
     this.groups.returns.ended(session);
-    dropQueued(this.#dependencies, session.clientId, session.queued - kept);
+    dropQueued(this.#context, session.clientId, session.queued - kept);
     session.clear();
   }
 
   #notifyDiscarded(clientId: string, cause: "cleanStart" | "disconnected"): void {
-    const { hooks } = this.#dependencies;
+    const { hooks } = this.#context;
     if (hooks.sessionDiscarded !== null) hooks.observe(hooks.sessionDiscarded, { ...clientFields(clientId), cause });
   }
 
@@ -531,16 +511,16 @@ export class SessionRegistry {
     const many = subscriptions.size > subscriptionsPerStep;
     // Leave shared groups immediately, so that none chooses this session. Other subscriptions can be removed later.
     for (const subscription of many ? subscriptions.shared : subscriptions) {
-      this.#dependencies.router.unsubscribe(subscription);
+      this.#context.router.unsubscribe(subscription);
     }
-    if (session.tenant !== null) this.#dependencies.statistics.tenants.changed?.add(session.tenant);
+    if (session.tenant !== null) this.#context.statistics.tenants.changed?.add(session.tenant);
     if (!many) return;
     if (session.tenant !== null) {
       // The client may subscribe again at once, so its quota cannot wait for the removal.
-      for (const one of subscriptions) if (one.group === null) this.#dependencies.router.countForTenant(one, -1);
+      for (const one of subscriptions) if (one.group === null) this.#context.router.countForTenant(one, -1);
     }
     const rest = subscriptions[Symbol.iterator]();
-    this.#dependencies.loop.workLater(() => this.#unsubscribeSome(rest));
+    this.#context.loop.workLater(() => this.#unsubscribeSome(rest));
   }
 
   /** Returns true when no subscriptions are left. */
@@ -550,8 +530,8 @@ export class SessionRegistry {
       if (next.done === true) return true;
       if (next.value.group !== null) continue;
       // The tenant's usage has been reduced in advance.
-      this.#dependencies.router.countForTenant(next.value, 1);
-      this.#dependencies.router.unsubscribe(next.value);
+      this.#context.router.countForTenant(next.value, 1);
+      this.#context.router.unsubscribe(next.value);
     }
     return false;
   }
@@ -569,7 +549,7 @@ export class SessionRegistry {
       this.end(session);
       return;
     }
-    for (const subscription of session.subscriptions.shared) this.#dependencies.router.refresh(subscription);
+    for (const subscription of session.subscriptions.shared) this.#context.router.refresh(subscription);
     const will = session.will;
     // MQTT 5.0 section 3.1.3.2.2. A takeover counts as the end of the connection.
     if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.wills.publish(session);
@@ -579,37 +559,37 @@ export class SessionRegistry {
     recordLeave(session);
     session.evict();
     session.durable?.leave();
-    this.#startTimers(session, this.#dependencies.loop.now());
+    this.#startTimers(session, this.#context.loop.now());
   }
 
   #startTimers(session: Session, offlineSince: number): void {
     const { expirySeconds, will } = session;
     const endsAt = expirySeconds === neverExpires ? Infinity : offlineSince + expirySeconds * 1000;
     session.waitFor(endsAt, will === null ? Infinity : offlineSince + will.delaySeconds * 1000);
-    session.schedule(this.#dependencies.loop.wheel);
+    session.schedule();
   }
 
   /** After a long downtime, a whole fleet expires at once. A client that returns meanwhile runs its own timer first. */
   #paceTimer(session: Session): void {
-    const { loop } = this.#dependencies;
+    const { loop } = this.#context;
     const batch = Math.floor(this.#firedTimers++ / sessionsPerTick);
     if (batch === 0) this.#onTimer(session);
-    else session.schedule(loop.wheel, loop.now() + batch * timerBatchMilliseconds);
+    else session.schedule(loop.now() + batch * timerBatchMilliseconds);
   }
 
   #onTimer(session: Session): void {
-    const { loop, allShardsReady } = this.#dependencies;
+    const { loop, allShardsReady } = this.#context;
     const now = loop.now();
     // The journal may be closed. The will stays stored, and the next owner of the session publishes it.
-    if (this.#stopping && session.will !== null && this.#dependencies.journal.isReplicated === true) return;
+    if (this.#stopping && session.will !== null && this.#context.journal.isReplicated === true) return;
     if (session.will !== null && !allShardsReady()) {
       // Sessions on shards that have not joined yet would miss the will.
-      session.schedule(loop.wheel, now + startupPollMilliseconds);
+      session.schedule(now + startupPollMilliseconds);
       return;
     }
     // [MQTT-3.1.2-8] Whichever comes first: the delay, or the session's end.
     if (now >= session.endsAt) {
-      const { hooks, statistics } = this.#dependencies;
+      const { hooks, statistics } = this.#context;
       statistics.sessionsExpired++;
       if (hooks.sessionExpired !== null) hooks.observe(hooks.sessionExpired, clientFields(session.clientId));
       this.end(session);
@@ -618,13 +598,13 @@ export class SessionRegistry {
     if (now >= session.willAt) {
       if (this.#isPartitioned(session)) {
         // The will stays due, so a client that reconnects before the next check does not cancel it.
-        session.schedule(loop.wheel, Math.min(session.endsAt, now + partitionPollMilliseconds));
+        session.schedule(Math.min(session.endsAt, now + partitionPollMilliseconds));
         return;
       }
       session.waitFor(session.endsAt, Infinity);
       this.wills.publish(session);
     }
-    session.schedule(this.#dependencies.loop.wheel);
+    session.schedule();
   }
 
   /**
@@ -632,7 +612,7 @@ export class SessionRegistry {
    * now, and then publishes the will.
    */
   #isPartitioned({ durable }: Session): boolean {
-    return durable !== null && this.#dependencies.journal.state === "cut_off";
+    return durable !== null && this.#context.journal.state === "cut_off";
   }
 }
 

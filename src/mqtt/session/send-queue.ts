@@ -1,12 +1,12 @@
 // The outgoing messages of one session, from their arrival to the client's acknowledgement.
-import { isFailure, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { clientFields, isFailure, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
 import { durableHandle, type Publication } from "../../storage/store/mod.ts";
-import { type Backlog, MemoryBacklog } from "./backlog.ts";
+import { Backlog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
 import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
-import { notifyAcknowledged } from "./hooked-delivery.ts";
+import { HookMessage } from "../hooks/mod.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { QueueAccount } from "./queue-account.ts";
@@ -103,7 +103,7 @@ export class SendQueue {
     const session = this.#session;
     const { durable } = session;
     return (this.#backlog ??=
-      durable === null ? new MemoryBacklog(session) : new StoredBacklog(session, durable, this.#context));
+      durable === null ? new Backlog(session) : new StoredBacklog(session, durable, this.#context));
   }
 
   get policies(): QueuePolicies {
@@ -258,7 +258,7 @@ export class SendQueue {
   }
 
   #freeSequence(outbox: Outbox, position: number): number {
-    return Math.max(this.#session.durable?.sentTo ?? 0, outbox.ordinalBefore(position)) + 1;
+    return Math.max(this.#session.durable?.sentTo ?? 0, outbox.sequenceBefore(position)) + 1;
   }
 
   /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
@@ -268,10 +268,12 @@ export class SendQueue {
     const place = this.#placeOfJob(offered);
     if (place < 0) return false;
     const outbox = this.openOutbox();
-    const passed = outbox.ordinal(place);
+    const passed = outbox.sequence(place);
     session.durable?.describe(qos, retain, false);
     session.durable?.recordAt(this.#freeSequence(outbox, place), outbox, publication, subscription);
-    outbox.insert(passed, session.keep(publication), subscription, { qos, retain, arrival: offered });
+    outbox.enqueue(session.keep(publication), subscription, qos, retain);
+    outbox.arrived(offered);
+    outbox.moveLastBefore(passed);
     this.#jobRun++;
     this.#lastArrivals.note(publication.publisherId, offered, session);
     this.account();
@@ -292,7 +294,7 @@ export class SendQueue {
   #leavePlacesForJobs(durable: DurableQueue): void {
     let places = 0;
     for (const { group } of this.#session.subscriptions.shared) {
-      const backlog = this.#context.backlogOf(group as SharedGroup);
+      const backlog = this.#context.sessions.groups.backlogs.get(group as SharedGroup);
       if (backlog === null) continue;
       // A backlog on another shard has an unknown size, and gets every other place.
       places += backlog.size + 1;
@@ -392,9 +394,15 @@ export class SendQueue {
     return session.queued > 0 && exceededLimit(session, 1, 1) !== null;
   }
 
-  /** Call before the first unsent message, at `position`, is sent or dropped. */
-  dequeued(position: number): void {
-    this.#policies?.dequeued(this.openOutbox().ordinal(position));
+  /** Removes the next message, which the caller records in another queue in this turn. */
+  shift(): void {
+    const outbox = this.openOutbox();
+    const { next } = outbox;
+    this.#session.durable?.log.requireWrite();
+    this.#session.removing(outbox, next);
+    this.#policies?.dequeued(outbox.sequence(next));
+    outbox.remove(next);
+    this.account();
   }
 
   /** An in-process client, which raises the QoS, must get every message. */
@@ -472,25 +480,19 @@ export class SendQueue {
       // Unused places let the packet identifiers wrap early. Only the derived identifier is known after a restart.
       if (outbox.qos(position) === 2 && outbox.isIdTaken(position)) return false;
     }
-    if (!this.#isHeld(outbox, position)) return this.#sendFirst(writer, outbox, position);
+    const isUncommitted =
+      outbox.qos(position) === 2 && this.#session.durable?.isSafe(outbox.handle(position)) === false;
+    if (!isUncommitted) return this.#sendFirst(writer, outbox, position);
     this.#policies?.pin(outbox.sequence(position));
     this.#context.pumpWhenCommitted(this.#session);
     return false;
   }
 
-  /** Returns true for a QoS 2 message that is not committed yet. */
-  #isHeld(outbox: Outbox, position: number): boolean {
-    return (
-      this.#session.durable !== null &&
-      outbox.qos(position) === 2 &&
-      !this.#session.durable.isSafe(outbox.handle(position))
-    );
-  }
-
   /** Loads more stored messages into the outbox. */
   #load(durable: DurableQueue): void {
     const session = this.#session;
-    durable.load(this.#context.readAhead, {
+    durable.load({
+      readAhead: this.#context.readAhead,
       take: (messages) => {
         const writer = session.writer;
         if (durable !== session.durable || writer === null) return;
@@ -500,10 +502,11 @@ export class SendQueue {
           if (message === "outdated") break;
           if (message === "removed") continue;
           if (message.isLost) lost++;
-          this.#take(durable, message);
+          // The reader can outlive this object, which an empty queue releases.
+          session.queue.#take(durable, message);
         }
         dropDamaged(this.#context, session.clientId, lost);
-        this.account();
+        session.accountQueuedBytes();
         // An empty result means that the messages are not committed yet.
         if (messages?.length === 0) this.#context.pumpWhenCommitted(session);
         else writer.pumpLater();
@@ -547,7 +550,7 @@ export class SendQueue {
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
     const maySend = !expired && this.#session.maySend(writer, publication, 1);
     if (maySend === null) return false;
-    this.dequeued(position);
+    this.#policies?.dequeued(outbox.sequence(position));
     if (this.#passes > 0) this.#passes--;
     if (
       this.#jobRun > 0 &&
@@ -559,7 +562,7 @@ export class SendQueue {
     const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend || outbox.qos(position) === 0) {
       session.removing(outbox, position);
-      outbox.dropNext();
+      outbox.remove(position);
       if (isReturned) return true;
       if (maySend) session.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
       else session.drop(expired ? DropReason.expired : DropReason.denied, publication);
@@ -604,7 +607,7 @@ export class SendQueue {
     const publication = outbox.publication(position) as Publication;
     const fits = writer.canSend?.(publication, options, outbox.qos(position)) !== false;
     if (fits && this.#session.maySend(writer, publication, 1) !== false) return false;
-    return this.#context.returnToGroup(this.#session, options.group, publication, "unable");
+    return this.#context.sessions.groups.returns.undeliverable(this.#session, options.group, publication, "unable");
   }
 
   #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {
@@ -663,8 +666,11 @@ export class SendQueue {
   #acknowledged(outbox: Outbox, position: number, qos: 1 | 2, reasonCode: number): void {
     const { hooks } = this.#context;
     if (hooks.acknowledged === null) return;
-    const ack = { packetId: outbox.packetId(position), qos, reasonCode, publication: outbox.publication(position) };
-    notifyAcknowledged(hooks, hooks.acknowledged, this.#session.clientId, ack);
+    const publication = outbox.publication(position);
+    const message = publication === null ? null : new HookMessage(publication, null);
+    // The codec has already validated the reason code.
+    const ack = { packetId: outbox.packetId(position), qos, reasonCode: reasonCode as ReasonCode, message };
+    hooks.observe(hooks.acknowledged, { ...clientFields(this.#session.clientId), ...ack }, message);
   }
 
   #finish(outbox: Outbox, position: number): void {
@@ -711,7 +717,7 @@ export class SendQueue {
     if (session.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
     if (!this.#context.overflow.mayRefuse) return;
-    this.#context.fullSessions.note(session, this.#refusesAll ? "full" : "open");
+    this.#context.dispatcher.fullQueues.sessions.note(session, this.#refusesAll ? "full" : "open");
   }
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */

@@ -156,9 +156,7 @@ export class SessionRestorer implements StoreVisitor {
       const last = this.#queues.get(number)?.lastSequence ?? 0;
       if (arrival === undefined || last <= arrival.arrivesBehind) continue;
       const { session } = this.#sessions.get(number) as RestoredSession;
-      for (const entry of await this.#dependencies.registry.readRecorded(session, arrival.arrivesBehind)) {
-        if (entry.shared === "" && entry.sequence <= last) session.durable?.handedOver(entry);
-      }
+      await this.#dependencies.registry.deleteStored(session, arrival.arrivesBehind, last);
     }
   }
 

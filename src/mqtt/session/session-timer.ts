@@ -1,4 +1,4 @@
-import type { TimerWheel, WheelEntry } from "../../foundation/base/mod.ts";
+import type { WheelEntry } from "../../foundation/base/mod.ts";
 
 /** The expiry and will deadlines of an offline session. Online sessions, the common case, allocate no timer. */
 export class SessionTimer implements WheelEntry {
@@ -14,12 +14,6 @@ export class SessionTimer implements WheelEntry {
 
   constructor(session: Pick<WheelEntry, "onWheel">) {
     this.#session = session;
-  }
-
-  /** Schedules the earlier of the two deadlines. */
-  schedule(wheel: TimerWheel): void {
-    const due = Math.min(this.endsAt, this.willAt);
-    if (due !== Infinity) wheel.schedule(this, due);
   }
 
   onWheel(): void {

@@ -1,7 +1,6 @@
 import type { Permissions } from "../../security/authentication/mod.ts";
-import type { TimerWheel } from "../../foundation/base/mod.ts";
 import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
-import { type Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
+import { type Readiness, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import { chargeDormant, mayBeDormant, needsNoPolicy, staysDormantAtRestore } from "./dormant-queue.ts";
@@ -9,15 +8,14 @@ import type { DurableQueue } from "./durable-queue.ts";
 import { dropMessage } from "./drop-message.ts";
 import { memberReadiness } from "./groups/member-readiness.ts";
 import { admitted } from "./hooked-delivery.ts";
-import type { ExtractedMessage, Outbox } from "./outbox.ts";
+import type { Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
 import { exceededLimit } from "./queue-admission.ts";
 import type { Receiver } from "./receiver.ts";
-import { ReceivedIds } from "./received-ids.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason } from "./statistics.ts";
 import { SendQueue } from "./send-queue.ts";
-import { hasQueueRoom, queueMemoryFilled, type SessionContext } from "./session-context.ts";
+import { hasQueueRoom, type SessionContext } from "./session-context.ts";
 import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
@@ -53,7 +51,8 @@ export class Session implements Receiver {
   /** Session Expiry Interval; 0 if the session ends with its connection. */
   expirySeconds = 0;
   queueLimits: QueueLimits;
-  #received: ReceivedIds | null = null;
+  /** QoS 2 identifiers that await PUBREL. Only those of the current connection use its quota (section 4.9). */
+  #received: { readonly all: Set<number>; readonly current: Set<number> } | null = null;
   #will: ArmedWill | null = null;
   readonly subscriptions: SubscriptionSet = new SubscriptionSet();
   /** Claim clock timestamp at which this shard claimed the session; 0 with a single shard. */
@@ -120,20 +119,18 @@ export class Session implements Receiver {
   }
 
   /** Schedules {@link onWheel} for `due`, or by default for the earlier deadline. */
-  schedule(wheel: TimerWheel, due?: number): void {
-    if (this.#timer === null) return;
-    if (due === undefined) this.#timer.schedule(wheel);
-    else wheel.schedule(this.#timer, due);
+  schedule(due: number = Math.min(this.endsAt, this.willAt)): void {
+    if (this.#timer !== null && due !== Infinity) this.#context.loop.wheel.schedule(this.#timer, due);
   }
 
   /** Cancels the timer but keeps the deadlines. */
-  unschedule(wheel: TimerWheel): void {
-    if (this.#timer !== null) wheel.cancel(this.#timer);
+  unschedule(): void {
+    if (this.#timer !== null) this.#context.loop.wheel.cancel(this.#timer);
   }
 
   /** Cancels the timer and clears the deadlines. */
-  stopWaiting(wheel: TimerWheel): void {
-    this.unschedule(wheel);
+  stopWaiting(): void {
+    this.unschedule();
     this.#timer = null;
   }
 
@@ -232,11 +229,6 @@ export class Session implements Receiver {
     if (tenant === null) return true;
     const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
     return tenant.queuedBytes + tenant.otherShards.queuedBytes + bytes <= queuedBytesMax;
-  }
-
-  /** Usage of the broker-wide memory limit for queues, from 0 to 1. */
-  protected get memoryFilled(): number {
-    return queueMemoryFilled(this.#context);
   }
 
   /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
@@ -425,12 +417,12 @@ export class Session implements Receiver {
 
   /** Packet identifiers of all QoS 2 messages that wait for their PUBREL. */
   unreleasedIds(): number[] {
-    return this.#received?.list() ?? [];
+    return [...(this.#received?.all ?? [])];
   }
 
   /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
   takeOn(outbox: Outbox | null, received: readonly number[]): void {
-    if (received.length > 0) this.#received = new ReceivedIds(received);
+    for (const packetId of received) this.receivedBefore(packetId);
     if (outbox === null && (this.durable?.messages ?? 0) === 0) this.#dropQueue();
     else this.queue.adopt(outbox);
   }
@@ -438,12 +430,12 @@ export class Session implements Receiver {
   /** Marks all unacknowledged messages for resending after a reconnect. */
   rewind(): void {
     this.#queue?.outbox?.rewind();
-    this.#received?.rewind();
+    this.#received?.current.clear();
   }
 
   /** Restores the packet identifier of a QoS 2 message received before the process started. */
   receivedBefore(packetId: number): void {
-    (this.#received ??= new ReceivedIds()).addBefore(packetId);
+    (this.#received ??= { all: new Set(), current: new Set() }).all.add(packetId);
   }
 
   /** See {@link SendQueue.evict}. */
@@ -482,44 +474,31 @@ export class Session implements Receiver {
     this.#queue?.pubcomp(packetId);
   }
 
-  /** Records a new or updated subscription. */
-  recordSubscription(subscription: Subscription, retainHandling: number): void {
-    this.durable?.subscribed(subscription, retainHandling);
-  }
-
-  /** Records a removed subscription. `filter` has the form used in UNSUBSCRIBE. */
-  recordUnsubscription(filter: string): void {
-    this.durable?.log.unsubscribed(this.durable.session, filter);
-  }
-
   /** QoS 2 messages received on this connection and not yet released. */
   get unreleased(): number {
-    return this.#received?.current ?? 0;
+    return this.#received?.current.size ?? 0;
   }
 
   /** Records a QoS 2 PUBLISH. Returns false for a duplicate, whose identifier awaits PUBREL [MQTT-4.3.3-10]. */
   receive(packetId: number): boolean {
     if (this.hasReceived(packetId)) return false;
-    (this.#received ??= new ReceivedIds()).add(packetId);
+    this.receivedBefore(packetId);
+    this.#received?.current.add(packetId);
     this.durable?.log.taken(this.durable.session, packetId);
     return true;
   }
 
   /** True if a QoS 2 PUBLISH with this identifier waits for its PUBREL. */
   hasReceived(packetId: number): boolean {
-    return this.#received?.has(packetId) === true;
+    return this.#received?.all.has(packetId) === true;
   }
 
   /** Frees a packet identifier after PUBREL, or after we sent a failure PUBREC. Returns false if it was unknown. */
   release(packetId: number): boolean {
-    const known = this.#received?.delete(packetId) === true;
+    this.#received?.current.delete(packetId);
+    const known = this.#received?.all.delete(packetId) === true;
     if (known) this.durable?.log.released(this.durable.session, packetId);
     return known;
-  }
-
-  /** See {@link SendQueue.takeShared}. */
-  takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent" = "all"): ExtractedMessage[] {
-    return this.#queue?.takeShared(wanted, which) ?? [];
   }
 
   /** Records that the message at `position` is about to leave the outbox permanently. */

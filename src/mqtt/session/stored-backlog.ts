@@ -6,7 +6,7 @@ import {
   type BacklogPage,
   type BacklogRange,
   type DeferredRead,
-  MemoryBacklog,
+  Backlog,
 } from "./backlog.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
@@ -14,12 +14,10 @@ import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { Limit } from "./statistics.ts";
 import { deliveryOptionsOf } from "./stored-delivery-options.ts";
-import { windowOf } from "./window-sizes.ts";
-
-const pageBytes = 256 * 1024;
+import { scannedBytes, windowOf } from "./window-sizes.ts";
 
 /** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
-export class StoredBacklog extends MemoryBacklog {
+export class StoredBacklog extends Backlog {
   readonly #durable: DurableQueue;
   readonly #context: SessionContext;
   /** During a read: the entries that were replaced, or removed (null), since it was requested. */
@@ -51,14 +49,11 @@ export class StoredBacklog extends MemoryBacklog {
     // The message is not durable, so it may be dropped.
     if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
     durable.describe(qos, retain, false);
-    durable.record(
-      inMemory ? session.queue.openOutbox() : this.#context.storeOnly,
-      publication,
-      subscription,
-      !inMemory,
-    );
-    if (!inMemory) durable.copyToTail(this.#context.storeOnly, hasMemory ? publication : null);
-    return !inMemory || super.add(publication, subscription, retain);
+    const holder = inMemory ? session.queue.openOutbox() : this.#context.storeOnly;
+    durable.record(holder, publication, subscription, !inMemory);
+    if (inMemory) return super.add(publication, subscription, retain);
+    durable.copyToTail(holder, hasMemory ? publication : null);
+    return true;
   }
 
   override replace(
@@ -125,48 +120,22 @@ export class StoredBacklog extends MemoryBacklog {
     };
     const durable = this.#durable;
     if (durable.redeliveries > 0) return take(null);
-    const unsureEnd = (this.#unsureEnd ??= await this.#readSent());
+    const unsureEnd = (this.#unsureEnd ??= await durable.readSent());
     if (after < unsureEnd) return take({ messages: [], end: Math.min(last, unsureEnd) });
-    const stored = await durable.readMessages(after, Math.min(count, last - after), pageBytes, recordedTo);
+    const stored = await durable.readMessages(after, Math.min(count, last - after), scannedBytes, recordedTo);
     // Deleting a message twice would free a body that other queues use, so a page that may be stale is read again.
     if (durable.redeliveries > 0) return take(null);
     if (durable.revision !== revision || durable.loadedTo > after) return take({ messages: [], end: after });
     const messages: BacklogMessage[] = [];
     for (const read of stored) {
-      const { sequence, publication, body, storedBytes, identifiers, shared } = read;
+      const { sequence, publication, body, storedBytes, shared } = read;
       const change = changed?.get(sequence);
       if (change === null || publication === null || sequence > last || sequence <= durable.sentTo) continue;
       const isShared = shared !== "";
-      const { group } = deliveryOptionsOf(this.session, read);
-      const message = { sequence, handle: durableHandle, body, storedBytes, publication, identifiers, isShared, group };
+      const options = deliveryOptionsOf(this.session, read);
+      const message = { sequence, handle: durableHandle, body, storedBytes, publication, options, isShared };
       messages.push(change === undefined ? message : { ...message, ...change, publication: null });
     }
     return take({ messages, end: Math.min(last, stored.at(-1)?.sequence ?? last) });
-  }
-
-  /**
-   * Counts the stored messages that may have been sent, and returns the last one's sequence number. After a crash, the
-   * store knows only how many messages at the head of the queue were in flight at most.
-   */
-  async #readSent(): Promise<number> {
-    const durable = this.#durable;
-    const { loadedTo, sentTo, unsureCount, unsureTo, revision } = durable;
-    const sent = { messages: 0, bytes: 0 };
-    const mayBeSent = (sequence: number): boolean =>
-      sequence <= sentTo || (sent.messages < unsureCount && sequence <= unsureTo);
-    let end = loadedTo;
-    for (let after = loadedTo; mayBeSent(after + 1);) {
-      const messages = await durable.readMessages(after, 1 + 4 * sent.messages, pageBytes);
-      for (const { sequence, storedBytes } of messages) {
-        if (!mayBeSent(sequence)) break;
-        sent.messages++;
-        sent.bytes += storedBytes;
-        end = sequence;
-      }
-      after = messages.at(-1)?.sequence ?? Infinity;
-    }
-    if (sent.messages === 0) return 0;
-    if (durable.revision === revision && durable.loadedTo === loadedTo) durable.sent = sent;
-    return end;
   }
 }

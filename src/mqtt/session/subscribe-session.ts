@@ -29,7 +29,7 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   } else {
     router.update(subscription, options, identifier);
   }
-  session.recordSubscription(subscription, options.retainHandling);
+  session.durable?.subscribed(subscription, options.retainHandling);
   return subscription;
 }
 
@@ -43,7 +43,8 @@ export function unsubscribeSession(session: Session, router: Router, subscriptio
   const { node, group } = subscription;
   router.unsubscribe(subscription);
   session.subscriptions.delete(subscription);
-  session.recordUnsubscription(filterText({ filter: node.filter, shareName: group?.shareName ?? null }));
+  const filter = filterText({ filter: node.filter, shareName: group?.shareName ?? null });
+  session.durable?.log.unsubscribed(session.durable.session, filter);
 }
 
 /** Returns true if subscribing would change nothing. */

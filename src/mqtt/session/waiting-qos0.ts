@@ -64,9 +64,10 @@ export class WaitingQos0 {
 
   add(message: Publication, subscription: Subscription, retain: boolean, obstruction: Obstruction): void {
     const { behind, after, isPresumed = false } = obstruction;
-    const { order, now, hasDueWill, waitingQos0 } = this.#context;
+    const { order, now, sessions, waitingQos0 } = this.#context;
     const { publisherId } = message;
-    const isKept = isPresumed || (retain && !subscription.retainAsPublished) || hasDueWill(publisherId);
+    const isKept =
+      isPresumed || (retain && !subscription.retainAsPublished) || sessions.wills.gate.isClosed(publisherId);
     const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
     const previous = this.#lastOf.get(publisherId) ?? null;
     const publication = message.keepPooled();

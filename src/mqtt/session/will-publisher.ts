@@ -1,28 +1,17 @@
 // Publishes wills, each before any message of a later connection of its client, or not at all. With several shards,
 // `WillOrder` extends this order to all of them; see docs/internals/session-handoff.md.
 import { allowed, type Decision, type Permissions } from "../../security/authentication/mod.ts";
-import type { Loop } from "../../foundation/base/mod.ts";
-import { HookMessage, type HookRunner } from "../hooks/mod.ts";
+import { HookMessage } from "../hooks/mod.ts";
 import { clientFields, tenantOf } from "../../foundation/protocol/mod.ts";
-import type { Router } from "../router/mod.ts";
-import { decodeLastConnection, type Journal, type Publication } from "../../storage/store/mod.ts";
-import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
+import { decodeLastConnection, type Publication } from "../../storage/store/mod.ts";
+import { PublishOutcome } from "./dispatcher.ts";
 import { recordNoWill } from "./session-records.ts";
 import type { Session } from "./session.ts";
-import { DeniedAction, type Statistics } from "./statistics.ts";
+import { DeniedAction } from "./statistics.ts";
 import { WillGate } from "./will-gate.ts";
 import type { DueWill, WillPeers } from "./will-peers.ts";
-import { asTransient } from "./will.ts";
-
-/** Dependencies of {@link WillPublisher}. */
-export interface WillPublisherDependencies {
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
-  readonly loop: Loop;
-  readonly journal: Journal;
-}
+import { type ArmedWill, asTransient } from "./will.ts";
+import type { ShardServices } from "./session-context.ts";
 
 /** Returns true if a user has been removed. Never rejects. `listener` is null if it is unknown. */
 export type RemovedUserCheck = (
@@ -54,12 +43,8 @@ interface PendingWill extends DueWill {
   /** The message after the rule engine. */
   publication: Publication;
   /** The will as the client set it. A restored will passes the rule engine again, so this form is stored. */
-  readonly original: Publication;
+  readonly armed: ArmedWill;
   readonly permissions: Permissions | null;
-  /** See `ArmedWill.isRevoked`. */
-  readonly isRevoked: (() => boolean) | null;
-  /** See `ArmedWill.restoredConnection`. */
-  readonly restoredConnection: string | null;
   /** Null unless the will was announced to other shards. */
   peers: WillPeers | null;
   /** True if the will was stored as part of its session. */
@@ -73,7 +58,7 @@ const revoked: Decision = { allowed: false, reason: "the client has lost its acc
 /** Takes each due will through the states of {@link WillState}. */
 export class WillPublisher {
   readonly gate: WillGate = new WillGate();
-  readonly #dependencies: WillPublisherDependencies;
+  readonly #dependencies: ShardServices;
   #peers: WillPeers | null = null;
   /** The wills that have not ended, by client. */
   readonly #pending = new Map<string, PendingWill[]>();
@@ -85,7 +70,7 @@ export class WillPublisher {
   #check: WillCheck | null = null;
   readonly #runningChecks = new Set<Promise<void>>();
 
-  constructor(dependencies: WillPublisherDependencies) {
+  constructor(dependencies: ShardServices) {
     this.#dependencies = dependencies;
   }
 
@@ -128,21 +113,9 @@ export class WillPublisher {
     const armed = session.takeWill();
     if (armed === null) return null;
     recordNoWill(session);
-    const { publication, forget = null, isRevoked = null, restoredConnection = null } = armed;
-    const state = "announced";
-    const will: PendingWill = {
-      clientId,
-      claimedAt,
-      publication,
-      original: publication,
-      state,
-      permissions,
-      isRevoked,
-      restoredConnection,
-      peers: null,
-      wasStored,
-      forget,
-    };
+    const { publication, forget = null } = armed;
+    const due = { clientId, claimedAt, publication };
+    const will: PendingWill = { ...due, armed, state: "announced", permissions, peers: null, wasStored, forget };
     this.#pending.set(clientId, [...this.#pendingOf(clientId), will]);
     this.gate.close(clientId);
     // Announced wills use memory until the next commit.
@@ -241,7 +214,7 @@ export class WillPublisher {
   #authorize(will: PendingWill): void {
     if (will.state !== "announced") return;
     will.state = "authorizing";
-    const isRevoked = will.isRevoked?.() ?? this.#isOfRemovedUser(will);
+    const isRevoked = will.armed.isRevoked?.() ?? this.#isOfRemovedUser(will);
     if (isRevoked === true) return this.#authorized(will, revoked);
     if (isRevoked === false) return this.#checkRules(will);
     this.#keepStored(will);
@@ -253,8 +226,8 @@ export class WillPublisher {
     });
   }
 
-  #isOfRemovedUser({ restoredConnection, publication, clientId }: PendingWill): boolean | Promise<boolean> {
-    if (restoredConnection === null || this.#isRemoved === null) return false;
+  #isOfRemovedUser({ armed: { restoredConnection }, publication, clientId }: PendingWill): boolean | Promise<boolean> {
+    if (restoredConnection === undefined || this.#isRemoved === null) return false;
     const last = decodeLastConnection(restoredConnection);
     const userName = publication.userName ?? last.userName ?? "";
     return userName !== "" && this.#isRemoved(userName, tenantOf(clientId), last.listener);
@@ -273,7 +246,7 @@ export class WillPublisher {
   #authorized(will: PendingWill, decision: Decision): void {
     if (will.state !== "authorizing") return;
     if (!decision.allowed) return this.#checked(will, null);
-    const { original, restoredConnection } = will;
+    const { publication: original, restoredConnection } = will.armed;
     const result = this.#check === null ? original : this.#check.apply(original, restoredConnection ?? "");
     if (!(result instanceof Promise)) return this.#checked(will, result);
     this.#keepStored(will);
@@ -314,7 +287,7 @@ export class WillPublisher {
     const { log } = this.#dependencies.journal;
     if (log === null) return;
     will.forget?.();
-    const key = log.lastWill(will.original, 0);
+    const key = log.lastWill(will.armed.publication, 0);
     will.forget = () => log.lastWillGone(key);
   }
 

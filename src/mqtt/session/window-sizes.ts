@@ -12,6 +12,9 @@ const offlineMessagesMax: number = 8;
 /** Bytes of unacknowledged messages that a session may always keep, whatever the limits and the other sessions. */
 export const freeSentBytes: number = 1024 * 1024;
 
+/** The size of a read that only examines stored messages. */
+export const scannedBytes: number = 256 * 1024;
+
 /** Stored messages kept in memory for a slow online client. */
 export const onlineMessagesMax: number = 1024;
 

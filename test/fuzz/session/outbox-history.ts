@@ -114,7 +114,7 @@ class History {
   #drop(): void {
     const wanted = this.#entries.find(({ sent }) => !sent);
     if (wanted?.state !== OutState.queued) return;
-    this.#outbox.dropNext();
+    this.#outbox.remove(this.#outbox.next);
     this.#entries = this.#entries.filter((entry) => entry !== wanted);
   }
 

@@ -122,16 +122,6 @@ export class BacklogQueue extends Session {
     return position < 0 ? null : (this.outbox as Outbox).publication(position);
   }
 
-  /** Removes the message that {@link peek} has returned. The caller records the message's next place in this turn. */
-  shift(): void {
-    const outbox = this.outbox as Outbox;
-    this.durable?.log.requireWrite();
-    this.durable?.finished(outbox, outbox.next);
-    this.queue.dequeued(outbox.next);
-    outbox.dropNext();
-    this.accountQueuedBytes();
-  }
-
   /** Deletes the queue, and counts its messages as dropped. */
   end(): void {
     this.durable?.log.ended(this.durable.session);

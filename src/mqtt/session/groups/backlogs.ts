@@ -1,8 +1,5 @@
 // The lifecycle of a shard's backlogs: when they begin, are drained and end.
-import type { Loop } from "../../../foundation/base/mod.ts";
-import type { CrossShardGroup, GroupName, Router, SharedChoice } from "../../router/mod.ts";
-import type { Journal } from "../../../storage/store/mod.ts";
-import type { DurabilityLevels } from "../durability-levels.ts";
+import type { GroupName } from "../../router/mod.ts";
 import type { RemoteShards } from "../remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
 import type { Session } from "../session.ts";
@@ -12,22 +9,6 @@ import { GroupBacklog } from "./group-backlog.ts";
 import { drainBacklogs, requestJobs } from "./drain-backlog.ts";
 import { counterpartOf, isKept, isReservation } from "./reservation.ts";
 
-/** Dependencies of {@link Backlogs}. */
-export interface BacklogsDependencies {
-  readonly router: Router;
-  readonly journal: Journal;
-  readonly context: SessionContext;
-  readonly choice: SharedChoice;
-  readonly levels: DurabilityLevels;
-  readonly loop: Loop;
-  /** Returns false until the members on all shards are known. */
-  readonly allShardsReady: () => boolean;
-  /** Ends the reservations on this shard for a group whose jobs are gone. */
-  readonly release: (reservation: GroupName) => void;
-  /** Returns the group messages of an offline member to the groups that have a connected member. */
-  readonly reclaim: (clientId: string) => void;
-}
-
 /** The interval at which empty queues are deleted, and at which backlogs are drained without an event. */
 const tickMilliseconds = 100;
 
@@ -35,7 +16,7 @@ const tickMilliseconds = 100;
 export class Backlogs {
   /** Null with a single shard. */
   exchange: BacklogExchange | null = null;
-  readonly #dependencies: BacklogsDependencies;
+  readonly #context: SessionContext;
   /** By `GroupName.key`. */
   readonly #all = new Map<string, GroupBacklog>();
   /** The backlogs to drain in the next step. */
@@ -44,23 +25,17 @@ export class Backlogs {
   readonly #active: Map<string, GroupBacklog>;
   #isScheduled = false;
   #isTicking = false;
-  #isStopped = false;
   /** True if a backlog has changed since the last step, so that its members may continue with other messages. */
   #hasChanged = false;
 
-  constructor(dependencies: BacklogsDependencies) {
-    this.#dependencies = dependencies;
-    this.#active = dependencies.context.order.backlogs;
+  constructor(context: SessionContext) {
+    this.#context = context;
+    this.#active = context.order.backlogs;
   }
 
   /** Connects the backlogs to the other shards. */
   extend(shards: RemoteShards, peers: BacklogPeers): void {
-    this.exchange = new BacklogExchange(shards, peers, this.#dependencies.loop.now);
-  }
-
-  /** Prepares for shutdown: stored messages stay in their queues until the next start. */
-  stop(): void {
-    this.#isStopped = true;
+    this.exchange = new BacklogExchange(shards, peers, this.#context.loop.now);
   }
 
   /** Iterates over the queues of all backlogs. */
@@ -81,19 +56,10 @@ export class Backlogs {
   obtain(group: GroupName): GroupBacklog {
     let backlog = this.get(group);
     if (backlog === null) {
-      const { router, journal, context, choice } = this.#dependencies;
-      const hasOlder = (members: CrossShardGroup): boolean => this.exchange?.hasOlder(members) === true;
-      backlog = new GroupBacklog(group, {
-        router,
-        journal,
-        context,
-        hasOlder,
-        random: choice.random,
-        wake: this.#wake,
-      });
+      backlog = new GroupBacklog(group, this.#context, this);
       this.#all.set(group.key, backlog);
     }
-    this.#wake(backlog);
+    this.wake(backlog);
     return backlog;
   }
 
@@ -115,7 +81,7 @@ export class Backlogs {
   /** Call when a session may have room again. Returns true if one of its groups has a backlog. */
   onRoom(session: Session): boolean {
     if (this.#active.size === 0) return false;
-    const backlogs = this.#dependencies.context.order.backlogsOf(session);
+    const backlogs = this.#context.order.backlogsOf(session);
     if (session.writer?.congested === false || session.writer?.live)
       for (const backlog of backlogs) this.#schedule(backlog);
     return backlogs.length > 0;
@@ -126,14 +92,14 @@ export class Backlogs {
     if (isReservation(group.filter)) return this.membersChanged(counterpartOf(group), where);
     const backlog = this.get(group);
     if (backlog === null) {
-      const local = this.#dependencies.router.sharedGroup(group.filter, group.shareName);
+      const local = this.#context.router.sharedGroup(group.filter, group.shareName);
       if (local !== null && local.hasDeparted && local.hasOnline) this.obtain(group);
       return;
     }
     backlog.membersChanged();
     // The same batch from another shard may announce the next member.
     if (where === "local") this.#endIfDeserted(backlog);
-    this.#wake(backlog);
+    this.wake(backlog);
   }
 
   /** Handles the status of another shard's backlog. */
@@ -154,18 +120,19 @@ export class Backlogs {
       if (crossShard !== null) crossShard.backlogs = crossShard.backlogs.filter((each) => each.shard !== shard);
       backlog.requests.delete(shard);
       backlog.announced.delete(shard);
-      this.#wake(backlog);
+      this.wake(backlog);
     }
   }
 
-  readonly #wake = (backlog: GroupBacklog): void => {
+  /** Drains a backlog soon, because it has changed. */
+  wake(backlog: GroupBacklog): void {
     this.#hasChanged = true;
     this.#schedule(backlog);
-  };
+  }
 
   #schedule(backlog: GroupBacklog): void {
-    if (this.#isStopped || this.#due.has(backlog)) return;
-    const { loop } = this.#dependencies;
+    if (this.#context.sessions.isStopping || this.#due.has(backlog)) return;
+    const { loop } = this.#context;
     this.#due.add(backlog);
     if (this.get(backlog.name) === backlog) this.#active.set(backlog.name.key, backlog);
     if (!this.#isScheduled) loop.workLater(this.#step);
@@ -175,16 +142,15 @@ export class Backlogs {
   }
 
   readonly #step = (): boolean => {
-    if (this.#isStopped) return true;
+    if (this.#context.sessions.isStopping) return true;
     this.#drain();
     this.#isScheduled = this.#due.size > 0;
     return !this.#isScheduled;
   };
 
   #drain(): void {
-    const { choice, levels, loop, allShardsReady, reclaim, context } = this.#dependencies;
+    const { allShardsReady, sessions, order } = this.#context;
     const { exchange } = this;
-    const { order } = context;
     // The backlogs that only other shards drain move in one order.
     if ([...this.#due].some(({ isAttended, hasOnline }) => hasOnline && !isAttended))
       for (const backlog of this.#active.values()) if (!backlog.isAttended) this.#due.add(backlog);
@@ -192,12 +158,15 @@ export class Backlogs {
       this.#endIfDeserted(backlog);
       if (backlog.queues.length > 0) backlog.applyPolicy();
       if (!backlog.hasOnline || !allShardsReady()) continue;
-      for (const { subscriber } of backlog.local?.takeDeparted() ?? []) reclaim(subscriber.clientId);
+      for (const { subscriber } of backlog.local?.takeDeparted() ?? []) {
+        const session = sessions.get(subscriber.clientId);
+        if (session !== null && !session.online && session.load > 0) sessions.groups.returns.offline(session);
+      }
     }
     const due = [...this.#due];
     this.#due.clear();
     const served = due.filter(({ hasOnline }) => hasOnline);
-    const result = drainBacklogs(served, { choice, levels, exchange, order, now: loop.now });
+    const result = drainBacklogs(served, this.#context);
     if (result === "unfinished") for (const backlog of served) this.#schedule(backlog);
     if (result !== "idle" || this.#hasChanged) order.unblock();
     this.#hasChanged = false;
@@ -210,13 +179,14 @@ export class Backlogs {
 
   /** MQTT 5.0 section 4.8.2: undelivered messages are deleted when the group has no session any more. */
   #endIfDeserted(backlog: GroupBacklog): void {
-    const { router, allShardsReady } = this.#dependencies;
-    if (!backlog.hasMembers && !this.#isStopped && allShardsReady() && !isKept(router, backlog.name)) backlog.end();
+    const { router, allShardsReady } = this.#context;
+    if (!backlog.hasMembers && !this.#context.sessions.isStopping && allShardsReady() && !isKept(router, backlog.name))
+      backlog.end();
   }
 
   readonly #tick = (): void => {
-    if (this.#isStopped) return;
-    const { loop, allShardsReady } = this.#dependencies;
+    if (this.#context.sessions.isStopping) return;
+    const { loop, allShardsReady } = this.#context;
     loop.wake();
     for (const backlog of this.#active.values()) {
       if (backlog.crossShard !== null) this.exchange?.expire(backlog.crossShard);
@@ -234,7 +204,7 @@ export class Backlogs {
 
   #rest(backlog: GroupBacklog): void {
     const isUnused = backlog.size + backlog.returning + (backlog.crossShard?.backlogs.length ?? 0) === 0;
-    if (isUnused && backlog.hasMembers) this.#dependencies.release(counterpartOf(backlog.name));
+    if (isUnused && backlog.hasMembers) this.#context.sessions.groups.returns.release(counterpartOf(backlog.name));
     if (isUnused) this.#all.delete(backlog.name.key);
     if (isUnused || !backlog.hasOnline) this.#active.delete(backlog.name.key);
   }

@@ -1,25 +1,13 @@
 // Gives the messages of backlogs to the members that have room, oldest first.
-import { hasAffinity, Readiness, type SharedChoice } from "../../router/mod.ts";
+import { hasAffinity, Readiness } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { DeadlineHeap, type HeapItem } from "../deadline-heap.ts";
-import type { DurabilityLevels } from "../durability-levels.ts";
-import type { SendOrder } from "../send-order.ts";
 import { DropReason } from "../statistics.ts";
 import type { BacklogExchange } from "./backlog-exchange.ts";
 import type { BacklogQueue } from "./backlog-queue.ts";
 import type { GroupBacklog } from "./group-backlog.ts";
 import { deliverTo, mayBeTakenLater } from "./members.ts";
-
-/** Dependencies of {@link drainBacklog}. */
-export interface DrainDependencies {
-  readonly choice: SharedChoice;
-  readonly order: SendOrder;
-  readonly levels: DurabilityLevels;
-  /** Null with a single shard. */
-  readonly exchange: BacklogExchange | null;
-  /** Monotonic milliseconds. */
-  readonly now: () => number;
-}
+import type { SessionContext } from "../session-context.ts";
 
 /** The work per step, by `Publication.keptBytes`: about 800 small messages. */
 const stepBytes = 256 * 1024;
@@ -32,9 +20,9 @@ interface Head extends HeapItem {
 /** Runs one step. Returns `unfinished` if it stopped early to let other work run. */
 export function drainBacklogs(
   backlogs: readonly GroupBacklog[],
-  dependencies: DrainDependencies,
+  context: SessionContext,
 ): "idle" | "moved" | "unfinished" {
-  const { levels, now, order } = dependencies;
+  const { dispatcher, now, order } = context;
   const heads = new DeadlineHeap<Head>();
   const enter = (head: Head): void => {
     head.queue.peek();
@@ -53,16 +41,16 @@ export function drainBacklogs(
     if (publication === null) reading.add(backlog);
     if (publication === null && !backlog.isAttended) asked = [];
     if (publication === null || reading.has(backlog) || (queue.kind === "waiting" && backlog.awaitsOlder)) continue;
-    publication.durable = levels.keeps(publication.topic.name);
+    publication.durable = dispatcher.levels.keeps(publication.topic.name);
     // [MQTT-3.3.2-5]
     if (publication.secondsLeft(now()) === 0) {
-      queue.shift();
+      queue.queue.shift();
       queue.drop(DropReason.expired, publication);
     } else {
       order.offered = queue.rank;
       try {
-        const isGiven = give(head, publication, backlog.isAttended ? [backlog] : asked, dependencies);
-        if (!isGiven && !skip(backlog, queue, publication, dependencies)) continue;
+        const isGiven = give(head, publication, backlog.isAttended ? [backlog] : asked, context);
+        if (!isGiven && !skip(head, publication, context)) continue;
       } finally {
         order.offered = Infinity;
       }
@@ -90,9 +78,9 @@ function give(
   { backlog, queue }: Head,
   publication: Publication,
   asked: readonly GroupBacklog[],
-  { choice, exchange }: DrainDependencies,
+  { dispatcher: { choice } }: SessionContext,
 ): boolean {
-  const { local, crossShard } = backlog;
+  const { local, crossShard, exchange } = backlog;
   // A single member blocks no other member's keys, so its jobs can wait here for their turn.
   const isBound = hasAffinity(choice.strategy) && (crossShard ?? local)?.onlineCount !== 1;
   const bound = isBound ? (crossShard?.choose(choice, publication, queue.excluded) ?? null) : null;
@@ -101,7 +89,7 @@ function give(
   if (bound === null || shard === exchange?.shards.shard) {
     const member = local?.choose(choice, publication, position, isBound ? Readiness.busy : Readiness.ready) ?? null;
     if (member !== null) {
-      queue.shift();
+      queue.queue.shift();
       deliverTo(member, publication);
       return true;
     }
@@ -110,7 +98,7 @@ function give(
       if (shard < 0 && each.size > 0) shard = exchange?.requester(backlog, each, queue.excluded) ?? -1;
   }
   if (shard < 0 || exchange === null || crossShard === null) return false;
-  queue.shift();
+  queue.queue.shift();
   exchange.move(publication, backlog, { shard, position }, queue.excluded);
   return true;
 }
@@ -120,18 +108,17 @@ function give(
  * no member can receive it. Returns false if the message stays.
  */
 function skip(
-  backlog: GroupBacklog,
-  queue: BacklogQueue,
+  { backlog, queue }: Head,
   publication: Publication,
-  { choice, exchange, order }: DrainDependencies,
+  { dispatcher: { choice }, order }: SessionContext,
 ): boolean {
-  const { local } = backlog;
+  const { local, exchange } = backlog;
   if (local === null || !local.isBlockedBy(publication)) return false;
   let { excluded } = queue;
   if (local.find(publication, Readiness.full) === null) {
     if (!mayBeTakenLater(backlog, publication, choice, excluded)) {
       const isDenied = local.find(publication, Readiness.unable) === null;
-      queue.shift();
+      queue.queue.shift();
       queue.drop(isDenied ? DropReason.denied : DropReason.tooLarge, publication);
       return true;
     }
@@ -139,7 +126,7 @@ function skip(
   }
   const skipped = backlog.skippedFor(local.audienceOf(publication), excluded, queue);
   if (skipped === queue) return false;
-  queue.shift();
+  queue.queue.shift();
   order.offered = Infinity;
   skipped.push(publication);
   return true;

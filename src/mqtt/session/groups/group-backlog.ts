@@ -1,8 +1,7 @@
 // The unsent messages of one shared group on one shard.
-import type { Random } from "../../../foundation/base/mod.ts";
 import { qualified, spansTenants, tenantOf } from "../../../foundation/protocol/mod.ts";
-import { type CrossShardGroup, GroupName, type Router, type SharedGroup } from "../../router/mod.ts";
-import type { Journal, Publication } from "../../../storage/store/mod.ts";
+import { type CrossShardGroup, GroupName, type SharedGroup } from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
 import { deliveryQos } from "../delivery-qos.ts";
 import { DurableQueue } from "../durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
@@ -10,18 +9,7 @@ import { recordLeave } from "../session-records.ts";
 import { Session } from "../session.ts";
 import { neverExpires, type QueueLimits } from "../settings.ts";
 import { BacklogQueue, type QueueKind, queueKinds } from "./backlog-queue.ts";
-
-/** Dependencies of {@link GroupBacklog}. */
-export interface GroupBacklogDependencies {
-  readonly router: Router;
-  readonly journal: Journal;
-  readonly context: SessionContext;
-  readonly random: Random;
-  /** See `BacklogExchange.hasOlder`. */
-  readonly hasOlder: (group: CrossShardGroup) => boolean;
-  /** Drains the backlog soon. */
-  readonly wake: (backlog: GroupBacklog) => void;
-}
+import type { Backlogs } from "./backlogs.ts";
 
 /** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
 const queuesMax = 32;
@@ -49,15 +37,21 @@ export class GroupBacklog {
   readonly moved: Map<number, number> = new Map();
   /** For each shard that knows of this backlog, whether the backlog had messages for that shard. */
   readonly announced: Map<number, boolean> = new Map();
-  readonly #dependencies: GroupBacklogDependencies;
+  readonly #context: SessionContext;
+  readonly #all: Backlogs;
   /** Derived from the members; null after they have changed. */
   #policy: { readonly limits: QueueLimits; readonly isStored: boolean } | null = null;
-  readonly #wake = (): void => this.#dependencies.wake(this);
+  readonly #wake = (): void => this.#all.wake(this);
 
-  constructor({ filter, shareName }: GroupName, dependencies: GroupBacklogDependencies) {
+  constructor({ filter, shareName }: GroupName, context: SessionContext, all: Backlogs) {
     this.name = new GroupName(shareName, filter);
-    this.#dependencies = dependencies;
+    this.#context = context;
+    this.#all = all;
     this.membersChanged();
+  }
+
+  get exchange(): Backlogs["exchange"] {
+    return this.#all.exchange;
   }
 
   get size(): number {
@@ -91,10 +85,8 @@ export class GroupBacklog {
   /** True while older jobs are on their way from a member or from another shard. */
   get awaitsOlder(): boolean {
     // Two shards without connected members would wait for each other.
-    return (
-      this.returning > 0 ||
-      (this.crossShard !== null && this.isAttended && this.#dependencies.hasOlder(this.crossShard))
-    );
+    if (this.returning > 0) return true;
+    return this.crossShard !== null && this.isAttended && this.exchange?.hasOlder(this.crossShard) === true;
   }
 
   /** Returns true if a job that the member may get comes before this arrival number. */
@@ -137,7 +129,7 @@ export class GroupBacklog {
 
   /** Call after a member has joined, left, connected or disconnected, on any shard. */
   membersChanged(): void {
-    const { router } = this.#dependencies;
+    const { router } = this.#context;
     const { filter, shareName } = this.name;
     this.local = router.sharedGroup(filter, shareName);
     this.crossShard = router.remote?.named(filter, shareName) ?? null;
@@ -168,7 +160,7 @@ export class GroupBacklog {
   /** Appends a message. Only a `waiting` message is subject to the limits. */
   add(publication: Publication, kind: "waiting" | "returned"): void {
     const queue = this.#last(kind) ?? this.#create(kind);
-    this.#dependencies.context.order.jobs++;
+    this.#context.order.jobs++;
     if (kind === "returned") queue.pushAccepted(publication);
     else queue.push(publication);
     this.#wake();
@@ -208,14 +200,14 @@ export class GroupBacklog {
   /** Derives the limits from the members, and moves the messages to the store once a member may be persistent. */
   applyPolicy(): { readonly limits: QueueLimits; readonly isStored: boolean } {
     if (this.#policy !== null) return this.#policy;
-    const { context, journal } = this.#dependencies;
+    const { settings, journal } = this.#context;
     const subscribers = this.local?.members.map(({ subscriber }) => subscriber) ?? [];
     // Other shards announce only the number of their members.
     const others = Math.max(this.crossShard?.remoteCount ?? 0, subscribers.length === 0 ? 1 : 0);
     const sum = (limit: keyof QueueLimits): number =>
       subscribers.reduce(
-        (total, each) => total + (each instanceof Session ? contributionOf(each, limit) : context.settings[limit]),
-        others > 0 ? others * context.settings[limit] : 0,
+        (total, each) => total + (each instanceof Session ? contributionOf(each, limit) : settings[limit]),
+        others > 0 ? others * settings[limit] : 0,
       );
     const limits = {
       queuedMessagesMax: sum("queuedMessagesMax"),
@@ -244,28 +236,28 @@ export class GroupBacklog {
   #store(queue: BacklogQueue): void {
     const stored = this.#create(queue.kind);
     for (let message = queue.peek(); message !== null; message = queue.peek()) {
-      queue.shift();
+      queue.queue.shift();
       stored.pushAccepted(message);
     }
     this.#remove(queue);
   }
 
   #create(kind: QueueKind): BacklogQueue {
-    const { context, journal, random } = this.#dependencies;
+    const { journal, dispatcher } = this.#context;
     const { filter, shareName } = this.name;
     const { limits, isStored } = this.applyPolicy();
     const log = isStored ? journal.log : null;
     const number = log?.nextSession() ?? 0;
     // An import renumbers the sessions, so the number alone is not unique.
-    const name = `$backlog/${shareName}/${kind}-${number}-${random.below(2 ** 32)}`;
-    const queue = new BacklogQueue(qualified(spansTenants(filter) ? null : tenantOf(filter), name), context);
+    const name = `$backlog/${shareName}/${kind}-${number}-${dispatcher.choice.random.below(2 ** 32)}`;
+    const queue = new BacklogQueue(qualified(spansTenants(filter) ? null : tenantOf(filter), name), this.#context);
     const subscription = queue.belongTo(this.name);
     queue.queueLimits = limits;
     if (log !== null) {
       queue.durable = new DurableQueue(number, journal, log, neverExpires);
       log.session(number, queue.clientId, neverExpires);
       recordLeave(queue);
-      queue.recordSubscription(subscription, 0);
+      queue.durable.subscribed(subscription, 0);
     }
     this.adopt(queue);
     return queue;

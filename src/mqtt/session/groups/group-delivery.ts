@@ -5,7 +5,6 @@ import {
   hasAffinity,
   Readiness,
   type Route,
-  type Router,
   type SharedChoice,
   type SharedGroup,
 } from "../../router/mod.ts";
@@ -17,18 +16,8 @@ import { DropReason } from "../statistics.ts";
 import type { BacklogExchange } from "./backlog-exchange.ts";
 import { rankOffsets } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
-import { deliverTo, type GroupView, mayBeTakenLater, worstAccepted } from "./members.ts";
+import { deliverTo, type GroupView, mayBeTakenLater } from "./members.ts";
 import { isKept } from "./reservation.ts";
-
-/** Dependencies of {@link GroupDelivery}. */
-export interface GroupDeliveryDependencies {
-  readonly router: Router;
-  readonly backlogs: Backlogs;
-  readonly choice: SharedChoice;
-  readonly context: SessionContext;
-  /** Returns false until the members on all shards are known. */
-  readonly allShardsReady: () => boolean;
-}
 
 /** How often a message follows members that have left their shard, before it waits for a request. */
 const detoursMax = 3;
@@ -43,16 +32,17 @@ const noShards: readonly number[] = [];
  * its backlog. It forwards the message only if none of its members can receive it. One shard has the message at a time.
  */
 export class GroupDelivery {
-  readonly #dependencies: GroupDeliveryDependencies;
+  readonly #context: SessionContext;
   readonly #backlogs: Backlogs;
   readonly #choice: SharedChoice;
+  /** The worst readiness at which a member gets a message. With affinity, a message waits in its member's queue. */
   readonly #worst: Readiness;
 
-  constructor(dependencies: GroupDeliveryDependencies) {
-    this.#dependencies = dependencies;
-    this.#backlogs = dependencies.backlogs;
-    this.#choice = dependencies.choice;
-    this.#worst = worstAccepted(dependencies.choice);
+  constructor(context: SessionContext, backlogs: Backlogs) {
+    this.#context = context;
+    this.#backlogs = backlogs;
+    this.#choice = context.dispatcher.choice;
+    this.#worst = hasAffinity(this.#choice.strategy) ? Readiness.busy : Readiness.ready;
   }
 
   /** Routes a message to a group that has no members on other shards. Returns false if no member may receive it. */
@@ -97,9 +87,9 @@ export class GroupDelivery {
 
   /** Takes back a message that a member has not acknowledged. Drops the message if the group has ended. */
   takeBack(name: GroupName, publication: Publication, clientId: string | null): void {
-    const { router, context, allShardsReady } = this.#dependencies;
+    const { router, now, allShardsReady } = this.#context;
     // [MQTT-3.3.2-5]
-    if (publication.secondsLeft(context.now()) === 0) return this.#drop(DropReason.expired, clientId, publication);
+    if (publication.secondsLeft(now()) === 0) return this.#drop(DropReason.expired, clientId, publication);
     const local = router.sharedGroup(name.filter, name.shareName);
     const crossShard = router.remote?.named(name.filter, name.shareName) ?? null;
     if (!isKept(router, name) && allShardsReady()) {
@@ -119,9 +109,9 @@ export class GroupDelivery {
   #takeMoved(group: CrossShardGroup, publication: Publication, { from = -1, position, tried }: GroupProgress): void {
     const { local } = group;
     const backlog = this.#backlogs.obtain(group);
-    this.#exchange.arrived(group, from);
+    this.#exchange().arrived(group, from);
     const isFirst = !backlog.has("returned") && !backlog.has("skipped");
-    const { order } = this.#dependencies.context;
+    const { order } = this.#context;
     order.offered = rankOffsets.returned + order.numberOf(publication);
     const isTaken = local !== null && isFirst && this.#deliver(local, publication, position, this.#worst);
     order.offered = Infinity;
@@ -130,7 +120,7 @@ export class GroupDelivery {
     else backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
   }
 
-  get #exchange(): BacklogExchange {
+  #exchange(): BacklogExchange {
     return this.#backlogs.exchange as BacklogExchange;
   }
 
@@ -138,11 +128,11 @@ export class GroupDelivery {
   #mayWait(group: GroupName, { qos }: Publication, onlineCount: number): boolean {
     if (qos > 0 || this.#choice.queuesQos0 !== true) return qos > 0;
     // The other messages may belong to another group of the same member.
-    return onlineCount === 0 || this.#backlogs.hasPriority(group) || this.#dependencies.context.order.backlogs.size > 0;
+    return onlineCount === 0 || this.#backlogs.hasPriority(group) || this.#context.order.backlogs.size > 0;
   }
 
   #route(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {
-    const { shards } = this.#exchange;
+    const { shards } = this.#exchange();
     for (;;) {
       const chosen = group.choose(this.#choice, publication, progress.tried);
       if (chosen === null) {
@@ -176,13 +166,13 @@ export class GroupDelivery {
     } else if (this.#accept(local, publication, position, tried)) {
       return true;
     }
-    tried.push(this.#exchange.shards.shard);
+    tried.push(this.#exchange().shards.shard);
     return false;
   }
 
   /** While no member is connected, all shards send their messages to the same backlog, which keeps them in order. */
   #routeOffline(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {
-    const { shards } = this.#exchange;
+    const { shards } = this.#exchange();
     const stays = progress.kind === "offline" || progress.tried.length > 0 || this.#backlogs.get(group)?.hasPriority;
     const home = stays === true ? shards.shard : group.home;
     if (home === shards.shard) {
@@ -207,8 +197,7 @@ export class GroupDelivery {
   #keep(name: GroupName, view: GroupView, publication: Publication, excluded: readonly number[]): boolean {
     // Only a backlog can refuse publishers, so it then takes the overflow of members with affinity.
     const isOverflow =
-      this.#dependencies.context.overflow.refuses(publication) &&
-      (view.local?.find(publication, Readiness.full) ?? null) !== null;
+      this.#context.overflow.refuses(publication) && (view.local?.find(publication, Readiness.full) ?? null) !== null;
     if (!isOverflow && !mayBeTakenLater(view, publication, this.#choice, excluded)) {
       // The member's session drops the message, and counts the reason.
       return view.local !== null && this.#deliver(view.local, publication, -1, Readiness.unable);
@@ -230,6 +219,6 @@ export class GroupDelivery {
   }
 
   #drop(reason: DropReason, clientId: string | null, publication: Publication): void {
-    dropMessage(this.#dependencies.context, reason, clientId, publication);
+    dropMessage(this.#context, reason, clientId, publication);
   }
 }

@@ -1,8 +1,8 @@
 // Returns the messages in a member's session to their groups. A session holds its messages in flight, the messages that
 // a strategy with affinity has bound to it, and the queues that earlier releases stored.
 import { filterText, parseFilter } from "../../../foundation/protocol/mod.ts";
-import { GroupName, Readiness, type Router, type SharedGroup, type Subscription } from "../../router/mod.ts";
-import type { Journal, Publication } from "../../../storage/store/mod.ts";
+import { GroupName, Readiness, type SharedGroup, type Subscription } from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
 import { dropQueued } from "../drop-message.ts";
 import type { DurableQueue } from "../durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
@@ -11,20 +11,6 @@ import { subscribeSession, unsubscribeSession } from "../subscribe-session.ts";
 import type { Backlogs } from "./backlogs.ts";
 import type { GroupDelivery } from "./group-delivery.ts";
 import { counterpartOf, isKept, isReservation } from "./reservation.ts";
-
-/** Dependencies of {@link MemberReturns}. */
-export interface MemberReturnsDependencies {
-  readonly router: Router;
-  readonly journal: Journal;
-  readonly context: SessionContext;
-  readonly backlogs: Backlogs;
-  readonly delivery: GroupDelivery;
-  /** Returns false once the session has ended or left this shard. */
-  readonly isCurrent: (session: Session) => boolean;
-  readonly isStopping: () => boolean;
-  /** Returns false until the members on all shards are known. */
-  readonly allShardsReady: () => boolean;
-}
 
 /** The messages to return. A QoS 2 message that may have been sent always stays [MQTT-4.8.2-4] [MQTT-4.8.2-5]. */
 interface Selection {
@@ -36,10 +22,14 @@ interface Selection {
 
 /** Has one method for each way in which a member stops taking messages. */
 export class MemberReturns {
-  readonly #dependencies: MemberReturnsDependencies;
+  readonly #context: SessionContext;
+  readonly #backlogs: Backlogs;
+  readonly #delivery: GroupDelivery;
 
-  constructor(dependencies: MemberReturnsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(context: SessionContext, backlogs: Backlogs, delivery: GroupDelivery) {
+    this.#context = context;
+    this.#backlogs = backlogs;
+    this.#delivery = delivery;
   }
 
   /** An offline member keeps its messages until another member is connected, so that it can resume their delivery. */
@@ -47,7 +37,7 @@ export class MemberReturns {
     const { subscriptions, outbox } = session;
     if (!subscriptions.hasShared && (outbox?.shared ?? 0) === 0) return;
     const isWanted = (group: GroupName): boolean => subscriptions.get(group)?.group?.hasOnline ?? this.#exists(group);
-    const shouldContinue = (): boolean => this.#dependencies.isCurrent(session) && !session.online;
+    const shouldContinue = (): boolean => this.#isCurrent(session) && !session.online;
     const groups = groupsOf(session).filter(isWanted);
     this.#return(session, groups, { which: "all", isWanted, shouldContinue });
   }
@@ -63,12 +53,12 @@ export class MemberReturns {
   unsubscribe(session: Session, subscription: Subscription): void {
     const { group } = subscription;
     if (group !== null && !isReservation(group.filter)) this.#reserve(session, group);
-    unsubscribeSession(session, this.#dependencies.router, subscription);
+    unsubscribeSession(session, this.#context.router, subscription);
     if (group === null || !this.#exists(group)) return;
     this.#return(session, [group], {
       which: session.online ? "unsent" : "all",
       isWanted: ({ key }) => key === group.key,
-      shouldContinue: () => this.#dependencies.isCurrent(session) && session.subscriptions.get(group) === null,
+      shouldContinue: () => this.#isCurrent(session) && session.subscriptions.get(group) === null,
     });
   }
 
@@ -84,7 +74,7 @@ export class MemberReturns {
     if (!hasOther) return false;
     session.durable?.log.requireWrite();
     // An overflow can go on indefinitely, so it is subject to the backlog's limits.
-    this.#dependencies.backlogs.obtain(group).add(publication, cause === "unable" ? "returned" : "waiting");
+    this.#backlogs.obtain(group).add(publication, cause === "unable" ? "returned" : "waiting");
     return true;
   }
 
@@ -95,7 +85,6 @@ export class MemberReturns {
 
   /** Call after the session has left its groups. If it has {@link unread} messages, this deletes it from the store. */
   ended(session: Session): void {
-    const { journal, context, isStopping } = this.#dependencies;
     const { durable, clientId } = session;
     this.#returnLoaded(session, everything);
     if (durable === null || this.unread(session) === 0) return;
@@ -104,27 +93,37 @@ export class MemberReturns {
     const ended = new Set(groups.filter((group) => !this.#exists(group)).map(({ key }) => key));
     const isWanted = ({ key }: GroupName): boolean => !ended.has(key);
     const finish = (): void => {
-      if (isStopping()) return;
+      if (this.#context.sessions.isStopping) return;
       durable.log.ended(durable.session);
-      dropQueued(context, clientId, durable.messages);
-      journal.commit();
+      dropQueued(this.#context, clientId, durable.messages);
+      this.#context.journal.commit();
     };
     void this.#returnStored(session, durable, groups.filter(isWanted), { ...everything, isWanted }).then(finish);
   }
 
   /** Keeps the group's waiting jobs for as long as the session lives. */
   #reserve(session: Session, group: SharedGroup): void {
-    const { router, backlogs } = this.#dependencies;
     const target = counterpartOf(group);
-    const hasJobs = (backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
+    const hasJobs = (this.#backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
     // The members on other shards may be leaving too.
     if (!hasJobs || group.size > 1 || Buffer.byteLength(filterText(target)) > 0xffff) return;
     const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
-    subscribeSession(session, router, { target, options, identifier: 0 });
+    subscribeSession(session, this.#context.router, { target, options, identifier: 0 });
+  }
+
+  /** Ends the reservations on this shard for a group whose jobs are gone. */
+  release({ filter, shareName }: GroupName): void {
+    for (const member of this.#context.router.sharedGroup(filter, shareName)?.members ?? [])
+      if (this.#isCurrent(member.subscriber)) this.unsubscribe(member.subscriber as Session, member);
+  }
+
+  /** Returns false once a session has ended or left this shard. */
+  #isCurrent(session: Subscription["subscriber"]): boolean {
+    return this.#context.sessions.get(session.clientId) === session;
   }
 
   #exists(group: GroupName): boolean {
-    return isKept(this.#dependencies.router, group) || !this.#dependencies.allShardsReady();
+    return isKept(this.#context.router, group) || !this.#context.allShardsReady();
   }
 
   #return(session: Session, groups: readonly GroupName[], selection: Selection): void {
@@ -135,8 +134,9 @@ export class MemberReturns {
   }
 
   #returnLoaded(session: Session, { isWanted, which }: Selection): void {
-    for (const { publication, subscription } of session.takeShared(isWanted, which)) {
-      this.#dependencies.delivery.takeBack(subscription.group as GroupName, publication, session.clientId);
+    if (session.outbox === null) return;
+    for (const { publication, subscription } of session.queue.takeShared(isWanted, which)) {
+      this.#delivery.takeBack(subscription.group as GroupName, publication, session.clientId);
     }
   }
 
@@ -147,23 +147,21 @@ export class MemberReturns {
     groups: readonly GroupName[],
     selection: Selection,
   ): Promise<void> {
-    const { backlogs, context, isStopping } = this.#dependencies;
-    for (const group of groups) backlogs.obtain(group).returning++;
+    for (const group of groups) this.#backlogs.obtain(group).returning++;
     durable.redeliveries++;
     try {
       await this.#scan(session.clientId, durable, selection);
     } catch (error) {
-      if (!isStopping()) context.onUnreadable(session, error);
+      if (!this.#context.sessions.isStopping) this.#context.onUnreadable(session, error);
     }
     durable.redeliveries--;
     session.accountQueuedBytes();
     session.writer?.pumpLater();
-    for (const group of groups) backlogs.obtain(group).returning--;
+    for (const group of groups) this.#backlogs.obtain(group).returning--;
   }
 
   async #scan(clientId: string, durable: DurableQueue, { which, isWanted, shouldContinue }: Selection): Promise<void> {
-    const { delivery, isStopping } = this.#dependencies;
-    const continues = (): boolean => !isStopping() && shouldContinue() && durable.messages > 0;
+    const continues = (): boolean => !this.#context.sessions.isStopping && shouldContinue() && durable.messages > 0;
     const { lastSequence } = durable;
     let after = durable.loadedTo;
     let unsure = durable.unsureCount;
@@ -182,7 +180,7 @@ export class MemberReturns {
         const group = new GroupName(target.shareName ?? "", target.filter);
         if (!isWanted(group)) continue;
         durable.handedOver(message);
-        delivery.takeBack(group, publication, clientId);
+        this.#delivery.takeBack(group, publication, clientId);
       }
     }
   }

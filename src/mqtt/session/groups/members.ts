@@ -1,12 +1,5 @@
 // Decides whether a member of a shared group can take a message, and whether any member ever can.
-import {
-  type CrossShardGroup,
-  hasAffinity,
-  Readiness,
-  type SharedChoice,
-  type SharedGroup,
-  type Subscription,
-} from "../../router/mod.ts";
+import type { CrossShardGroup, SharedChoice, SharedGroup, Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { Receiver } from "../receiver.ts";
 
@@ -14,11 +7,6 @@ import type { Receiver } from "../receiver.ts";
 export interface GroupView {
   readonly local: SharedGroup | null;
   readonly crossShard: CrossShardGroup | null;
-}
-
-/** The worst readiness at which a member gets a message. With affinity, a message waits in its member's queue. */
-export function worstAccepted({ strategy }: SharedChoice): Readiness {
-  return hasAffinity(strategy) ? Readiness.busy : Readiness.ready;
 }
 
 /** Gives the message to a member. */
