@@ -1,9 +1,9 @@
 // Charges a session's queue to the limits that many sessions share: its tenant's quota, and the memory for all queues.
+import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import { messageMemoryBytes } from "../../storage/store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { QueueLimits } from "./settings.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
-import { freeSentBytes } from "./window-sizes.ts";
 
 /** The queues that count towards a shared limit, on some of the shards. */
 export interface QueueCounts {
@@ -19,6 +19,7 @@ interface AccountedSession {
   readonly tenant: Tenant | null;
   readonly online: boolean;
   readonly queuedBytes: number;
+  readonly inflight: number;
   readonly isReady: boolean;
   readonly queueLimits: QueueLimits;
 }
@@ -42,12 +43,16 @@ export class QueueAccount {
   /** This session's current contribution to `Statistics.queuedBytes`. */
   memoryBytes = 0;
   /**
-   * The bytes of unacknowledged messages beyond {@link freeSentBytes}. They have their own totals: a large message to
+   * The bytes of unacknowledged messages beyond the allowance. They have their own totals: a large message to
    * many subscribers must not use up the room for queues.
    */
   excessSentBytes = 0;
   /** This session's current contribution to `Tenant.queuedBytes`. */
   #tenantBytes = 0;
+  /** The charges to the memory budget, for the queue and for {@link excessSentBytes}. */
+  #heapBytes = 0;
+  #sentHeapBytes = 0;
+  #topicLengthMax = 0;
   #counted: QueueState = "empty";
   readonly #session: AccountedSession;
   readonly #context: SessionContext;
@@ -57,9 +62,20 @@ export class QueueAccount {
     this.#context = context;
   }
 
-  /** Updates all totals with the session's current queue, of which `memoryBytes` are in memory. */
-  update(memoryBytes: number): void {
+  /** Call for each queued message. Unlike its payload, its topic is in the heap. */
+  noteTopic({ length }: string): void {
+    if (length > this.#topicLengthMax) this.#topicLengthMax = length;
+  }
+
+  /**
+   * Updates all totals with the session's current queue. The defaults describe a dormant queue.
+   * @param objectBytes the heap that the queue takes without its `messages` in memory
+   */
+  update(memoryBytes = 0, objectBytes = 0, messages = 0): void {
     const { statistics } = this.#context;
+    const heapBytes = objectBytes + Math.min(memoryBytes, messages * (heapCost.message + this.#topicLengthMax));
+    if (heapBytes !== this.#heapBytes) statistics.memory.charge(heapBytes - this.#heapBytes);
+    this.#heapBytes = heapBytes;
     const { queuedBytes, tenant, online } = this.#session;
     statistics.queuedBytes += memoryBytes - this.memoryBytes;
     this.memoryBytes = memoryBytes;
@@ -76,9 +92,14 @@ export class QueueAccount {
 
   /** Updates the totals with the bytes of the session's unacknowledged messages. */
   updateSent(sentBytes: number): void {
-    const change = Math.max(0, sentBytes - freeSentBytes) - this.excessSentBytes;
-    const { tenant } = this.#session;
+    const { memory } = this.#context.statistics;
+    const change = Math.max(0, sentBytes - memory.allowanceBytes) - this.excessSentBytes;
+    if (change === 0) return;
+    const { tenant, inflight } = this.#session;
     this.excessSentBytes += change;
+    const heapBytes = Math.min(this.excessSentBytes, inflight * heapCost.packedMessage);
+    memory.charge(heapBytes - this.#sentHeapBytes);
+    this.#sentHeapBytes = heapBytes;
     this.#context.totals.excessSentBytes += change;
     if (tenant !== null) tenant.excessSentBytes += change;
   }
@@ -89,7 +110,8 @@ export class QueueAccount {
    */
   isWindowFull(sentBytes: number): boolean {
     this.updateSent(sentBytes);
-    const { settings, totals } = this.#context;
+    const { settings, totals, statistics } = this.#context;
+    if (!statistics.memory.hasRoom(MemoryUse.window)) return true;
     const { tenant, queueLimits } = this.#session;
     if (sentBytes >= queueLimits.queuedBytesMax || totals.excessSentBytes >= settings.queuedBytesOfAllMax) return true;
     return tenant !== null && tenant.excessSentBytes >= quotasOf(settings, tenant.name).queuedBytesMax;
@@ -108,6 +130,7 @@ export class QueueAccount {
   /** Returns true if one more message stays within the session's share of the memory for all queues. */
   fitsMemoryShare(moreBytes: number): boolean {
     const { statistics, settings } = this.#context;
+    if (!statistics.memory.hasRoom(MemoryUse.accepted)) return false;
     const bytesMax = settings.queuedBytesOfAllMax;
     return this.#isWithinShare(statistics, bytesMax, this.memoryBytes, moreBytes + messageMemoryBytes);
   }

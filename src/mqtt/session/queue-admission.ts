@@ -1,4 +1,5 @@
 // Decides whether a session's queue takes a message.
+import { MemoryUse } from "../../foundation/base/mod.ts";
 import type { Arrival } from "./newest-values.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
@@ -42,11 +43,11 @@ function sentPartOf({ durable, qosMin }: Session): { readonly messages: number; 
 
 function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | null {
   if (!session.hasRoomFor(moreBytes - sentPartOf(session).bytes)) return "bytes";
-  if (!session.hasQuotaFor(moreBytes) && !session.queue.usage.fitsQuotaShare(moreBytes)) return "quota";
+  if (!session.hasQuotaFor(moreBytes) && !session.usage.fitsQuotaShare(moreBytes)) return "quota";
   // A stored session keeps the message on disk instead.
   if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
-  return session.qosMin === 0 && session.queue.usage.fitsMemoryShare(moreBytes) ? null : "memory";
+  return session.qosMin === 0 && session.usage.fitsMemoryShare(moreBytes) ? null : "memory";
 }
 
 /**
@@ -62,9 +63,12 @@ export function admit(
   const bytes = publication.queuedBytes(subscription.identifiers);
   const first = limitFor(session, bytes, key);
   if (first === null) return "fits";
-  const mayShrink = session.queue.reclaim();
+  const { isDormant } = session;
+  const mayReplace = isDormant && key !== null;
+  const mayShrink = mayReplace || session.reclaim();
   let limit = limitFor(session, bytes, key);
-  if (limit === "quota" || limit === "memory") {
+  // Sweeps of stored queues need memory while they wait for their reads.
+  if (limit === "memory" || (limit === "quota" && !isDormant && context.statistics.memory.hasRoom(MemoryUse.state))) {
     context.sweeps.sweepDue();
     limit = limitFor(session, bytes, key);
   }
@@ -74,7 +78,8 @@ export function admit(
   const policy = context.overflow.of(publication);
   const couldFit = bytes <= session.queueLimits.queuedBytesMax;
   const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
-  if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, nothing)) return "provisional";
+  if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, mayReplace ? burst : nothing))
+    return "provisional";
   if (policy === "drop_newest" || !isBelowCeiling(session, context, bytes, burst)) return limit;
   if (policy === "refuse") return "overdraft";
   // At a shared limit, a queue can only make room with its own messages.
@@ -82,8 +87,26 @@ export function admit(
   return couldFit && (!isShared || session.queuedBytes >= bytes) ? "provisional" : limit;
 }
 
+/** Like {@link admit}, for a message whose publisher can no longer be refused. Drops and counts a rejected message. */
+export function admitOrDrop(
+  session: Session,
+  context: SessionContext,
+  arrival: Pick<Arrival, "publication" | "subscription">,
+  key: string | null,
+): "fits" | "provisional" | "dropped" {
+  const { publication, subscription } = arrival;
+  const admission = admit(session, context, arrival, key);
+  if (admission === "fits" || admission === "provisional") return admission;
+  if (admission === "overdraft" && publication.qos > 0 && subscription.qos > 0) return "fits";
+  const bytes = publication.queuedBytes(subscription.identifiers);
+  const limit = admission === "overdraft" ? (exceededLimit(session, 1, bytes) ?? "bytes") : admission;
+  if (limit === "quota" && session.tenant !== null) session.tenant.quotaRejections++;
+  session.drop(dropReasonOf[limit], publication);
+  return "dropped";
+}
+
 function limitFor(session: Session, bytes: number, key: string | null): QueueLimit | null {
-  const replacedBytes = key === null ? 0 : session.queue.policies.replacedBytes(key);
+  const replacedBytes = key === null || session.isDormant ? 0 : session.queue.policies.replacedBytes(key);
   if (replacedBytes === 0) return exceededLimit(session, 1, bytes);
   return bytes > replacedBytes ? exceededByteLimit(session, bytes - replacedBytes) : null;
 }
@@ -102,6 +125,7 @@ function isBelowCeiling(
   if (session.queuedBytes - sent.bytes + more > 2 * session.queueLimits.queuedBytesMax) return false;
   const memoryBytes = statistics.queuedBytes + statistics.otherShards.queuedBytes;
   if (session.durable === null && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
+  if (session.durable === null && !statistics.memory.hasRoom(MemoryUse.accepted)) return false;
   if (tenant === null) return true;
   return (
     tenant.queuedBytes + tenant.otherShards.queuedBytes + more <= 2 * quotasOf(settings, tenant.name).queuedBytesMax

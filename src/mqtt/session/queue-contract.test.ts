@@ -124,7 +124,7 @@ class Fixture {
       received.push(...this.acknowledge(client));
       return this.session(id).load === 0;
     });
-    assert.equal(this.session(id).queue.usage.memoryBytes + this.session(id).queuedBytes, 0);
+    assert.equal(this.session(id).usage.memoryBytes + this.session(id).queuedBytes, 0);
     return received;
   }
 

@@ -1,12 +1,14 @@
 // Expiry, replacement and overflow of unsent messages, for every kind of backlog. See docs/internals/delivery.md.
+import { heapCost } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Backlog, BacklogEntry, BacklogMessage, BacklogPage, BacklogRange } from "./backlog.ts";
 import { countUnread } from "./drop-message.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { type Arrival, NewestValues } from "./newest-values.ts";
+import type { Overflow } from "./overflow-policy.ts";
 import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
-import { hasQueueRoom, type SessionContext } from "./session-context.ts";
+import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 import type { Sweepable } from "./sweep-scheduler.ts";
@@ -22,13 +24,31 @@ type Sweep = Generator<BacklogRange | "nextTick", void, BacklogPage>;
 const noPage: BacklogPage = { messages: [], end: 0 };
 
 /** The growth of a queue by provisional messages, whose sequence numbers follow `after`. */
-interface Excess {
+export interface Excess {
   readonly after: number;
-  messages: number;
+  readonly messages: number;
   bytes: number;
   /** The policies of the messages. */
-  dropsOldest: boolean;
-  dropsNewest: boolean;
+  readonly dropsOldest: boolean;
+  readonly dropsNewest: boolean;
+}
+
+/** Returns the excess of one message; null under `refuse`, whose accepted messages are never dropped. */
+export function excessOf(policy: Overflow, after: number, messages: number, bytes: number): Excess | null {
+  const dropsOldest = policy === "drop_oldest";
+  return policy === "refuse" ? null : { after, messages, bytes, dropsOldest, dropsNewest: !dropsOldest };
+}
+
+/** Returns the sum of two excesses. */
+export function joinExcess(one: Excess | null, other: Excess | null): Excess | null {
+  if (one === null || other === null) return one ?? other;
+  return {
+    after: Math.min(one.after, other.after),
+    messages: one.messages + other.messages,
+    bytes: one.bytes + other.bytes,
+    dropsOldest: one.dropsOldest || other.dropsOldest,
+    dropsNewest: one.dropsNewest || other.dropsNewest,
+  };
 }
 
 /** The policies of one queue. A queue that needs none of them has no such object. */
@@ -61,6 +81,15 @@ export class QueuePolicies implements Sweepable {
   /** The memory of the index of newest values. */
   get memoryBytes(): number {
     return this.#newest?.bytes ?? 0;
+  }
+
+  /** The memory of the objects, without {@link memoryBytes}. */
+  get objectBytes(): number {
+    return heapCost.policies + (this.#newest === null ? 0 : heapCost.index) + (this.isIdle ? 0 : heapCost.sweep);
+  }
+
+  get isIdle(): boolean {
+    return this.#state === "idle";
   }
 
   /** Returns the size of the message that a message with this key supersedes, or 0. */
@@ -104,7 +133,7 @@ export class QueuePolicies implements Sweepable {
     const entry = this.#backlog.written(sequence, publication.queuedBytes(subscription.identifiers));
     const newest = (this.#newest ??= new NewestValues());
     if (this.#unindexedTo > 0) {
-      const isKept = hasQueueRoom(this.#context, entry.storedBytes);
+      const isKept = this.#session.hasMemoryFor(entry.storedBytes);
       newest.set(key, entry, isKept ? { ...arrival, publication: publication.keep() } : null);
     } else if (newest.get(key) !== null || this.#mayIndex(entry)) newest.set(key, entry, null);
     this.#watchExpiry(sequence, publication);
@@ -112,7 +141,7 @@ export class QueuePolicies implements Sweepable {
 
   /** Without memory for its index entry, a message on disk stays in the queue like any other. */
   #mayIndex(entry: BacklogEntry): boolean {
-    return hasQueueRoom(this.#context, 0) || this.#backlog.peek(entry) !== null;
+    return this.#session.hasMemoryFor(0) || this.#backlog.peek(entry) !== null;
   }
 
   #watchExpiry(sequence: number, publication: Publication): void {
@@ -138,15 +167,9 @@ export class QueuePolicies implements Sweepable {
     this.#newest?.pin(sequence);
   }
 
-  /** Restores the limits after a provisional message, which follows the sequence number `after`. */
-  trim(publication: Publication, after: number, moreMessages: number, moreBytes: number): void {
-    const policy = this.#context.overflow.of(publication);
-    // A message that was accepted under `refuse` is never dropped.
-    if (policy === "refuse") return;
-    const excess = (this.#excess ??= { after, messages: 0, bytes: 0, dropsOldest: false, dropsNewest: false });
-    excess[policy === "drop_oldest" ? "dropsOldest" : "dropsNewest"] = true;
-    excess.messages += moreMessages;
-    excess.bytes += moreBytes;
+  /** Restores the limits after provisional messages. */
+  trim(excess: Excess | null): void {
+    this.#excess = joinExcess(this.#excess, excess);
     this.sweep();
   }
 
@@ -193,6 +216,7 @@ export class QueuePolicies implements Sweepable {
       }
       const take = (page: BacklogPage | null): void =>
         page === null ? sweeps.postpone(() => this.#serve(range)) : this.#serve(this.#resume(page));
+      this.#session.accountQueuedBytes();
       return sweeps.read(async () => {
         try {
           if (this.#isSweeping) await result(take);
@@ -238,6 +262,7 @@ export class QueuePolicies implements Sweepable {
     this.#state = "idle";
     this.#sweep = null;
     sweeps.deadlines.set(this, this.#expiry.earliest);
+    this.#session.accountQueuedBytes();
   }
 
   #takeExcess(): Excess | null {
@@ -391,6 +416,6 @@ export class QueuePolicies implements Sweepable {
 }
 
 /** Returns monotonic milliseconds; Infinity if the message never expires. */
-function expiryTimeOf({ messageExpiryInterval, receivedAt }: Publication): number {
+export function expiryTimeOf({ messageExpiryInterval, receivedAt }: Publication): number {
   return messageExpiryInterval < 0 ? Infinity : receivedAt + messageExpiryInterval * 1000;
 }

@@ -1,4 +1,4 @@
-import { assert, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
+import { assert, MemoryUse, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { decodeLastConnection, isDeleteOnly } from "../../storage/store/mod.ts";
 import { clientFields, localName } from "../../foundation/protocol/mod.ts";
@@ -28,7 +28,7 @@ import { type ArmedWill, bytesOf } from "./will.ts";
 import type { ClientWriter } from "./client-writer.ts";
 import type { LocalClientOptions } from "./local-client.ts";
 
-/** The pause between two searches of a full store for queues whose expiry times are unknown. */
+/** The pause between two searches for queues that can free disk space or memory. */
 const expiryPauseMilliseconds = 2000;
 
 /** Dependencies of {@link SessionRegistry}. */
@@ -84,7 +84,7 @@ export class SessionRegistry {
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
   readonly #ending = new Map<string, number>();
   readonly groups: { readonly delivery: GroupDelivery; readonly backlogs: Backlogs; readonly returns: MemberReturns };
-  /** When a full store is next searched for expired messages. */
+  /** When the queues are searched next. */
   #expirySearchAt = 0;
   /** The queues that the current search has not visited yet. */
   #expirySearch: Iterator<Session> | null = null;
@@ -315,12 +315,15 @@ export class SessionRegistry {
     this.#firedTimers = 0;
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
-    if (isDeleteOnly(this.#context.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
+    if (now >= this.#expirySearchAt) this.#searchQueues(now);
     this.#context.sweeps.onTick();
     for (const waiting of this.#context.waitingQos0) waiting.dropStale(now);
   }
 
-  #indexQueues(now: number): void {
+  #searchQueues(now: number): void {
+    const { journal, statistics } = this.#context;
+    const hasMemory = statistics.memory.hasRoom(MemoryUse.cache);
+    if (hasMemory && !isDeleteOnly(journal.state)) return;
     const rest = (this.#expirySearch ??= this.queues());
     for (let count = 0; count < sessionsPerTick; count++) {
       const next = rest.next();
@@ -329,7 +332,8 @@ export class SessionRegistry {
         this.#expirySearchAt = now + expiryPauseMilliseconds;
         return;
       }
-      next.value.indexSoon();
+      if (hasMemory) next.value.indexSoon();
+      else next.value.rest();
     }
   }
 

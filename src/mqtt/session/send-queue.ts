@@ -1,4 +1,5 @@
 // The outgoing messages of one session, from their arrival to the client's acknowledgement.
+import { heapCost } from "../../foundation/base/mod.ts";
 import { clientFields, isFailure, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
 import { durableHandle, type Publication } from "../../storage/store/mod.ts";
@@ -9,9 +10,8 @@ import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { HookMessage } from "../hooks/mod.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
-import { QueueAccount } from "./queue-account.ts";
-import { admit, dropReasonOf, exceededLimit } from "./queue-admission.ts";
-import { QueuePolicies } from "./queue-policies.ts";
+import { admitOrDrop, exceededLimit } from "./queue-admission.ts";
+import { excessOf, QueuePolicies } from "./queue-policies.ts";
 import { handedOff, LastArrivals } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
@@ -20,15 +20,13 @@ import { StoredBacklog } from "./stored-backlog.ts";
 import { deliveryOptionsOf } from "./stored-delivery-options.ts";
 import { quotasOf } from "./tenants.ts";
 import { Behind, type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
-import { freeSentBytes, jobRunMin, pumpedMax } from "./window-sizes.ts";
+import { jobRunMin, pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
   readonly #session: Session;
   readonly #context: SessionContext;
   #outbox: Outbox | null = null;
-  /** Null until a message is queued. */
-  #account: QueueAccount | null = null;
   #backlog: Backlog | null = null;
   #policies: QueuePolicies | null = null;
   /** Null while no QoS 0 message waits. */
@@ -94,11 +92,6 @@ export class SendQueue {
     return (this.#outbox ??= new Outbox(this.#session.durable !== null));
   }
 
-  /** The queue's part of the limits that sessions share. */
-  get usage(): QueueAccount {
-    return (this.#account ??= new QueueAccount(this.#session, this.#context));
-  }
-
   get backlog(): Backlog {
     const session = this.#session;
     const { durable } = session;
@@ -126,7 +119,7 @@ export class SendQueue {
     const { durable } = session;
     // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
     const held = durable !== null && qos === 2;
-    if (held || !this.#canSendNow(subscription)) {
+    if (held || !this.canSendNow(subscription)) {
       if (subscription.group !== null && this.#insertJob(publication, subscription, retain, qos)) return;
       if (writer?.holdLive?.(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
@@ -192,7 +185,7 @@ export class SendQueue {
     this.#waiting = null;
   }
 
-  #canSendNow({ group }: Subscription): boolean {
+  canSendNow({ group }: Subscription): boolean {
     const { writer, durable } = this.#session;
     const outbox = this.#outbox;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
@@ -305,11 +298,11 @@ export class SendQueue {
     this.#jobsSeen = jobs;
   }
 
-  /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
+  /** See `QueueAccount.isWindowFull`. An in-process client, which raises the QoS, has its own window. */
   isWindowFull(): boolean {
     const outbox = this.#outbox;
-    if (outbox === null || outbox.sentBytes <= freeSentBytes || this.#session.qosMin > 0) return false;
-    return this.usage.isWindowFull(outbox.sentBytes);
+    if (outbox === null || outbox.sentBytes <= this.#context.statistics.memory.allowanceBytes) return false;
+    return this.#session.qosMin === 0 && this.#session.usage.isWindowFull(outbox.sentBytes);
   }
 
   /** Queues a message if the admission policy lets it in, and drops the message otherwise. */
@@ -317,22 +310,14 @@ export class SendQueue {
     const session = this.#session;
     const key = this.newestKey(publication, subscription);
     if (this.#jobRun + this.#passes > 0) this.#preventOverflow();
-    const admission = admit(session, this.#context, { publication, subscription }, key);
-    if (admission === "provisional") return this.#putProvisionally(publication, subscription, retain, key);
-    const isPromised = admission === "overdraft" && publication.qos > 0 && subscription.qos > 0;
-    if (admission === "fits" || isPromised) return this.put(publication, subscription, retain, key);
-    const bytes = publication.queuedBytes(subscription.identifiers);
-    const limit = admission === "overdraft" ? (exceededLimit(session, 1, bytes) ?? "bytes") : admission;
-    if (limit === "quota" && session.tenant !== null) session.tenant.quotaRejections++;
-    return session.drop(dropReasonOf[limit], publication);
-  }
-
-  #putProvisionally(publication: Publication, subscription: Subscription, retain: boolean, key: string | null): void {
-    const session = this.#session;
+    const admission = admitOrDrop(session, this.#context, { publication, subscription }, key);
+    if (admission === "fits") this.put(publication, subscription, retain, key);
+    if (admission !== "provisional") return;
     const { queued, queuedBytes } = session;
     const { last } = this.backlog;
     this.put(publication, subscription, retain, key);
-    this.policies.trim(publication, last, session.queued - queued, session.queuedBytes - queuedBytes);
+    const policy = this.#context.overflow.of(publication);
+    this.policies.trim(excessOf(policy, last, session.queued - queued, session.queuedBytes - queuedBytes));
   }
 
   /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */
@@ -345,6 +330,7 @@ export class SendQueue {
         ? this.backlog.add(publication, subscription, retain)
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return session.drop(DropReason.storeRefused, publication);
+    session.usage.noteTopic(publication.topic.name);
     const arrival = this.arrivalOf(publication, subscription);
     // A fleet of offline clients must not need memory for each publisher.
     if (durable !== null && !session.online && subscription.group === null) this.#lastArrivals.unknownTo = arrival;
@@ -356,14 +342,6 @@ export class SendQueue {
   arrivalOf(publication: Publication, { group }: Subscription): number {
     const { order } = this.#context;
     return group !== null && order.offered < Infinity ? order.offered : order.numberOf(publication);
-  }
-
-  /** Returns true if the queue has no room for a QoS 1 or 2 message with the policy `refuse`. */
-  refuses(publication: Publication, subscription: Subscription): boolean {
-    if (this.#canSendNow(subscription)) return false;
-    const key = this.newestKey(publication, subscription);
-    const admission = admit(this.#session, this.#context, { publication, subscription }, key);
-    return admission !== "fits" && admission !== "provisional";
   }
 
   /** See {@link QueuePolicies.reclaim}. */
@@ -676,7 +654,7 @@ export class SendQueue {
   #finish(outbox: Outbox, position: number): void {
     this.#session.removing(outbox, position);
     outbox.finish(position);
-    if (this.#account !== null && this.#account.excessSentBytes > 0) this.#account.updateSent(outbox.sentBytes);
+    this.#session.releaseSent(outbox.sentBytes);
   }
 
   /**
@@ -710,14 +688,26 @@ export class SendQueue {
   /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
   account(): void {
     const session = this.#session;
-    const memoryBytes =
-      (this.#outbox?.memoryBytes ?? 0) + (this.#policies?.memoryBytes ?? 0) + (session.durable?.tailBytes ?? 0);
-    if (memoryBytes > 0 || session.queuedBytes > 0) this.#account ??= new QueueAccount(session, this.#context);
-    this.#account?.update(memoryBytes);
-    if (session.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
+    const outbox = this.#outbox;
+    const policies = this.#policies;
+    const otherBytes = (policies?.memoryBytes ?? 0) + (session.durable?.tailBytes ?? 0);
+    // The cost of a connection includes these objects.
+    const ownBytes = session.online ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
+    const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
+    session.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
+    if (session.qosMin === 0) session.usage.updateSent(outbox?.sentBytes ?? 0);
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
     if (!this.#context.overflow.mayRefuse) return;
     this.#context.dispatcher.fullQueues.sessions.note(session, this.#refusesAll ? "full" : "open");
+  }
+
+  /** Gives up the indexes of an offline client's queue, unless the queue needs its objects. See `Session.rest`. */
+  release(): "released" | "busy" | "needed" {
+    if ((this.#outbox?.queued ?? 0) > 0 || this.#refusesAll) return "needed";
+    if (this.#policies?.isIdle === false || this.#session.durable?.loading === true) return "busy";
+    this.#session.sweepAt(this.#policies?.deadline ?? Infinity);
+    this.#policies?.close();
+    return "released";
   }
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */

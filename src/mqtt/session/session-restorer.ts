@@ -49,6 +49,8 @@ interface RestoredSession {
   disconnectedAt: number;
   sentTo: number;
   quota: number;
+  /** Monotonic milliseconds before which no queued message expires. */
+  sweepAt: number;
 }
 
 /** Sequence numbers that a handoff in storage format 1 or 2 reserved for the messages of the old shard. */
@@ -96,6 +98,7 @@ export class SessionRestorer implements StoreVisitor {
       disconnectedAt: Number.NaN,
       sentTo: 0,
       quota: 0,
+      sweepAt: Infinity,
     });
   }
 
@@ -283,8 +286,10 @@ export class SessionRestorer implements StoreVisitor {
 
   queue(queue: StoredQueue): void {
     const { session, messages, bytes, lastSequence, beforeGap } = queue;
-    const durable = this.#sessions.get(session)?.session.durable;
-    if (durable === null || durable === undefined) return;
+    const restored = this.#sessions.get(session);
+    const durable = restored?.session.durable;
+    if (restored === undefined || !durable) return;
+    if (queue.expiresAt < Infinity) restored.sweepAt = this.#dependencies.monotonicOf(queue.expiresAt);
     if (beforeGap > 0 || lastSequence >= sequencesLeft) this.#queues.set(session, queue);
     durable.messages = messages;
     durable.bytes = bytes;
@@ -343,6 +348,7 @@ export class SessionRestorer implements StoreVisitor {
       const { session, offlineSince } = restored;
       if (restored.disconnectedAt === 0) this.#absent.push(restored);
       if (session.will !== null) session.will.restoredConnection = session.lastConnection;
+      session.sweepAt(restored.sweepAt);
       this.#dependencies.registry.resume(session, offlineSince);
     }
   }

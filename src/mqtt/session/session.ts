@@ -1,16 +1,20 @@
 import type { Permissions } from "../../security/authentication/mod.ts";
+import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
 import { type Readiness, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
-import { chargeDormant, mayBeDormant, needsNoPolicy, staysDormantAtRestore } from "./dormant-queue.ts";
+import { DeferredSweep, mayBeDormant, prefersSendQueue } from "./dormant-queue.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { dropMessage } from "./drop-message.ts";
 import { memberReadiness } from "./groups/member-readiness.ts";
 import { admitted } from "./hooked-delivery.ts";
 import type { Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { exceededLimit } from "./queue-admission.ts";
+import { newestValueKey } from "./newest-values.ts";
+import { QueueAccount } from "./queue-account.ts";
+import { admit, admitOrDrop, exceededLimit } from "./queue-admission.ts";
+import { excessOf, expiryTimeOf, joinExcess } from "./queue-policies.ts";
 import type { Receiver } from "./receiver.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason } from "./statistics.ts";
@@ -21,6 +25,12 @@ import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 import { windowOf } from "./window-sizes.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
+
+/** A dormant queue is read whole for each sweep, so a longer queue keeps its indexes while there is memory. */
+const restingMessagesMax = { always: 64, withoutCache: 1024 } as const;
+
+/** A handoff does not carry expiry times. The client usually fetches its messages within this time. */
+const handoffSweepMilliseconds = 60_000;
 
 /**
  * The state of one client, online or offline: subscriptions, messages in flight in both directions, and the will (MQTT
@@ -38,13 +48,11 @@ export class Session implements Receiver {
   /** True if the configuration lets some QoS 0 messages wait in the queue. */
   readonly #mayQueueQos0: boolean;
   readonly #context: SessionContext;
+  /** Null while the queue is empty or *dormant*: these objects would cost a fleet of offline devices much memory. */
   #queue: SendQueue | null = null;
-  /**
-   * A queue that is entirely in the store and needs no policy is *dormant*: it has no {@link SendQueue}, whose objects
-   * would cost a fleet of offline devices memory and cache misses. These are its bytes in the shared totals.
-   */
-  #dormantBytes = 0;
-  /** True if all messages of the dormant queue were added by this object, so that none expires or can be replaced. */
+  #account: QueueAccount | null = null;
+  #sweep: DeferredSweep | null = null;
+  /** True if all messages of the dormant queue were added by this object, and none expires or can be replaced. */
   #isDormantKnown = false;
   /** The stored part of the session; null if the session is not stored. */
   durable: DurableQueue | null = null;
@@ -233,7 +241,8 @@ export class Session implements Receiver {
 
   /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
   hasMemoryFor(bytes: number): boolean {
-    return hasQueueRoom(this.#context, bytes);
+    const use = this.durable === null ? MemoryUse.accepted : MemoryUse.window;
+    return hasQueueRoom(this.#context, bytes) && this.#context.statistics.memory.hasRoom(use);
   }
 
   /** True if the session outlives its connection, so that sent messages must be kept until they are acknowledged. */
@@ -274,43 +283,117 @@ export class Session implements Receiver {
     // QoS 1 and 2 are handled separately to keep this method small enough to inline (see bench/publish-path.ts).
     if (qos !== 0) {
       if (this.#queue !== null) this.#queue.deliver(publication, subscription, retain, qos);
-      else this.#deliverWithoutQueue(publication, subscription, retain, qos);
+      else if (!this.#deliversDormant(publication, subscription, retain, qos))
+        this.queue.deliver(publication, subscription, retain, qos);
       return;
     }
     this.#deliverWithoutAck(publication, subscription, retain);
   }
 
-  #deliverWithoutQueue(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
-    const { durable } = this;
-    const context = this.#context;
-    if (durable === null || !mayBeDormant(this, context) || !needsNoPolicy(context, publication, subscription)) {
-      return this.queue.deliver(publication, subscription, retain, qos);
-    }
-    const bytes = publication.queuedBytes(subscription.identifiers);
-    // The check creates the send queue if the tenant has reached its quota.
-    if (exceededLimit(this, 1, bytes) !== null || this.#queue !== null) {
-      return this.queue.deliver(publication, subscription, retain, qos);
-    }
-    if (durable.messages === 0) this.#isDormantKnown = true;
-    durable.describe(qos, retain, false);
-    durable.record(context.storeOnly, publication, subscription, true);
-    return this.#chargeDormant(durable.bytes);
+  /** True if the queue is entirely in the store, and has no {@link SendQueue}. */
+  get isDormant(): boolean {
+    return this.#queue === null && mayBeDormant(this);
   }
 
-  #chargeDormant(bytes: number): void {
-    chargeDormant(this.#context.statistics, this.tenant, this.#dormantBytes, bytes);
-    this.#dormantBytes = bytes;
+  /** True if there is memory for a send queue that a dormant queue could do without. */
+  get #mayWake(): boolean {
+    return this.#context.statistics.memory.hasRoom(MemoryUse.cache);
+  }
+
+  /** Returns false if the send queue has to take the message. */
+  #deliversDormant(publication: Publication, subscription: Subscription, retain: boolean, qos: Qos): boolean {
+    const { durable } = this;
+    if (durable === null || !this.isDormant) return false;
+    const context = this.#context;
+    const key = newestValueKey(context.settings, publication, subscription);
+    const fits = exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null;
+    if (!fits || key !== null || !publication.durable || prefersSendQueue(this, context)) {
+      if (this.#mayWake) return false;
+      if (!this.#admitsDormant(durable, publication, subscription, key)) return true;
+    }
+    const isFirst = durable.messages === 0;
+    const expires = publication.messageExpiryInterval >= 0;
+    this.#isDormantKnown = (isFirst || this.#isDormantKnown) && key === null && !expires;
+    durable.describe(qos, retain, false);
+    durable.record(context.storeOnly, publication, subscription, true);
+    if (expires) this.sweepAt(expiryTimeOf(publication));
+    if (isFirst || this.tenant !== null) this.usage.update();
+    return true;
+  }
+
+  /** Leaves replacement and overflow to a later sweep. Returns false if the message was dropped. */
+  #admitsDormant(
+    durable: DurableQueue,
+    publication: Publication,
+    subscription: Subscription,
+    key: string | null,
+  ): boolean {
+    const context = this.#context;
+    if (!publication.durable && durable.admit("buffer") !== "admitted") {
+      this.drop(DropReason.storeRefused, publication);
+      return false;
+    }
+    const admission = admitOrDrop(this, context, { publication, subscription }, key);
+    if (admission === "dropped") return false;
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    if ((key !== null && durable.messages > 0) || exceededLimit(this, 1, bytes) !== null) this.sweepAt(context.now());
+    if (admission === "provisional" && this.#sweep !== null) {
+      const excess = excessOf(context.overflow.of(publication), durable.lastSequence, 1, bytes);
+      this.#sweep.excess = joinExcess(this.#sweep.excess, excess);
+    }
+    return true;
+  }
+
+  /** Has the messages that no index covers swept by this time, in monotonic milliseconds. */
+  sweepAt(time: number): void {
+    if (time < (this.#sweep?.deadline ?? Infinity))
+      this.#context.sweeps.deadlines.set((this.#sweep ??= new DeferredSweep(this, this.#context)), time);
+  }
+
+  /** See {@link SendQueue.reclaim}. A dormant queue waits for the turn of its sweep. */
+  reclaim(): boolean {
+    return this.isDormant ? (this.#sweep?.deadline ?? Infinity) <= this.#context.now() : this.queue.reclaim();
+  }
+
+  /** Makes the queue dormant, unless its objects are worth their memory. Never call from within the send queue. */
+  rest(): "released" | "busy" | "needed" {
+    if (this.#queue === null || !mayBeDormant(this)) return "needed";
+    const isWanted = this.#mayWake
+      ? this.queued > restingMessagesMax.always || this.usage.memoryBytes > 0 || prefersSendQueue(this, this.#context)
+      : this.queued > restingMessagesMax.withoutCache && this.#context.statistics.memory.hasRoom(MemoryUse.state);
+    const result = isWanted ? "needed" : this.#queue.release();
+    if (result !== "released") return result;
+    this.#queue = null;
+    this.usage.update();
+    return result;
   }
 
   /** Call when a session with queued messages has been restored. */
   queueRestored(): void {
-    if (this.#queue === null && staysDormantAtRestore(this, this.#context)) this.#chargeDormant(this.queuedBytes);
+    const needsPolicy = prefersSendQueue(this, this.#context) || exceededLimit(this, 0, 0) !== null;
+    if (this.isDormant && !(needsPolicy && this.#mayWake)) this.usage.update();
     else this.queue.restored();
   }
 
   /** See {@link SendQueue.indexSoon}. */
   indexSoon(): void {
-    if (this.queued > 0 && !this.#isDormantKnown) this.queue.indexSoon();
+    this.#queue?.indexSoon();
+  }
+
+  /** The session's part of the limits that sessions share. */
+  get usage(): QueueAccount {
+    return (this.#account ??= new QueueAccount(this, this.#context));
+  }
+
+  /** Call after an acknowledgement, with the bytes that are still in flight. */
+  releaseSent(sentBytes: number): void {
+    if (this.#account !== null && this.#account.excessSentBytes > 0) this.#account.updateSent(sentBytes);
+  }
+
+  /** The heap that one more QoS 1 or 2 message needs, because the message can be neither sent nor stored. */
+  get heapForMessage(): number {
+    if (this.durable !== null || this.isReady || this.room === 0) return 0;
+    return heapCost.message + (this.online || this.outbox !== null ? 0 : heapCost.queue + heapCost.outbox);
   }
 
   /** Returns whether a message may be sent, or null until the receive gate has decided and pumps the writer. */
@@ -380,7 +463,8 @@ export class Session implements Receiver {
     if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
     if (writer?.holdLive?.(publication, subscription, retain) === true) return true;
     if (durable !== null && durable.admit("add") !== "admitted") this.drop(DropReason.storeRefused, publication);
-    else this.queue.enqueue(publication, subscription, retain);
+    else if (!this.#deliversDormant(publication, subscription, retain, 0))
+      this.queue.enqueue(publication, subscription, retain);
     writer?.pumpLater();
     return true;
   }
@@ -409,9 +493,7 @@ export class Session implements Receiver {
     const isInherited = !this.#isDormantKnown && (this.durable?.messages ?? 0) > 0;
     const queue = (this.#queue = new SendQueue(this, this.#context, isInherited ? "inherited" : "known"));
     this.#isDormantKnown = false;
-    if (this.#dormantBytes === 0) return queue;
-    this.#chargeDormant(0);
-    queue.account();
+    if (this.queued > 0 || !this.online) queue.account();
     return queue;
   }
 
@@ -425,6 +507,7 @@ export class Session implements Receiver {
     for (const packetId of received) this.receivedBefore(packetId);
     if (outbox === null && (this.durable?.messages ?? 0) === 0) this.#dropQueue();
     else this.queue.adopt(outbox);
+    if (this.queued > 0 && this.qosMin === 0) this.sweepAt(this.#context.now() + handoffSweepMilliseconds);
   }
 
   /** Marks all unacknowledged messages for resending after a reconnect. */
@@ -447,7 +530,10 @@ export class Session implements Receiver {
   #dropQueue(): void {
     this.#queue?.adopt(null);
     this.#queue = null;
-    this.#chargeDormant(0);
+    this.#account?.update();
+    if (this.#sweep !== null) this.#context.sweeps.deadlines.set(this.#sweep, Infinity);
+    this.#account = null;
+    this.#sweep = null;
   }
 
   /** Releases the state of an ended session, in case references to the session remain. */
@@ -515,7 +601,10 @@ export class Session implements Receiver {
     const isOwn = subscription.noLocal && publication.publisherId === this.clientId;
     const wanted = isOwn ? withoutNoLocal(subscription) : subscription;
     if (wanted === null || wanted.qos === 0) return false;
-    return this.queue.refuses(publication, wanted) && this.mayReceive(publication.accessTopic);
+    if ((!this.isDormant || this.#mayWake) && this.queue.canSendNow(wanted)) return false;
+    const key = newestValueKey(this.#context.settings, publication, wanted);
+    const admission = admit(this, this.#context, { publication, subscription: wanted }, key);
+    return admission !== "fits" && admission !== "provisional" && this.mayReceive(publication.accessTopic);
   }
 
   /** Updates the statistics with the result of sending a PUBLISH. */
@@ -535,7 +624,8 @@ export class Session implements Receiver {
 
   /** See {@link SendQueue.account}. */
   accountQueuedBytes(): void {
-    if (this.#queue !== null || this.queued > 0 || this.#dormantBytes > 0) this.queue.account();
+    if (this.#queue !== null || this.queued > 0) this.queue.account();
+    else this.#account?.update();
   }
 
   /** Reports a message as dropped for this client. */

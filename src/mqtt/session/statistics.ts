@@ -1,3 +1,4 @@
+import { MemoryLedger } from "../../foundation/base/mod.ts";
 import { RecentDrops } from "./recent-drops.ts";
 import { Tenants } from "./tenants.ts";
 
@@ -202,6 +203,16 @@ export class Statistics {
   readonly #recentDrops = new RecentDrops<DropReason>();
   readonly #recentRefusals = new RecentDrops<string>();
   readonly #tenants = new Tenants();
+  readonly #memory: MemoryLedger;
+
+  constructor(memory: MemoryLedger = new MemoryLedger()) {
+    this.#memory = memory;
+  }
+
+  /** The shard's memory budget. */
+  get memory(): MemoryLedger {
+    return this.#memory;
+  }
 
   /** Usage and counters by tenant. */
   get tenants(): Tenants {

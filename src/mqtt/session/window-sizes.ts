@@ -9,9 +9,6 @@ export const jobRunMin: number = 128;
 /** Messages in memory for an offline client: the head of a paused flow, or messages that need not be stored. */
 const offlineMessagesMax: number = 8;
 
-/** Bytes of unacknowledged messages that a session may always keep, whatever the limits and the other sessions. */
-export const freeSentBytes: number = 1024 * 1024;
-
 /** The size of a read that only examines stored messages. */
 export const scannedBytes: number = 256 * 1024;
 

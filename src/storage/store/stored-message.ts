@@ -43,6 +43,8 @@ export interface StoredQueue {
    * for a session that has a handoff marker.
    */
   readonly beforeGap: number;
+  /** The stored time before which no message expires. */
+  readonly expiresAt: number;
 }
 
 /** Number of sequences skipped in a queue during a handoff, before the messages that the new shard records. */

@@ -122,8 +122,8 @@ export class GroupBacklog {
   refuses(publication: Publication): boolean {
     this.applyPolicy();
     return this.queues.some(
-      ({ kind, queue, subscription }) =>
-        kind !== "returned" && subscription !== null && queue.refuses(publication, subscription),
+      (queue) =>
+        queue.kind !== "returned" && queue.subscription !== null && queue.refuses(publication, queue.subscription),
     );
   }
 

@@ -1,10 +1,10 @@
 // The totals of queue entries and shared bodies, which a start reads instead of the messages. Adding and subtracting
 // entries is commutative, so changes can be collected in any order. Encoded totals are sorted by kind and number:
 //
-//     total    kind, number, count, size, highest, atHighest (each a variable-length integer)
+//     total    kind and bits, number, count, size, highest, atHighest, optional expiresAt (each a variable-length integer)
 import { bodyBucketSize } from "../body-numbers.ts";
 import { numberBytes } from "../events/event-type.ts";
-import { QueueSummary } from "../events/queue-summary.ts";
+import { expiryOfBody, QueueSummary } from "../events/queue-summary.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
 import type { KeyRange } from "./database.ts";
 import { entryEnd, entryHead, keyEnd } from "./entries.ts";
@@ -25,6 +25,9 @@ export const totalsBytesMin: number = 8 * 1024 * 1024;
  */
 export const TotalKind = { queue: 0, body: 1, bucket: 2 } as const;
 
+/** The totals of format 4 have only a kind, so the expiry of their queues is unknown. */
+const TotalBit = { kind: 3, expires: 4, neverExpires: 8, sharesBodies: 16 } as const;
+
 /** A total, or a change of a total. */
 export interface Total {
   count: number;
@@ -33,6 +36,10 @@ export interface Total {
   highest: number;
   /** The number of entries that have the value `highest`. */
   atHighest: number;
+  /** A lower bound of the stored times at which a body, or the bodies inside a queue's entries, expire. */
+  expiresAt: number;
+  /** True if a queue has had an entry with a shared body. */
+  sharesBodies: boolean;
 }
 
 /** The stored totals are corrupt, or do not match the entries. They can be counted again, so no data is lost. */
@@ -44,7 +51,7 @@ export class InvalidTotals extends Error {
 export type SortedChanges = readonly (Readonly<Total> & { readonly id: number })[];
 
 const numbersEnd = 2 ** 48;
-const totalBytesMax = 1 + 5 * 8;
+const totalBytesMax = 1 + 6 * 8;
 
 /** Returns true for a key space of {@link countedKeys}. */
 export function isCountedSpace(space: number | undefined): boolean {
@@ -56,21 +63,25 @@ export class TotalChanges {
   readonly #byKind = Object.values(TotalKind).map(() => new Map<number, Total & { readonly id: number }>());
   readonly #summary = new QueueSummary();
 
-  /** Adds or subtracts the encoded entry at `at`. The value of a body may be left out. */
+  /** Adds or subtracts the encoded entry at `at`. The value of a subtracted body may be omitted. */
   count(bytes: Buffer, at: number, sign: 1 | -1): void {
     const numberAt = at + entryHead + 1;
     const space = bytes[numberAt - 1];
     const start = keyEnd(bytes, at);
     if (space === KeySpace.body && start === numberAt + numberBytes) {
       const body = bytes.readUIntBE(numberAt, numberBytes);
-      this.#of(TotalKind.body, body).size += sign;
+      const total = this.#of(TotalKind.body, body);
+      total.size += sign;
+      total.expiresAt = Math.min(total.expiresAt, expiryOfBody(bytes, start, entryEnd(bytes, at)));
       this.#countBodyNumber(body, sign);
     } else if (space === KeySpace.queued && start === numberAt + numberBytes * 2) {
       this.#summary.fill(bytes, start, entryEnd(bytes, at));
-      const { storedBytes, body, hasSharedBody } = this.#summary;
+      const { storedBytes, body, hasSharedBody, expiresAt } = this.#summary;
       const queue = this.#of(TotalKind.queue, bytes.readUIntBE(numberAt, numberBytes));
       queue.count += sign;
       queue.size += sign * storedBytes;
+      queue.expiresAt = Math.min(queue.expiresAt, expiresAt);
+      queue.sharesBodies ||= hasSharedBody;
       addHighest(queue, bytes.readUIntBE(numberAt + numberBytes, numberBytes), sign);
       if (body === 0) return;
       if (hasSharedBody) this.#of(TotalKind.body, body).count += sign;
@@ -102,7 +113,8 @@ export class TotalChanges {
     const totals = this.#byKind[kind];
     let total = totals?.get(number);
     if (total === undefined) {
-      total = { id: kind * numbersEnd + number, count: 0, size: 0, highest: 0, atHighest: 0 };
+      const id = kind * numbersEnd + number;
+      total = { id, count: 0, size: 0, highest: 0, atHighest: 0, expiresAt: Infinity, sharesBodies: false };
       totals?.set(number, total);
     }
     return total;
@@ -117,6 +129,8 @@ export class TotalsCursor implements Total {
   size = 0;
   highest = 0;
   atHighest = 0;
+  expiresAt: number = Infinity;
+  sharesBodies = false;
   /** The offsets of the current total. */
   start = 0;
   end = 0;
@@ -139,12 +153,16 @@ export class TotalsCursor implements Total {
   advance(): void {
     this.start = this.end;
     if (this.isDone) return;
-    this.kind = this.#read();
+    const bits = this.#read();
+    this.kind = bits & TotalBit.kind;
     this.number = this.#read();
     this.count = this.#read();
     this.size = this.#read();
     this.highest = this.#read();
     this.atHighest = this.#read();
+    this.sharesBodies = (bits & TotalBit.sharesBodies) !== 0;
+    if ((bits & TotalBit.expires) !== 0) this.expiresAt = this.#read();
+    else this.expiresAt = (bits & TotalBit.neverExpires) === 0 && this.kind === TotalKind.queue ? 0 : Infinity;
   }
 
   /** Moves forwards to a total. Returns false if the total does not exist. */
@@ -174,11 +192,14 @@ export function mergeTotals(stored: Buffer, changes: SortedChanges): Buffer {
     const exists = cursor.seek(kind, number);
     if (cursor.start > unchanged) at += stored.copy(merged, at, unchanged, cursor.start);
     if (exists) addTotal(cursor, change, 1);
-    const { count, size, highest, atHighest } = exists ? cursor : change;
+    const { count, size, highest, atHighest, expiresAt, sharesBodies } = exists ? cursor : change;
     if (exists) cursor.advance();
     if (count < 0 || size < 0 || atHighest < 0) throw new InvalidTotals("a total is negative");
     if (count === 0 && size === 0) continue;
-    for (const value of [kind, number, count, size, highest, atHighest]) at = writeInteger(merged, at, value);
+    const expiry = expiresAt < Infinity ? TotalBit.expires : TotalBit.neverExpires;
+    const bits = kind | expiry | (sharesBodies ? TotalBit.sharesBodies : 0);
+    for (const value of [bits, number, count, size, highest, atHighest]) at = writeInteger(merged, at, value);
+    if (expiresAt < Infinity) at = writeInteger(merged, at, expiresAt);
   }
   return merged.subarray(0, at + stored.copy(merged, at, cursor.start));
 }
@@ -186,6 +207,8 @@ export function mergeTotals(stored: Buffer, changes: SortedChanges): Buffer {
 function addTotal(total: Total, other: Readonly<Total>, sign: 1 | -1): void {
   total.count += sign * other.count;
   total.size += sign * other.size;
+  total.expiresAt = Math.min(total.expiresAt, other.expiresAt);
+  total.sharesBodies ||= other.sharesBodies;
   addHighest(total, other.highest, sign * other.atHighest);
 }
 

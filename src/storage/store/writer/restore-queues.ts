@@ -13,8 +13,8 @@ export type QueueCount = { -readonly [Field in keyof StoredQueue]: StoredQueue[F
 const queuesPerPage = 1000;
 
 /** Returns a queue without messages. */
-export function emptyQueue(session: number): QueueCount {
-  return { session, messages: 0, bytes: 0, lastSequence: 0, beforeGap: 0 };
+export function emptyQueue(session: number, expiresAt: number = Infinity): QueueCount {
+  return { session, messages: 0, bytes: 0, lastSequence: 0, beforeGap: 0, expiresAt };
 }
 
 /** Counts the next message of a queue. */
@@ -31,6 +31,11 @@ export async function* queuesOf(database: DatabaseReader, totals: Buffer): Async
   for await (const page of pagesOf(database, { ...spaceRange(KeySpace.mark), keysOnly: true })) {
     for (const [key] of entriesOf(page)) inHandoff.add(key.readUIntBE(1, numberBytes));
   }
+  // An entry lacks the expiry of its shared body, so the earliest expiry of all shared bodies stands in.
+  let bodiesExpireAt = Infinity;
+  for (const body = new TotalsCursor(totals); !body.isDone; body.advance()) {
+    if (body.kind === TotalKind.body) bodiesExpireAt = Math.min(bodiesExpireAt, body.expiresAt);
+  }
   const total = new TotalsCursor(totals);
   const hasQueue = (): boolean => !total.isDone && total.kind === TotalKind.queue;
   while (hasQueue()) {
@@ -38,9 +43,10 @@ export async function* queuesOf(database: DatabaseReader, totals: Buffer): Async
     const unknown = new Map<number, QueueCount>();
     for (; hasQueue() && queues.length < queuesPerPage; total.advance()) {
       const { number: session, count: messages, size: bytes, highest: lastSequence } = total;
+      const expiresAt = Math.min(total.expiresAt, total.sharesBodies ? bodiesExpireAt : Infinity);
       // A total knows neither the gaps of its queue, nor the predecessor of a last message that was deleted.
-      if (total.atHighest === 0 || inHandoff.has(session)) unknown.set(session, emptyQueue(session));
-      queues.push(unknown.get(session) ?? { session, messages, bytes, lastSequence, beforeGap: 0 });
+      if (total.atHighest === 0 || inHandoff.has(session)) unknown.set(session, emptyQueue(session, expiresAt));
+      queues.push(unknown.get(session) ?? { session, messages, bytes, lastSequence, beforeGap: 0, expiresAt });
     }
     await countMessages(database, unknown);
     // Corruption can hide all messages of a queue.

@@ -20,7 +20,7 @@ import {
 } from "../engine/database.ts";
 import { entryEnd, entryHead, EntryList, keyAt, keyEnd, valueAt } from "../engine/entries.ts";
 import { openOfSession, openValue } from "../events/value-checksum.ts";
-import { QueueSummary } from "../events/queue-summary.ts";
+import { expiryOfBody, QueueSummary } from "../events/queue-summary.ts";
 import { TotalKind, TotalsCursor } from "../engine/totals.ts";
 import { addMessage, emptyQueue, type QueueCount, queuesOf } from "./restore-queues.ts";
 
@@ -93,7 +93,7 @@ export async function scan(
   onPage: PageRead,
 ): Promise<Restored> {
   const reading = new StoreScan(visitor, counts);
-  const readPages = async (range: KeyRange & { readonly keysOnly?: boolean }): Promise<void> => {
+  const readPages = async (range: KeyRange): Promise<void> => {
     for await (const page of pagesOf(database, range)) {
       reading.take(page);
       await onPage(page.count);
@@ -108,8 +108,9 @@ export async function scan(
     }
     reading.takeBodyTotals(totals);
   } else {
+    await readPages(spaceRange(KeySpace.body));
     await readPages(spaceRange(KeySpace.queued));
-    await readPages({ ...spaceRange(KeySpace.body), keysOnly: true });
+    reading.endQueue();
   }
   await readPages(spaceRange(KeySpace.retained, KeySpace.position));
   await readPages(spaceRange(KeySpace.record));
@@ -196,6 +197,9 @@ class StoreScan implements Restored {
   #queue: QueueCount | null = null;
   readonly #usedBodies = new UsedNumbers();
   #heldBodies = 0;
+  /** Without totals: the shared bodies, and their earliest expiry. */
+  readonly #bodies: number[] = [];
+  #bodiesExpireAt = Infinity;
 
   constructor(visitor: EntryVisitor, counts: BodyCounts) {
     this.#visitor = visitor;
@@ -212,7 +216,7 @@ class StoreScan implements Restored {
       end = entryEnd(bytes, at);
       const space = bytes[at + entryHead] as KeySpace;
       if (space === KeySpace.queued) this.#queued(bytes, at, end);
-      else if (space === KeySpace.body) this.#body(bytes.readUIntBE(at + entryHead + 1, numberBytes));
+      else if (space === KeySpace.body) this.#body(bytes, at, end);
       else if (space > KeySpace.body && space !== KeySpace.record)
         this.#entry(keyAt(bytes, at), Buffer.from(valueAt(bytes, at)));
       else if (space !== KeySpace.will) this.#ofSession(bytes, keyEnd(bytes, at), end);
@@ -273,7 +277,11 @@ class StoreScan implements Restored {
   }
 
   finish(): void {
-    this.#endQueue();
+    for (const body of this.#bodies.splice(0)) {
+      this.#useBody(body);
+      if (this.#counts.has(body)) this.#heldBodies++;
+      else this.unheld.push(body);
+    }
     this.missingBodies = this.#counts.size - this.#heldBodies;
   }
 
@@ -288,18 +296,17 @@ class StoreScan implements Restored {
     const session = bytes.readUIntBE(at + entryHead + 1, numberBytes);
     const sequence = bytes.readUIntBE(at + entryHead + 1 + numberBytes, numberBytes);
     this.#summary.fill(bytes, keyEnd(bytes, at), end);
-    const { storedBytes, body, hasSharedBody } = this.#summary;
+    const { storedBytes, body, hasSharedBody, expiresAt } = this.#summary;
     this.#useBody(body);
     if (hasSharedBody && body > 0) this.#counts.add(body, 1);
-    if (this.#queue?.session !== session) this.#endQueue();
+    if (this.#queue?.session !== session) this.endQueue();
     addMessage((this.#queue ??= emptyQueue(session)), sequence, storedBytes);
+    this.#queue.expiresAt = Math.min(this.#queue.expiresAt, hasSharedBody ? this.#bodiesExpireAt : expiresAt);
   }
 
-  #body(body: number): void {
-    this.#endQueue();
-    this.#useBody(body);
-    if (this.#counts.has(body)) this.#heldBodies++;
-    else this.unheld.push(body);
+  #body(bytes: Buffer, at: number, end: number): void {
+    this.#bodies.push(bytes.readUIntBE(at + entryHead + 1, numberBytes));
+    this.#bodiesExpireAt = Math.min(this.#bodiesExpireAt, expiryOfBody(bytes, keyEnd(bytes, at), end));
   }
 
   #useBody(body: number): void {
@@ -307,7 +314,7 @@ class StoreScan implements Restored {
     this.lastBody = Math.max(this.lastBody, body);
   }
 
-  #endQueue(): void {
+  endQueue(): void {
     if (this.#queue !== null) this.takeQueue(this.#queue);
     this.#queue = null;
   }
