@@ -1,6 +1,7 @@
 import { globSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import { build } from "vite";
+import { constantBindings } from "./constant-bindings.ts";
 
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
@@ -28,6 +29,7 @@ export async function bundle(): Promise<void> {
     root,
     publicDir: false,
     logLevel: "warn",
+    plugins: [constantBindings()],
     build: {
       ssr: true,
       outDir: made,
