@@ -299,3 +299,14 @@ function checkSteps(steps: readonly Step[]): void {
 test("buffers that a transport keeps are never written over, whatever comes later", () => {
   fc.assert(fc.property(fc.array(arbitraryStep, { maxLength: 60 }), checkSteps), { numRuns: 300 });
 });
+
+test("only a small turn is flushed before slow work", () => {
+  const sentEarly = [1, 50].map((length) => {
+    const { turn } = manualTurn();
+    const channels = Array.from({ length }, () => new HoldingChannel());
+    fanOut(turn, channels, patterned(50, 0));
+    turn.flushIfSmall();
+    return channels.filter(({ written }) => written.length > 0).length;
+  });
+  assert.deepEqual(sentEarly, [1, 0]);
+});

@@ -22,6 +22,9 @@ const receivedOffset = headersOffset + (headerStride + 1) * chunkBytes;
 /** Number of individually delivered inputs after which the output is flushed. */
 const inputsMax = 32;
 
+/** A turn with at most this many records of output gains little from batching. */
+const smallRecordsMax = 4;
+
 /** Milliseconds after which a turn starts no more deferrable work. */
 const longTurnMilliseconds = 3;
 
@@ -269,6 +272,11 @@ export class Turn {
     if (++this.#unsentInputs < inputsMax) return;
     this.onEarly();
     this.flush();
+  }
+
+  /** Flushes before slow work, unless the turn is busy: more output for the same channels may follow. */
+  flushIfSmall(): void {
+    if (this.#recordCount > 0 && this.#recordCount <= smallRecordsMax) this.flush();
   }
 
   /** Sends the sink's pending output now, before a direct write. */

@@ -495,6 +495,8 @@ export class Shard {
     }
     if (this.sharedLimits !== null) this.sharedLimits.endTurn();
     if (this.mesh !== null) this.mesh.endTurn();
+    // Encoding a commit takes longer than a delivery.
+    if (!this.journal.isIdle) this.turn.flushIfSmall();
     this.journal.commit();
     this.#ticker.endTurn();
   }
