@@ -10,7 +10,7 @@ import {
   PublishOutcome,
   type Session,
 } from "../session/mod.ts";
-import type { Publication } from "../../storage/store/mod.ts";
+import { commitDelayMillisecondsMax, type Publication } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { limitsOf } from "./close.ts";
 import { broadcastAck, trackedAck } from "./tracked-ack.ts";
@@ -62,12 +62,13 @@ export function publishAndAcknowledge(
   const log = origin.qos === 1 ? journal.log : null;
   if (log !== null) {
     log.resendable = publication;
-    log.allowedDelayMilliseconds = connection.allowedCommitDelay();
+    log.allowedDelayMilliseconds = commitDelayMillisecondsMax;
   }
   const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   if (log !== null) {
     log.resendable = null;
     log.allowedDelayMilliseconds = 0;
+    if (log.ticket !== 0) log.delayMilliseconds = Math.min(log.delayMilliseconds, connection.allowedCommitDelay());
   }
   if (!isAccepted(outcome)) refuse(connection, origin, outcome);
   else if (dispatcher.broadcasts.count === 0 || !awaitsBroadcast(connection, origin, publication))
