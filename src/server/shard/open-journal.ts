@@ -2,12 +2,10 @@ import type { MessagePort } from "node:worker_threads";
 import { type Clock, type Logger, systemClock, Lease } from "../../foundation/base/mod.ts";
 import { type Config, durabilityLevels } from "../../foundation/config/mod.ts";
 import {
-  CommitReserve,
   type FlushPolicy,
   type FromStore,
   type Journal,
   DiskStore,
-  holdsStore,
   localFlushPolicy,
   LocalJournal,
   MemoryJournal,
@@ -32,10 +30,6 @@ function flushPolicyOf(config: Config): FlushPolicy | null {
     // Write early rather than pause the publishers, or let them exceed the size limit unnoticed.
     bufferedBytesMax: Math.min(storeWaitingBytesMax() / 2, config.max_store_bytes / 8),
   };
-}
-
-function reserveOf({ data_dir }: Config, shardIndex: number | null, flushPolicy: FlushPolicy): CommitReserve {
-  return new CommitReserve({ folder: data_dir, shardIndex, flushPolicy, pace: systemClock });
 }
 
 async function openStore({ data_dir, shutdown_timeout_seconds }: Config, logger: Logger): Promise<DiskStore> {
@@ -69,7 +63,7 @@ export async function openJournal(
   return new LocalJournal(
     store,
     { storeBytesMax: config.max_store_bytes },
-    { ...services, pace: systemClock, flushPolicy, reserve: reserveOf(config, null, flushPolicy) },
+    { ...services, pace: systemClock, flushPolicy },
   );
 }
 
@@ -106,7 +100,5 @@ export async function sharedJournal(
   // Shards exchange messages and sessions through the store, so they cannot keep events in memory.
   const flushPolicy = policy === null ? null : { ...policy, bufferedBytesMax: 0 };
   const SharedJournal = await loadSharedJournal();
-  // A stateless node has no store.
-  const reserve = holdsStore(config.data_dir) ? reserveOf(config, shardIndex, flushPolicy ?? localFlushPolicy) : null;
-  return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, reserve, clock, pace: systemClock });
+  return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, clock, pace: systemClock });
 }

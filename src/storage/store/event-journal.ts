@@ -10,8 +10,8 @@ import {
   type WriteKind,
 } from "./admission.ts";
 import { BodyNumbers, type NumberRange } from "./body-numbers.ts";
-import type { CommitReserve } from "./commit-reserve.ts";
 import { CommitScheduler } from "./commit-scheduler.ts";
+import type { CommitClaim } from "./engine/commit-claim.ts";
 import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
 import type { FlushPolicy } from "./flush-policy.ts";
@@ -28,8 +28,6 @@ export interface JournalDependencies {
   readonly pace?: Clock;
   /** Time base of stored timestamps. Default: derived from `clock`. */
   readonly time?: StoreTime;
-  /** Default: null, no disk space is reserved for large commits. */
-  readonly reserve?: CommitReserve | null;
 }
 
 /** Bytes of events buffered while the store is failing, not counting data that clients rely on. */
@@ -52,8 +50,9 @@ export class EventJournal implements Journal {
   /** Like {@link committed}, but only for the events of this shard's log. */
   protected ownCommitted = 0;
   protected readonly scheduler: CommitScheduler;
+  /** Null if the store has no disk on this node. */
+  protected claim: CommitClaim | null = null;
   readonly #sink: EventSink;
-  readonly #reserve: CommitReserve | null;
   /** Null if every write is durable. */
   readonly #policy: FlushPolicy | null;
   /** True if events stay in memory until the flush interval ends, and acknowledgements do not wait for them. */
@@ -72,15 +71,10 @@ export class EventJournal implements Journal {
   /** Callers of {@link attempted}, which stop waiting when the store fails. */
   #attempting: (() => void)[] = [];
 
-  constructor(
-    sink: EventSink,
-    { clock, pace = clock, time, reserve = null }: JournalDependencies,
-    policy: FlushPolicy | null = null,
-  ) {
+  constructor(sink: EventSink, { clock, pace = clock, time }: JournalDependencies, policy: FlushPolicy | null = null) {
     this.#policy = policy;
     this.#buffers = policy !== null && policy.bufferedBytesMax > 0;
     this.#sink = sink;
-    this.#reserve = reserve;
     this.log = new EventLog(clock, time);
     this.scheduler = new CommitScheduler(this.log, pace, policy, () => this.commit());
     // A search starts in the middle of a write, which `settled` must not start again.
@@ -165,7 +159,7 @@ export class EventJournal implements Journal {
 
   /** A message can be written twice, for example as a retained and as a queued message. */
   #isReserved(bytes: number): boolean {
-    return this.#reserve === null || this.#reserve.covers(this.#unwrittenBytes + bytes * 2);
+    return this.claim === null || this.claim.covers(this.#unwrittenBytes + bytes * 2);
   }
 
   isSafe(handle: number): boolean {
@@ -270,7 +264,6 @@ export class EventJournal implements Journal {
     }
     this.#closing = true;
     scheduler.close();
-    if (this.#reserve !== null) await this.#reserve.release();
     await this.#sink.close();
   }
 
@@ -301,7 +294,7 @@ export class EventJournal implements Journal {
     this.#writing = null;
     this.advance(events.ticket);
     this.#handlesEnd = events.handlesEnd;
-    this.#reserve?.committed();
+    this.claim?.reduceTo(this.#unwrittenBytes);
     this.log.recycle();
     this.#settle();
     this.onCommitted();

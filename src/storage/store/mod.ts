@@ -22,7 +22,6 @@ export {
 } from "./admission.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
 export { commitDelayMillisecondsMax } from "./commit-scheduler.ts";
-export { CommitReserve } from "./commit-reserve.ts";
 export { freeBytes } from "./engine/folder-disk.ts";
 export { MessageSlab } from "./message-slab.ts";
 export type { RepairResult } from "./folder/repair-store.ts";

@@ -177,6 +177,10 @@ export class ReplicatedWriter implements SharedWriter {
   }
 
   /** A node accepts only what its own replica can apply. A record that fits no replica would block all deletions. */
+  get ledger(): SharedWriter["ledger"] {
+    return this.#options.replica.ledger;
+  }
+
   get roomBytes(): number {
     return this.#options.replica.roomBytes;
   }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, existsSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { diskTest, SmallDisk } from "../../../../test/kit/small-disk.ts";
@@ -24,6 +24,11 @@ function open(folder: string, volume = new FolderVolume(folder)): Promise<Engine
 
 function logFilesIn(folder: string): number {
   return readdirSync(folder).filter((name) => name.startsWith("log-")).length;
+}
+
+/** Deletions claim 4 MB of a large disk. */
+function reservesForLog(folder: string): boolean {
+  return statSync(join(folder, "RESERVE")).size > 4 * 1024 * 1024;
 }
 
 function logBytesIn(folder: string): number {
@@ -58,7 +63,7 @@ test("writes to few queues defer no checkpoint", async () => {
   await createStore(folder.path);
   const engine = await open(folder.path);
   await fill(engine, folder.path, 20);
-  assert.deepEqual([logFilesIn(folder.path), existsSync(join(folder.path, "RESERVE-log"))], [1, false]);
+  assert.deepEqual([logFilesIn(folder.path), reservesForLog(folder.path)], [1, false]);
   await engine.close();
 });
 
@@ -68,9 +73,9 @@ test("writes to many queues defer the checkpoint until they pause", async () => 
   const engine = await open(folder.path);
   const count = await fill(engine, folder.path, 1000);
   await idle(engine, 3);
-  assert.deepEqual([logFilesIn(folder.path), existsSync(join(folder.path, "RESERVE-log"))], [8, true]);
+  assert.deepEqual([logFilesIn(folder.path), reservesForLog(folder.path)], [8, true]);
   await idle(engine, 10);
-  assert.deepEqual([logFilesIn(folder.path), existsSync(join(folder.path, "RESERVE-log"))], [1, false]);
+  assert.deepEqual([logFilesIn(folder.path), reservesForLog(folder.path)], [1, false]);
   await assertComplete(engine, count);
   await engine.close();
 });

@@ -1,4 +1,5 @@
 // The interface between the store and its engine: ordered keys and values, both bytes.
+import type { Ledger } from "./disk-space.ts";
 import { entryEnd, type EntryList, keyAt, valueAt } from "./entries.ts";
 
 /** A key and its value. */
@@ -66,6 +67,8 @@ export interface Database extends DatabaseReader {
   readonly rewriteBytes?: number;
   /** The size of the messages for which the disk has space in the next commit. Default: unlimited. */
   readonly roomBytes?: number;
+  /** Where shards claim disk space for large commits. Default: no claims. */
+  readonly ledger?: Ledger | undefined;
   /**
    * Applies a batch atomically, after all earlier batches. `now` also makes the earlier batches durable. After a
    * rejection the batch is not visible, but may appear after a crash; the database accepts further writes.
@@ -81,7 +84,7 @@ export interface Database extends DatabaseReader {
   /** Takes one short step towards rebuilding missing totals. Returns true if another call should follow soon. */
   recountTotals?(): Promise<boolean>;
   /** Adds the disk space that is reserved for purges to {@link rewriteBytes}. */
-  releasePurgeReserve?(): Promise<void>;
+  releasePurgeClaim?(): Promise<void>;
   /** Removes deleted and replaced values from the files now. Later blocks of the stream go to a new segment. */
   scrub(stream: number): Promise<void>;
   close(): Promise<void>;

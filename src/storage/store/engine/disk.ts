@@ -30,6 +30,10 @@ export interface LogFiles {
 
 /** The file system that a store is on, and the file that reserves space on it. */
 export interface Volume {
+  /** The path of the reserve. Without a path, shards claim nothing. */
+  readonly file?: string;
+  /** The size of the file system. Default: unlimited. */
+  readonly capacity?: number;
   /** Returns the free bytes; Infinity if they are unknown. */
   free(): Promise<number>;
   /** Tries a temporary write. Returns true only if it fails for lack of space, which reveals a quota. */
@@ -38,10 +42,4 @@ export interface Volume {
   reserved(): Promise<number>;
   /** Changes the size of the reserve. Never rejects: the reserve keeps its size if the disk has no space. */
   reserve(bytes: number): Promise<void>;
-  /** Returns the size of a second reserve, after changing it like {@link reserve} if a size is given. */
-  logReserve?(bytes?: number): Promise<number>;
-  /** Like {@link logReserve}, for the reserve of purges. */
-  purgeReserve?(bytes?: number): Promise<number>;
-  /** Frees the space that shards have reserved for large commits. Returns false if there was none. Never rejects. */
-  releaseCommitReserves?(): Promise<boolean>;
 }

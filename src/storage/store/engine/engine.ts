@@ -7,7 +7,7 @@ import { CheckpointDeferral } from "./checkpoint-deferral.ts";
 import { cachedBytesMax, type Checkpoint } from "./checkpoint.ts";
 import { CommitLog } from "./commit-log.ts";
 import type { Database, DatabaseProblem, Flush, Page, ReadRequest, Snapshot } from "./database.ts";
-import { type DiskSpace, isOutOfSpace } from "./disk-space.ts";
+import { type DiskSpace, isOutOfSpace, type Ledger } from "./disk-space.ts";
 import type { LogFiles } from "./disk.ts";
 import type { EntryList } from "./entries.ts";
 import { type InterruptedWrite, readLog } from "./log-records.ts";
@@ -77,6 +77,7 @@ const nearLimit = 0.9;
 /** A {@link Database} of a commit log and a checkpoint. */
 export class Engine implements Database {
   lostBytes = 0;
+  readonly ledger: Ledger | undefined;
   readonly #checkpoint: Checkpoint;
   readonly #space: DiskSpace;
   readonly #log: CommitLog;
@@ -110,6 +111,7 @@ export class Engine implements Database {
   private constructor(parts: EngineParts, log: CommitLog, layers: { tables: RecentChanges[]; generation: number }) {
     this.#checkpoint = parts.checkpoint;
     this.#space = parts.space;
+    this.ledger = parts.space.ledger;
     this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
     this.#deferral = new CheckpointDeferral(parts.deferredBytesMax ?? memoryFraction(64, 104 * megabyte));
     this.#renewLock = parts.renewLock ?? (() => null);
@@ -138,7 +140,7 @@ export class Engine implements Database {
     const engine = new Engine(parts, log, layers);
     engine.lostBytes = contents.interrupted?.lostBytes ?? 0;
     await parts.space.measure(engine.bytes);
-    await engine.#reserveForPurge();
+    await engine.#maintainClaims();
     return engine;
   }
 
@@ -248,21 +250,19 @@ export class Engine implements Database {
         this.#background.phase === "idle" ? this.#space.measure(this.bytes) : this.#space.refresh(this.bytes),
       );
     }
-    if (this.#space.logReserveBytes > 0 || this.#deferral.wasDeferred)
-      await this.#writes.run(() => this.#endDeferral());
-    await this.#writes.run(() => this.#reserveForPurge());
+    if (this.#space.held("log") > 0 || this.#deferral.wasDeferred) await this.#writes.run(() => this.#endDeferral());
+    await this.#writes.run(() => this.#maintainClaims());
     if (this.#background.phase === "idle") await this.#beginDueWork(isQuiet);
   }
 
-  async #reserveForPurge(): Promise<void> {
+  async #maintainClaims(): Promise<void> {
     if (this.#closing !== null) return;
-    await this.#space.reserveForPurge(this.#checkpoint.status.largestSegmentBytes ?? 0, this.bytes);
+    await this.#space.maintain(this.#checkpoint.status.largestSegmentBytes ?? 0, this.bytes);
   }
 
-  releasePurgeReserve(): Promise<void> {
+  releasePurgeClaim(): Promise<void> {
     return this.#writes.run(async () => {
-      if (this.#closing === null && (await this.#space.releasePurgeReserve()) > 0)
-        await this.#space.refresh(this.bytes);
+      if (this.#closing === null && (await this.#space.drop("purge"))) await this.#space.refresh(this.bytes);
     });
   }
 
@@ -275,7 +275,7 @@ export class Engine implements Database {
     const isDue = isQuiet || this.#secondsWithGarbage >= garbageSecondsMax;
     const isTight = this.#space.isFull || this.bytes > this.#bytesMax * nearLimit;
     const isOverdue =
-      this.#table.deferredBytes > 0 && (this.#quietSeconds >= deferredSecondsMax || this.#space.logReserveBytes === 0);
+      this.#table.deferredBytes > 0 && (this.#quietSeconds >= deferredSecondsMax || this.#space.held("log") === 0);
     if (this.#failure !== null || isOverdue || (isTight && this.#log.bytes > 0) || (isDue && hasGarbage)) {
       await this.#writes.run(() => this.#beginCheckpoint("shrink"));
     } else if ((isTight && unusedBytes > 0) || (isDue && isSparse)) {
@@ -315,7 +315,7 @@ export class Engine implements Database {
       if (this.#log.bytes > 0 && systemClock.now() < this.#deadline) await this.#startCheckpoint("keep");
       await this.settled();
       this.#spareTable.clear(0);
-      if (this.#table.length === 0 && this.#lostLock === null) await this.#space.releaseLogReserve();
+      if (this.#table.length === 0 && this.#lostLock === null) await this.#space.drop("log");
       await Promise.allSettled([this.#log.close(), this.#checkpoint.close()]);
       if (this.#lostLock === null) await this.#space.close();
     });
@@ -331,9 +331,9 @@ export class Engine implements Database {
         await this.#log.append(batch, flush, this.#space.isAlmostFull || this.#space.isFull ? "short" : "ample");
         break;
       } catch (error) {
-        if (!isOutOfSpace(error) || attempt > 2) throw error;
-        const hadOwnReserve = attempt === 1 && (await this.#space.releaseCommitReserves());
-        if (!hadOwnReserve && !(await this.#space.release(this.bytes))) throw error;
+        if (!isOutOfSpace(error) || attempt > 3) throw error;
+        const hadOwnClaim = attempt === 1 && (await this.#space.releaseCommits());
+        if (!hadOwnClaim && !(await this.#space.release(this.bytes))) throw error;
       }
     }
     this.#table.apply(batch, this.#log.file);
@@ -357,7 +357,7 @@ export class Engine implements Database {
   async #defer(): Promise<boolean> {
     const [table, step] = [this.#table, this.#tableBytes];
     if (this.#failure !== null || !this.#deferral.wants(table, step, this.#bytesMax)) return false;
-    if (!(await this.#space.reserveForLog(table.length + step))) return false;
+    if (!(await this.#space.claimForLog(table.length + step))) return false;
     try {
       // On a full disk, a checkpoint can then free the log file by file.
       await this.#log.rotate();
@@ -378,7 +378,7 @@ export class Engine implements Database {
     if (this.#deferral.wasDeferred && this.#table.length > 0 && this.#quietSeconds < deferredSecondsMax) return;
     this.#deferral.wasDeferred = false;
     for (const table of [this.#table, this.#spareTable]) table.trim(this.#tableBytesMax * keptFactor);
-    await this.#space.releaseLogReserve();
+    await this.#space.drop("log");
   }
 
   /**

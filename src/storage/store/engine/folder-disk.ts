@@ -1,7 +1,7 @@
 // The log files and the reserve of a store on a real file system.
 import { randomBytes } from "node:crypto";
-import { type StatsFs, writev } from "node:fs";
-import { constants, type FileHandle, open, readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
+import { type StatsFs, statSync, writev } from "node:fs";
+import { constants, type FileHandle, open, readdir, readFile, rm, statfs, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../../../foundation/base/mod.ts";
 import { isOutOfSpace } from "./disk-space.ts";
@@ -10,9 +10,8 @@ import type { LogFile, LogFiles, Volume } from "./disk.ts";
 const logName = /^log-(\d+)$/;
 const markFile = "SYNCED";
 
-/** The name of the reserve in a data directory. The reserves of commits add a hyphen and a number. */
-export const reserveFile = "RESERVE";
-const commitReserveName = /^RESERVE-\d+$/;
+/** The further reserves and temporary files of versions up to 0.4. */
+const formerReserveName = /^RESERVE(?:-\d+|-log|-purge|\.new)$/;
 
 /** Returns the free bytes of the file system that has a path; Infinity if they are unknown. */
 export function freeBytes(path: string): Promise<number> {
@@ -24,9 +23,10 @@ export function freeBytesOf(disk: Pick<StatsFs, "blocks" | "bavail" | "bsize"> &
   return disk.blocks === 0 ? Infinity : disk.bavail * (disk.frsize || disk.bsize);
 }
 
-/** Returns up to 1 MB with which to fill a file. A file system that compresses would store zeros in no space. */
-export function fillerBytes(bytes: number): Buffer {
-  return randomBytes(Math.min(bytes, 1024 * 1024));
+/** Yields the parts with which to fill a file. A file system that compresses would store zeros in no space. */
+export function* fillerFor(bytes: number): Generator<Buffer> {
+  const part = randomBytes(Math.min(bytes, 1024 * 1024));
+  for (let left = bytes; left > 0; left -= part.length) yield part.subarray(0, left);
 }
 
 /** The log files in a directory. */
@@ -104,31 +104,31 @@ function writeAll(handle: FileHandle, parts: readonly Buffer[], position: number
 
 /** The file system of a data directory. Its file RESERVE only takes up space. */
 export class FolderVolume implements Volume {
+  readonly file: string;
+  capacity: number = Infinity;
   readonly #folder: string;
-  readonly #file: string;
 
   constructor(folder: string) {
     this.#folder = folder;
-    this.#file = join(folder, reserveFile);
+    this.file = join(folder, "RESERVE");
   }
 
-  /** Removes the reserves of the last run's commits, and replaces the zeros of older versions. Never rejects. */
+  /** Reads the capacity, replaces the zeros of older versions, and takes over their other reserves. Never rejects. */
   async prepare(): Promise<void> {
-    await this.releaseCommitReserves();
     try {
-      await using file = await open(this.#file, "r+");
-      const { size } = await file.stat();
+      const size = sizeOf(this.file);
+      const former = (await readdir(this.#folder)).filter((name) => formerReserveName.test(name));
+      const total = size + sizeOf(`${this.file}-purge`);
+      for (const name of former) await rm(join(this.#folder, name));
+      const disk = await statfs(this.#folder);
+      this.capacity = freeBytesOf(Object.assign(disk, { bavail: disk.blocks }));
+      await this.reserve(total);
+      await using file = await open(this.file, "r+");
       const { buffer } = await file.read(Buffer.alloc(16), 0, 16, Math.max(0, size - 16));
-      if (buffer.every((byte) => byte === 0) && (await this.free()) > size * 2) await fill(file, 0, size);
+      if (buffer.every((byte) => byte === 0) && (await this.free()) > size * 2) await writeFile(file, fillerFor(size));
     } catch {
       // The first measurement creates a missing reserve.
     }
-  }
-
-  async releaseCommitReserves(): Promise<boolean> {
-    const names = (await readdir(this.#folder).catch(() => [])).filter((name) => commitReserveName.test(name));
-    await Promise.allSettled(names.map((name) => rm(join(this.#folder, name))));
-    return names.length > 0;
   }
 
   free(): Promise<number> {
@@ -136,63 +136,43 @@ export class FolderVolume implements Volume {
   }
 
   async lacksSpaceFor(bytes: number): Promise<boolean> {
-    const path = `${this.#file}.probe`;
+    const path = `${this.file}.probe`;
     try {
       await using file = await open(path, "w", 0o600);
       // The space of a file without a name is freed even after a crash.
       await rm(path);
-      await fill(file, 0, bytes);
+      await writeFile(file, fillerFor(bytes));
       return false;
     } catch (error) {
       return isOutOfSpace(error);
     }
   }
 
-  reserved(): Promise<number> {
-    return sizeOf(this.#file);
+  async reserved(): Promise<number> {
+    return sizeOf(this.file);
   }
 
-  reserve(bytes: number): Promise<void> {
-    return resize(this.#file, bytes);
+  async reserve(bytes: number): Promise<void> {
+    const size = sizeOf(this.file);
+    if (bytes < size) await this.#shrink(bytes);
+    if (bytes <= size) return;
+    await writeFile(this.file, fillerFor(bytes - size), { flag: "a", mode: 0o600 }).catch(() => this.#shrink(size));
   }
 
-  logReserve(bytes?: number): Promise<number> {
-    return this.#namedReserve("log", bytes);
-  }
-
-  purgeReserve(bytes?: number): Promise<number> {
-    return this.#namedReserve("purge", bytes);
-  }
-
-  async #namedReserve(name: string, bytes?: number): Promise<number> {
-    const path = `${this.#file}-${name}`;
-    if (bytes !== undefined) await resize(path, bytes);
-    return sizeOf(path);
-  }
-}
-
-async function sizeOf(path: string): Promise<number> {
-  return (await stat(path).catch(() => null))?.size ?? 0;
-}
-
-async function resize(path: string, bytes: number): Promise<void> {
-  try {
+  async #shrink(bytes: number): Promise<void> {
     // At its quota, btrfs can delete a file, but not truncate it.
-    const remove = (): Promise<void> => rm(path, { force: true });
-    if (bytes === 0) return await remove();
-    const size = await sizeOf(path);
-    await using file = await open(path, size > 0 ? "r+" : "w", 0o600);
-    if (bytes <= size) await file.truncate(bytes);
-    else
-      await fill(file, size, bytes)
-        .catch(() => file.truncate(size))
-        .catch(remove);
-  } catch {
-    // The next write reports a full or failing disk.
+    const remove = (): Promise<void> => rm(this.file, { force: true });
+    await (bytes === 0 ? remove() : truncate(this.file, bytes).catch(remove)).catch(() => {
+      // The next write reports a failing disk.
+    });
   }
 }
 
-async function fill(file: FileHandle, start: number, end: number): Promise<void> {
-  const bytes = fillerBytes(end - start);
-  for (let at = start; at < end;) at += (await file.write(bytes, 0, Math.min(end - at, bytes.length), at)).bytesWritten;
+/** Returns 0 for a file that is missing or cannot be examined. */
+export function sizeOf(path: string): number {
+  try {
+    return statSync(path).size;
+  } catch {
+    return 0;
+  }
 }

@@ -3,6 +3,7 @@ import { PendingCalls } from "../../../foundation/async/mod.ts";
 import { roomBytesMax, type StoreState, type WriteAdmission, type WriteKind } from "../admission.ts";
 import { numberBefore } from "../body-numbers.ts";
 import { initialSteps } from "../clock-steps.ts";
+import { CommitClaim } from "../engine/commit-claim.ts";
 import { asBuffer } from "../engine/entries.ts";
 import { EventJournal, type JournalDependencies } from "../event-journal.ts";
 import type { EventSegment, ForwardedContent } from "../events/event-log.ts";
@@ -257,6 +258,9 @@ export class SharedJournal extends EventJournal {
     switch (message.kind) {
       case "part":
         return this.#takePart(message);
+      case "ledger":
+        this.claim = new CommitClaim(message.ledger, this.#shardIndex);
+        return undefined;
       case "time":
         this.log.time.ahead = message.ahead;
         this.log.time.gaps = message.gaps ?? [];

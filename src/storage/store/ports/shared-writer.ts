@@ -22,6 +22,7 @@ export interface SharedWriter extends Pick<
 > {
   /** See `StoreWriter.roomBytes`. Default: unlimited. */
   readonly roomBytes?: number;
+  readonly ledger?: StoreWriter["ledger"];
   /** Absent in a cluster, where only the replicated log can order messages. */
   reserveForwarded?(count: number): number;
   readonly hasRedirects?: boolean;

@@ -2,6 +2,7 @@ import type { AkasaErrorCode } from "../../../foundation/base/mod.ts";
 import type { StoreState } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
+import type { Ledger } from "../engine/disk-space.ts";
 import type { TimeGap } from "../store-time.ts";
 import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
@@ -97,6 +98,8 @@ export type FromStore =
     } & LastNumbers)
   /** A request has failed. `id` identifies the request, or is 0 for the restore. */
   | { readonly kind: "failed"; readonly id: number; readonly code: AkasaErrorCode | null; readonly message: string }
+  /** Only for the shards in the store's process. */
+  | { readonly kind: "ledger"; readonly ledger: Ledger }
   | { readonly kind: "written" }
   | LivePage
   /** All messages of the shard's live batch are confirmed or written. Returns the batch's memory. */

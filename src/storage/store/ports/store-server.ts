@@ -144,6 +144,7 @@ export class StoreServer implements SharedStore {
     const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false, recent };
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
+    if (this.#writer.ledger !== undefined) port.send({ kind: "ledger", ledger: this.#writer.ledger });
     // The other shards now have a smaller part of the room.
     if ((this.#writer.roomBytes ?? roomBytesMax) < roomBytesMax) this.#broadcastState();
     else this.#sendState(client);

@@ -120,7 +120,7 @@ export class StreamRewriter {
       read += block.records.length;
     }
     // A rewrite needs space before it frees space.
-    if (this.#database.problem?.kind === "disk_full") await this.#database.releasePurgeReserve?.();
+    if (this.#database.problem?.kind === "disk_full") await this.#database.releasePurgeClaim?.();
     if (keptBytes > Math.max(0, this.#database.rewriteBytes ?? Infinity)) return null;
     await this.#replace(merged, kept);
     pass.offset = to;

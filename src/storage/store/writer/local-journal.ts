@@ -1,6 +1,6 @@
 import type { Clock, Logger } from "../../../foundation/base/mod.ts";
 import type { NumberRange } from "../body-numbers.ts";
-import type { CommitReserve } from "../commit-reserve.ts";
+import { CommitClaim } from "../engine/commit-claim.ts";
 import { EventJournal } from "../event-journal.ts";
 import type { EventSink } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
@@ -23,8 +23,6 @@ export interface LocalJournalDependencies {
   readonly pace?: Clock;
   /** Default: the policy of the level `local`. */
   readonly flushPolicy?: FlushPolicy;
-  /** Default: no disk space is reserved for large commits. */
-  readonly reserve?: CommitReserve;
 }
 
 /**
@@ -37,14 +35,15 @@ export class LocalJournal extends EventJournal {
   readonly #writer: StoreWriter;
 
   constructor(store: JournalDatabase, limits: LocalJournalLimits, services: LocalJournalDependencies) {
-    const { clock, logger, pace = clock, flushPolicy = localFlushPolicy, reserve = null } = services;
+    const { clock, logger, pace = clock, flushPolicy = localFlushPolicy } = services;
     const time = new StoreTime(clock);
     const writer = new StoreWriter(
       store,
       { ...limits, coalesces: flushPolicy.bufferedBytesMax > 0 },
       { pace, logger, time },
     );
-    super(new WriterSink(writer), { clock, pace, time, reserve }, flushPolicy);
+    super(new WriterSink(writer), { clock, pace, time }, flushPolicy);
+    if (writer.ledger !== undefined) this.claim = new CommitClaim(writer.ledger, null);
     this.#writer = writer;
   }
 

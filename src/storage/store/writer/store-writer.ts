@@ -142,6 +142,7 @@ export class StoreWriter {
   /** See `StoreCondition.roomBytes`. All shards share this room. */
   roomBytes: number = roomBytesMax;
   condition: StoreCondition = healthy;
+  readonly ledger: Database["ledger"];
   /** The stored time record; null until it has been read or written. */
   #timeMark: TimeMark | null = null;
   /** See `TimeMark.bound`. */
@@ -171,6 +172,7 @@ export class StoreWriter {
     const { pace, logger } = services;
     this.#store = store;
     this.#database = database;
+    this.ledger = database.ledger;
     this.#limits = limits;
     this.#pace = pace;
     this.#logger = logger;
