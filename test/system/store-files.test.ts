@@ -68,7 +68,8 @@ scenario("a broker whose data directory is deleted refuses durable messages, and
   await client.subscribe("live");
   rmSync(data_dir, { recursive: true, maxRetries: 3 });
   await eventually(async () => assert.equal(await api.admin.metric("akasa_store_refuses"), 1));
-  assert.match(await (await fetch(`${api.admin.url}/health`)).text(), /"kind":"storeFailing"/);
+  const health = await fetch(`${api.admin.url}/health`);
+  assert.match(`${health.status} ${await health.text()}`, /^503 .*"not_ready".*data_dir was deleted.*"storeFailing"/);
   assert.equal((await client.publishAcked("state", "lost", { retain: true })).reasonCode, 0x83);
   client.publish("live", "bystander");
   assert.equal(String((await client.receive()).payload), "bystander");

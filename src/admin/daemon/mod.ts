@@ -1,5 +1,6 @@
 /** The broker as a service: log output, signals, configuration reload and systemd notification. */
 export { ConfigReload } from "./config-reload.ts";
+export { ExitDeadline } from "./exit-deadline.ts";
 export { createLineLogger } from "./logging/line-logger.ts";
 export { checkLog, openLog } from "./logging/open-log.ts";
 export { ProblemWatch } from "./problem-watch.ts";

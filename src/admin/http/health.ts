@@ -15,17 +15,18 @@ export interface Health {
   readonly problems?: readonly { readonly kind: ProblemName; readonly severity: string }[];
 }
 
-/** Returns the broker's health. Problems do not change its status. Any response shows that the event loop runs. */
+/** Returns the broker's health. A full or failing disk leaves it `ok`: clients must connect to fetch their queues. */
 export async function healthOf(
   broker: Broker,
   build: Build,
   uptimeSeconds: number,
   read: () => Promise<Reading>,
 ): Promise<Health> {
-  const { problems, warnings } = broker.state === "running" ? await read() : { problems: [], warnings: [] };
+  const reading = broker.state === "running" ? await read() : null;
+  const { problems = [], warnings = [] } = reading ?? {};
   const kinds = [...new Set(problems.map(({ kind }) => kind))];
   return {
-    ...statusOf(broker),
+    ...statusOf(broker, reading),
     ...(warnings.length === 0 ? {} : { warnings }),
     version: build.version,
     node_id: build.nodeId,
@@ -34,9 +35,11 @@ export async function healthOf(
   };
 }
 
-function statusOf({ state, cluster }: Broker): Pick<Health, "status" | "reason"> {
+function statusOf({ state, cluster }: Broker, reading: Reading | null): Pick<Health, "status" | "reason"> {
   switch (state) {
     case "running": {
+      if (reading?.journal.folderLost === 1)
+        return { status: "not_ready", reason: "data_dir was deleted, replaced or taken by another process" };
       const obstacle = cluster?.obstacle ?? null;
       const reason = cluster?.refusesLogins === true ? `${obstacle ?? "cut off"}; refusing new logins` : obstacle;
       return reason === null ? { status: "ok" } : { status: "not_ready", reason };

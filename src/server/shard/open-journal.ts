@@ -32,6 +32,11 @@ function flushPolicyOf(config: Config): FlushPolicy | null {
   };
 }
 
+/** Returns true if {@link openJournal} keeps acknowledged events in memory. */
+export function buffersEvents(config: Config): boolean {
+  return (flushPolicyOf(config)?.bufferedBytesMax ?? 0) > 0;
+}
+
 async function openStore({ data_dir, shutdown_timeout_seconds }: Config, logger: Logger): Promise<DiskStore> {
   const store = await DiskStore.open(data_dir, {
     logger,

@@ -51,6 +51,7 @@ import {
   MemoryRetainedStore,
   type PublicationTopic,
   type RetainedStore,
+  isFailing,
 } from "../../storage/store/mod.ts";
 import { type Channel, type ChannelOwner, nodeTransport, type Transport, Turn } from "../../network/transport/mod.ts";
 import { BrokerActions } from "./broker-actions.ts";
@@ -361,13 +362,7 @@ export class Shard {
    * clients get reason code 0x8B. Wills are published as for any other lost connection.
    */
   async stop(timeoutMilliseconds: number): Promise<void> {
-    this.#accepting = false;
-    this.dispatcher.broadcasts.finishAll();
-    this.sessions.stop();
-    const { connections } = this.context;
-    for (const connection of connections) {
-      closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
-    }
+    this.#disconnectAll();
     const willChecks = this.sessions.wills.finishChecks(timeoutMilliseconds);
     if (willChecks !== null) await willChecks;
     this.context.offlinePendingRetained.finishAll();
@@ -375,8 +370,26 @@ export class Shard {
     this.#warnOfDelayed();
     await this.journal.close();
     await this.#drainConnections(timeoutMilliseconds);
-    for (const connection of connections) connection.channel.destroy();
+    for (const connection of this.context.connections) connection.channel.destroy();
     this.#ticker.stop();
+  }
+
+  /** Writes all acknowledged data, and acknowledges nothing more. May run before or during {@link stop}. */
+  async abort(): Promise<void> {
+    if (this.#accepting) this.#disconnectAll();
+    this.turn.flush();
+    await this.journal.attempted();
+    if (isFailing(this.journal.state))
+      this.context.dependencies.logger.error("store still failing at shutdown; unwritten data lost");
+  }
+
+  #disconnectAll(): void {
+    this.#accepting = false;
+    this.dispatcher.broadcasts.finishAll();
+    this.sessions.stop();
+    for (const connection of this.context.connections) {
+      closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
+    }
   }
 
   #warnOfDelayed(): void {

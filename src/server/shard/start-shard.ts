@@ -56,7 +56,7 @@ import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { warnOfUnboundIssuers } from "./listener-limits.ts";
 import { ListenerSet } from "./listener-set.ts";
 import { renewedConfig, renewSettings } from "./live-config.ts";
-import { openJournal } from "./open-journal.ts";
+import { buffersEvents, openJournal } from "./open-journal.ts";
 import { StreamsLoader } from "./open-streams.ts";
 import { countQueued } from "./queued-totals.ts";
 import { gaugesOf } from "./read-shard.ts";
@@ -103,6 +103,11 @@ export interface BrokerServices {
   readonly onJoining?: (status: () => ClusterStatus) => Promise<void>;
   /** Called whenever the broker reads its statistics for `$SYS`. `read` returns them without repeating that work. */
   readonly onStatistics?: ((read: Broker["read"]) => void) | undefined;
+  /**
+   * Called if acknowledged messages wait in memory, with a function that disconnects all clients and writes these
+   * messages, for a process that must exit before `stop()` resolves. Called with null once `stop()` has written them.
+   */
+  readonly onBuffering?: (lastFlush: (() => Promise<void>) | null) => void;
 }
 
 /** Additional dependencies of one shard. */
@@ -303,6 +308,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const listeners = listenerSet.open;
   const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.streams = streams.load;
+  const onBuffering = buffersEvents(config) ? services.onBuffering : undefined;
+  onBuffering?.(() => shard.abort());
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
@@ -312,6 +319,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     streams.stop();
     await stopFlows?.();
     await shard.stop(timeoutMilliseconds);
+    onBuffering?.(null);
     actions.stop();
     await hookSet.stop();
     transport.close();

@@ -196,7 +196,7 @@ export class EventJournal implements Journal {
   }
 
   async attempted(): Promise<boolean> {
-    if (this.#isFailing) return false;
+    if (this.#isFailing || this.#closing) return false;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#attempting.push(resolve);
     await Promise.race([this.settled(), promise]);

@@ -13,6 +13,8 @@ export interface JournalStatistics {
   committedBytes: number;
   /** Failed write attempts. */
   failures: number;
+  /** Gauge: 1 while the data directory is deleted, replaced or locked by another process. Default: 0. */
+  folderLost?: number;
   /** Gauge: size of the store on disk, in bytes. */
   storeBytes: number;
   /** Gauge: acknowledged bytes that were missing from the end of the commit log at startup. Default: 0. */

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
-import { AkasaError, LogFeed, type Logger, packageVersion, pause, systemClock } from "../../../foundation/base/mod.ts";
+import { AkasaError, LogFeed, type Logger, packageVersion, systemClock } from "../../../foundation/base/mod.ts";
 import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../../server/broker/mod.ts";
 import {
@@ -11,7 +11,6 @@ import {
   clientListeners,
   type Config,
   type ConfigWarning,
-  durabilityLevels,
   inWorkingDirectory,
   isLocal,
   isPackagedFile,
@@ -23,6 +22,7 @@ import { BrokerSignals } from "../broker-signals.ts";
 import { asConfigError } from "../config-error.ts";
 import {
   ConfigReload,
+  ExitDeadline,
   openLog,
   ProblemWatch,
   type ReadConfig,
@@ -43,6 +43,9 @@ interface StartOptions {
   readonly config?: string;
   readonly asRoot?: boolean;
 }
+
+/** The time after the shutdown timeout for closing the store. A node also leaves its cluster and stops etcd. */
+const graceSeconds = { standalone: 1, node: 4 } as const;
 
 const more = `
 Without --config the broker listens on 127.0.0.1:1883, where only programs on this machine can reach it, and needs no
@@ -97,8 +100,16 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const running: Broker[] = [];
   const onBroker = (broker: Broker): void => void running.push(broker);
   const watch = new ProblemWatch(systemClock);
+  const exit = new ExitDeadline(() => {
+    logger.warn("shutdown timed out; exiting");
+    return log.close();
+  });
+  const stopSeconds = config.shutdown_timeout_seconds + graceSeconds[config.cluster === null ? "standalone" : "node"];
+  void Promise.race([stop, left.promise]).then(() =>
+    exit.limitTo(stopSeconds + (config.cluster?.drain_timeout_seconds ?? 0)),
+  );
   const started = await Promise.race([
-    orNoFolder(config.data_dir, () => startAll(loaded, { logger, options, reloadOf, onLeft, onBroker, watch })),
+    orNoFolder(config.data_dir, () => startAll(loaded, { logger, options, reloadOf, onLeft, onBroker, watch, exit })),
     stop,
   ]).catch((error: unknown) => {
     const isTaken = error instanceof AkasaError && error.code === "address_in_use";
@@ -136,22 +147,17 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   watch.stop();
   await manager?.stopping();
   if (broker.cluster !== null) await broker.changeDrain({ kind: "shutdown" });
+  exit.limitTo(stopSeconds);
   const deadline = systemClock.now() + config.shutdown_timeout_seconds * 1000;
   telemetry.stop();
-  await stopInTime(broker, config, logger);
+  // Plugins stop before the store does, and could block the event loop.
+  if (exit.isHeld) await broker.call("flushStore", null);
+  await broker.stop();
   // Stopped last, so that /health reports the shutdown.
   await admin?.stop(Math.max(0, deadline - systemClock.now()));
   await localCommands.stop();
   logger.info("stopped");
   await log.close();
-}
-
-/** Gives up one second after the shutdown timeout. The next start then recovers as it does after a crash. */
-async function stopInTime(broker: Broker, config: Config, logger: Logger): Promise<void> {
-  // The level `interval` has acknowledged messages in memory, and a cluster node must stop its etcd member.
-  if (config.cluster !== null || durabilityLevels(config).includes("interval")) return broker.stop();
-  const timeout = pause(systemClock, (config.shutdown_timeout_seconds + 1) * 1000).then(() => "late");
-  if ((await Promise.race([broker.stop(), timeout])) === "late") logger.warn("shutdown timed out; exiting");
 }
 
 interface Started {
@@ -167,6 +173,7 @@ interface StartDependencies {
   readonly options: StartOptions;
   readonly reloadOf: (broker: Broker, onReload: () => Promise<void>) => ConfigReload;
   readonly watch: ProblemWatch;
+  readonly exit: ExitDeadline;
   readonly onLeft: () => void;
   /** Called when the broker accepts clients, before the HTTP listener starts. */
   readonly onBroker: (broker: Broker) => void;
@@ -174,7 +181,7 @@ interface StartDependencies {
 
 async function startAll(
   loaded: LoadedConfig,
-  { logger, options, reloadOf, onLeft, onBroker, watch }: StartDependencies,
+  { logger, options, reloadOf, onLeft, onBroker, watch, exit }: StartDependencies,
 ): Promise<Started> {
   const { config } = loaded;
   // A node that is evicted during startup joins again, and then reports through another function.
@@ -191,6 +198,7 @@ async function startAll(
       onLeft,
       onJoining,
       onStatistics: watch.onStatistics,
+      onBuffering: exit.onBuffering,
     });
     onBroker(broker);
     let admin: Admin | null = null;

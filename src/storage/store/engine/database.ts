@@ -50,7 +50,9 @@ export interface Snapshot extends DatabaseReader, AsyncDisposable {}
 export type Flush = "now" | "later";
 
 /** Why a database should not be given new data. Deletions are still welcome. */
-export type DatabaseProblem = { readonly kind: "disk_full" } | { readonly kind: "failing"; readonly error: unknown };
+export type DatabaseProblem =
+  | { readonly kind: "disk_full" }
+  | { readonly kind: "failing" | "folder_lost"; readonly error: unknown };
 
 /** An ordered key-value database. */
 export interface Database extends DatabaseReader {

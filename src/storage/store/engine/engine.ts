@@ -149,7 +149,7 @@ export class Engine implements Database {
   }
 
   get problem(): DatabaseProblem | null {
-    if (this.#lostLock !== null) return { kind: "failing", error: this.#lostLock };
+    if (this.#lostLock !== null) return { kind: "folder_lost", error: this.#lostLock };
     if (this.#space.isFull || isOutOfSpace(this.#failure?.error)) return { kind: "disk_full" };
     return this.#failure === null ? null : { kind: "failing", error: this.#failure.error };
   }

@@ -50,7 +50,8 @@ export class StreamRewriter {
     const { position, erasure } = this.#stream.tail.committed;
     const appended = position - this.#position;
     this.#position = position;
-    if (erasure === undefined || this.#database.problem?.kind === "failing") return false;
+    const { problem } = this.#database;
+    if (erasure === undefined || (problem !== null && problem.kind !== "disk_full")) return false;
     const pass = (this.#pass ??= await this.#begin());
     if (pass === null) return false;
     let left = Math.min(stepBytes.most, stepBytes.least + appended * stepBytes.perAppended);

@@ -529,6 +529,7 @@ export class StoreWriter {
   #updateHealth(): boolean {
     const before = this.#health;
     const roomBefore = this.roomBytes;
+    this.statistics.folderLost = this.#database.problem?.kind === "folder_lost" ? 1 : 0;
     this.roomBytes = roundedRoom(this.#database.roomBytes);
     this.#health = healthOf({
       commitFailure: this.#commit.phase === "idle" ? null : this.#commit.failure,

@@ -1,0 +1,68 @@
+// Ends a process whose shutdown is blocked. The store and etcd are crash-safe, so the next start recovers. Only
+// acknowledged messages that are still in memory are worth waiting for.
+import { spawn } from "node:child_process";
+import { pause, systemClock } from "../../foundation/base/mod.ts";
+
+/** The time for the last log lines, and for the whole exit. */
+const logMilliseconds = 500;
+const exitMilliseconds = 2000;
+
+/** Kills its parent after `$0` seconds. Its input closes when the parent exits, which ends its own process group. */
+const watchdogScript = '{ sleep "$0" && kill -KILL $PPID; } & read -r _; kill -KILL -$$';
+
+/** The deadline of a shutdown. */
+export class ExitDeadline {
+  readonly #onExpired: () => Promise<void>;
+  /** Writes the acknowledged messages that are only in memory; null if there can be none. */
+  #lastFlush: (() => Promise<void>) | null = null;
+  /** Monotonic milliseconds. */
+  #deadline = Infinity;
+
+  /** @param onExpired reports the timeout, right before the exit */
+  constructor(onExpired: () => Promise<void>) {
+    this.#onExpired = onExpired;
+  }
+
+  /** True while acknowledged messages may be only in memory. */
+  get isHeld(): boolean {
+    return this.#lastFlush !== null;
+  }
+
+  /** See `BrokerServices.onBuffering`. */
+  readonly onBuffering = (lastFlush: (() => Promise<void>) | null): void => {
+    this.#lastFlush = lastFlush;
+    this.#startWatchdog();
+  };
+
+  /** Exits with code 0 after this time, unless an earlier deadline applies. */
+  limitTo(seconds: number): void {
+    const deadline = systemClock.now() + seconds * 1000;
+    if (deadline >= this.#deadline) return;
+    this.#deadline = deadline;
+    systemClock.after(seconds * 1000, () => void this.#expire());
+    this.#startWatchdog();
+  }
+
+  async #expire(): Promise<void> {
+    if (this.#lastFlush !== null) {
+      await this.#lastFlush();
+      this.onBuffering(null);
+    }
+    await Promise.race([Promise.allSettled([this.#onExpired()]), pause(systemClock, logMilliseconds)]);
+    process.exit(0);
+  }
+
+  /** A timer needs the event loop, and `process.exit` stops all workers and then waits for blocked system calls. */
+  #startWatchdog(): void {
+    if (this.isHeld || this.#deadline === Infinity || process.platform === "win32") return;
+    const seconds = Math.ceil((Math.max(0, this.#deadline - systemClock.now()) + exitMilliseconds) / 1000);
+    try {
+      const args = ["-c", watchdogScript, String(seconds)];
+      spawn("/bin/sh", args, { env: {}, stdio: ["pipe", "ignore", "ignore"], detached: true }).on("error", () => {
+        // Without a shell, only the timer applies.
+      });
+    } catch {
+      // Node.js runs without the permission to start programs.
+    }
+  }
+}

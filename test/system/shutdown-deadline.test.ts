@@ -1,0 +1,45 @@
+// The shutdown timeout holds whatever is blocked, and costs no acknowledged message.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connectAsync } from "mqtt";
+import { exportLines } from "../../src/storage/archive/mod.ts";
+import { collect } from "../kit/collect.ts";
+import { temporaryFolder } from "../kit/mod.ts";
+import { startAkasaProcess } from "./akasa-process.ts";
+import { scenario } from "./scenario.ts";
+
+/** Returns the path of a new module. */
+function moduleOf(source: string): string {
+  const file = join(temporaryFolder("blocked"), "blocked.mjs");
+  writeFileSync(file, source);
+  return JSON.stringify(file);
+}
+
+/** Publishes a retained message before or during the shutdown, and checks that it is stored. Returns the output. */
+async function stopWithMessage(yaml: string, moment: "before" | "during"): Promise<string> {
+  const folder = temporaryFolder("deadline");
+  const settings = "shards: 1\ndurability: interval\nflush_interval_seconds: 3600\n";
+  await using broker = await startAkasaProcess(settings + yaml, ["env", `AKASA_DATA_DIR=${folder}`]);
+  const client = await connectAsync({ host: broker.host, port: broker.port, reconnectPeriod: 0 });
+  client.on("error", () => {});
+  const stopping = moment === "during" ? broker.stop() : null;
+  if (stopping !== null) await broker.line(/plugin is blocked/);
+  await client.publishAsync("kept", "acknowledged", { qos: 1, retain: true });
+  const { output, errors } = await (stopping ?? broker.stop());
+  await client.endAsync(true);
+  assert.match((await collect(exportLines(folder))).join(), /"topic":"kept"/);
+  return output + errors;
+}
+
+scenario("a shutdown that a plugin blocks times out, and first writes the buffered messages", async () => {
+  const stop = '() => new Promise(() => console.log("plugin is blocked"))';
+  const plugin = moduleOf(`export const plugin = { name: "blocked", apiVersion: 1, start() {}, stop: ${stop} };`);
+  assert.match(await stopWithMessage(`shutdown_timeout_seconds: 2\nplugins: [${plugin}]\n`, "during"), /timed out/);
+});
+
+scenario("a shutdown ends although a module blocks the event loop", async () => {
+  const block = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8000); console.log("survived")';
+  const hooks = moduleOf(`export default { stop() { ${block} } };`);
+  assert.doesNotMatch(await stopWithMessage(`shutdown_timeout_seconds: 0\nhooks: [${hooks}]\n`, "before"), /survived/);
+});
