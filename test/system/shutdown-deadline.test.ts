@@ -34,7 +34,7 @@ async function stopWithMessage(yaml: string, moment: "before" | "during"): Promi
 
 scenario("a shutdown that a plugin blocks times out, and first writes the buffered messages", async () => {
   const stop = '() => new Promise(() => console.log("plugin is blocked"))';
-  const plugin = moduleOf(`export const plugin = { name: "blocked", apiVersion: 1, start() {}, stop: ${stop} };`);
+  const plugin = moduleOf(`export const plugin = { name: "blocked", start() {}, stop: ${stop} };`);
   assert.match(await stopWithMessage(`shutdown_timeout_seconds: 2\nplugins: [${plugin}]\n`, "during"), /timed out/);
 });
 
