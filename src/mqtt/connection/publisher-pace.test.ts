@@ -19,8 +19,8 @@ class Site {
     const { journal, clock } = this;
     this.delays = delays;
     const write = journal.sink.write.bind(journal.sink);
-    journal.sink.write = (events, fsync) => {
-      write(events, fsync);
+    journal.sink.write = (segments) => {
+      write(segments);
       clock.after(flushMilliseconds, () => journal.sink.finish());
     };
     journal.onCommitted = () => {

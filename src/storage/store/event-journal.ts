@@ -20,6 +20,7 @@ import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
 import type { StoreTime } from "./store-time.ts";
 import type { ReadStreams, StreamRequest } from "./streams/stream-request.ts";
+import { noListener } from "./writer/store-writer.ts";
 
 /** Dependencies of an {@link EventJournal}. */
 export interface JournalDependencies {
@@ -81,6 +82,7 @@ export class EventJournal implements Journal {
     const findFree = (): Promise<NumberRange> => Promise.resolve().then(() => this.findFreeBodies());
     this.bodyNumbers = new BodyNumbers({ log: this.log, findFree });
     sink.listener = {
+      ...noListener,
       written: () => this.#written(),
       failing: () => {
         this.#idle();
@@ -285,7 +287,7 @@ export class EventJournal implements Journal {
     const events = this.seal();
     this.#segments++;
     this.#writing = events;
-    this.#sink.write(events.bytes, fsync);
+    this.#sink.write([{ shardIndex: 0, events: events.bytes, fsync }]);
   }
 
   #written(): void {

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { topicName } from "../../foundation/protocol/mod.ts";
 import { KeySpace, queuedKey } from "./events/store-keys.ts";
 import { ManualJournal } from "../../../test/fixtures/store/manual-journal.ts";
-import { eventsOf } from "../../../test/fuzz/store/queue-history.ts";
+import { eventsOf } from "../../../test/fixtures/store/decoded-events.ts";
 import { Publication } from "./publication.ts";
 
 interface Sent {

@@ -4,10 +4,9 @@ import { fuzz, type FuzzBudget, fuzzFromCommandLine } from "../../../test/kit/fu
 import { ManualClock, AkasaError } from "../../../src/foundation/base/mod.ts";
 import { EventLog } from "../../../src/storage/store/events/event-log.ts";
 import { LastTopic, type MessageReadOptions, readMessage } from "../../../src/storage/store/events/message-bytes.ts";
-import type { StoredEvent } from "../../../src/storage/store/events/stored-event.ts";
 import { arbitraryPublication, publicationOf } from "../../fixtures/store/arbitrary-publication.ts";
 import { MapStore } from "../../fixtures/store/map-store.ts";
-import { eventsOf } from "./queue-history.ts";
+import { type DecodedEvent, eventsOf } from "../../fixtures/store/decoded-events.ts";
 import { recordMarker } from "../../fixtures/store/handoff-marker.ts";
 
 const number = fc.oneof(fc.nat(300), fc.integer({ min: 0, max: 2 ** 48 - 1 }));
@@ -114,7 +113,7 @@ const arbitraryRecord: fc.Arbitrary<Recorded> = fc.oneof(
   }),
 );
 
-function checkEvent(event: StoredEvent, wanted: Record<string, unknown>, topics: LastTopic | null): void {
+function checkEvent(event: DecodedEvent, wanted: Record<string, unknown>, topics: LastTopic | null): void {
   if (!("message" in event)) {
     assert.deepEqual({ ...event }, wanted);
     return;

@@ -4,7 +4,7 @@ import { fuzz, type FuzzBudget, fuzzFromCommandLine } from "../../../test/kit/fu
 import { ManualClock } from "../../../src/foundation/base/mod.ts";
 import { EventLog } from "../../../src/storage/store/events/event-log.ts";
 import { KeySpace, numberKey, queuedKey } from "../../../src/storage/store/events/store-keys.ts";
-import { eventEnd, readEvent, type StoredEvent } from "../../../src/storage/store/events/stored-event.ts";
+import { eventsOf } from "../../fixtures/store/decoded-events.ts";
 import { MapStore } from "../../fixtures/store/map-store.ts";
 import { arbitraryPublication, type MessageSample, publicationOf } from "../../fixtures/store/arbitrary-publication.ts";
 
@@ -126,16 +126,6 @@ class History {
     // Unreferenced bodies must be deleted.
     assert.deepEqual(this.#store.keys(KeySpace.body).toSorted(), [...held].toSorted());
   }
-}
-
-/** All events in these bytes. */
-export function eventsOf(bytes: Buffer): StoredEvent[] {
-  const events: StoredEvent[] = [];
-  for (let at = 0, end = 0; at < bytes.length; at = end) {
-    end = eventEnd(bytes, at, bytes.length);
-    events.push(readEvent(bytes, at, end));
-  }
-  return events;
 }
 
 function checkHistory(steps: readonly Step[]): void {

@@ -11,37 +11,10 @@ import {
   queuedLayout,
   forwardedLayout,
 } from "./event-type.ts";
-import type { Redirects } from "./redirects.ts";
 import { filterOfRecord, readStateRecord, recordKinds, recordOfFilter } from "./state-record.ts";
 import { eventEnd, forwardedContent } from "./stored-event.ts";
 import { KeySpace, markKey } from "./store-keys.ts";
-import type { WillFences } from "./will-fences.ts";
-
-/** Receives the changes from {@link applyEvents}. Buffers are valid only during the call. */
-export interface EventTarget {
-  /** The value is `source[from..to)`, which avoids allocating a view per entry. */
-  put(key: Buffer, source: Buffer, from: number, to: number): void;
-  delete(key: Buffer): void;
-  /** The session's remaining keys must be deleted, which may happen in the background. */
-  sessionEnded(session: number): void;
-  /** The batch has an `expired` event, whose effect depends on the stored message: see `expiredKeys`. */
-  retainedExpired?(): void;
-  /** The batch has an event that `StreamStore` must apply (`own`), or that may delete a stream's `cursor`. */
-  streamEvent?(kind: "own" | "cursor"): void;
-  /** The batch has an `inboxBody` event, whose message must be read: see `readInboxBodies`. */
-  inboxBody?(event: Buffer): void;
-  /** Sets the reference count of a body that has its own key. */
-  bodyHeld(body: number, references: number): void;
-  /** Releases one reference to a body. Returns true if it was the last. */
-  bodyReleased(body: number): boolean;
-  /** Returns the next number, always increasing, for a message forwarded to a shard. */
-  forwardedNumber(shardIndex: number, event: Buffer): number;
-  /** The last number that {@link forwardedNumber} returned. */
-  readonly lastForwarded: number;
-  readonly redirects: Redirects;
-  /** Only in a cluster. */
-  readonly willFences?: WillFences | undefined;
-}
+import type { BatchTarget } from "../writer/batch-target.ts";
 
 /**
  * Converts events to puts and deletes on an ordered key-value store, independent of the engine. A key's value is the
@@ -49,24 +22,22 @@ export interface EventTarget {
  * its own key.
  * @throws AkasaError `store_damaged` if the bytes are not valid events
  */
-export function applyEvents(bytes: Buffer, target: EventTarget): void {
-  const keys = scratch;
-  const application = { target, keys };
+export function applyEvents(bytes: Buffer, target: BatchTarget): void {
   let inlineFrom = -1;
   for (let at = 0, end = 0; at < bytes.length; at = end) {
     end = eventEnd(bytes, at, bytes.length);
     const type = bytes[at] as EventType;
     if (type === EventType.body) {
-      inlineFrom = applyBody(bytes, at, end, application);
+      inlineFrom = applyBody(bytes, at, end, target);
       continue;
     }
     if (type === EventType.queued) {
       const key = keys.copied(KeySpace.queued, bytes, at + queuedLayout.session, numberBytes * 2);
       target.put(key, bytes, inlineFrom < 0 ? at : inlineFrom, end);
     } else if (type === EventType.appended || type === EventType.streamCommand) {
-      target.streamEvent?.("own");
-    } else if (type !== EventType.void && !applyProgress(bytes, at, end, application)) {
-      applyOther(bytes, at, end, application);
+      target.streamEvents = "own";
+    } else if (type !== EventType.void && !applyProgress(bytes, at, end, target)) {
+      applyOther(bytes, at, end, target);
     }
     inlineFrom = -1;
   }
@@ -74,36 +45,30 @@ export function applyEvents(bytes: Buffer, target: EventTarget): void {
 
 const dollarSign = 0x24;
 
-interface Application {
-  readonly target: EventTarget;
-  readonly keys: KeyScratch;
-}
-
 /** Returns the body's offset if it is stored inline with the following entry, otherwise -1. */
-function applyBody(bytes: Buffer, at: number, end: number, { target, keys }: Application): number {
+function applyBody(bytes: Buffer, at: number, end: number, target: BatchTarget): number {
   const references = bytes.readUInt32BE(at + bodyLayout.references);
   if (references === 0) return -1;
   if (references === 1 && bytes[end] === EventType.queued) return at;
   target.put(keys.copied(KeySpace.body, bytes, at + bodyLayout.body, numberBytes), bytes, at, end);
-  target.bodyHeld(bytes.readUIntBE(at + bodyLayout.body, numberBytes), references);
+  target.bodies.add(bytes.readUIntBE(at + bodyLayout.body, numberBytes), references);
   return -1;
 }
 
 /** Applies the acknowledgements of a message, which are most of the events. Returns false for any other event. */
-function applyProgress(bytes: Buffer, at: number, end: number, application: Application): boolean {
+function applyProgress(bytes: Buffer, at: number, end: number, target: BatchTarget): boolean {
   const type = bytes[at];
   const isOutgoing = type === EventType.finished || type === EventType.acknowledged;
   if (!isOutgoing && type !== EventType.taken && type !== EventType.released) return false;
-  const { target, keys } = application;
   const space = isOutgoing ? KeySpace.queued : KeySpace.received;
   const key = keys.copied(space, bytes, at + eventHead, numberBytes + (isOutgoing ? numberBytes : 2));
   if (type === EventType.finished || type === EventType.released) target.delete(key);
   else target.put(key, bytes, at, end);
-  if (isOutgoing) release(bytes, at + eventHead, application);
+  if (isOutgoing) release(bytes, at + eventHead, target);
   return true;
 }
 
-function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+function applyOther(bytes: Buffer, at: number, end: number, target: BatchTarget): void {
   const rest = at + eventHead;
   const ofSession = (space: KeySpace): Buffer => keys.copied(space, bytes, rest, numberBytes);
   switch (bytes[at] as EventType) {
@@ -115,15 +80,15 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       target.delete(ofSession(KeySpace.session));
       target.delete(ofSession(KeySpace.presence));
       target.delete(ofSession(KeySpace.will));
-      target.streamEvent?.("cursor");
-      return target.sessionEnded(bytes.readUIntBE(rest, numberBytes));
+      target.streamEvents ??= "cursor";
+      return void target.ended.push(bytes.readUIntBE(rest, numberBytes));
     case EventType.subscribed:
       return target.put(keys.joined(KeySpace.subscription, bytes, rest, { from: rest + 11, to: end }), bytes, at, end);
     case EventType.unsubscribed:
-      return applyUnsubscribed(bytes, at, end, { target, keys });
+      return applyUnsubscribed(bytes, at, end, target);
     case EventType.recorded:
     case EventType.unrecorded:
-      return applyRecord(bytes, at, end, { target, keys });
+      return applyRecord(bytes, at, end, target);
     case EventType.retained: {
       if (target.willFences?.reject(bytes, at, end) === true) return undefined;
       const topic = rest + messageLayout.topic;
@@ -136,20 +101,21 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.inboxBody: {
       const references = bytes.readUInt32BE(at + bodyLayout.references);
       if (references === 0) return undefined;
-      target.bodyHeld(bytes.readUIntBE(rest, numberBytes), references);
-      return target.inboxBody?.(bytes.subarray(at, end));
+      target.bodies.add(bytes.readUIntBE(rest, numberBytes), references);
+      return void target.inboxBodies.push(bytes.subarray(at, end));
     }
     case EventType.expired:
-      return target.retainedExpired?.();
+      target.hasExpired = true;
+      return undefined;
     case EventType.will:
       return target.put(ofSession(KeySpace.will), bytes, at, end);
     case EventType.willGone:
       return target.delete(ofSession(KeySpace.will));
     case EventType.forwarded:
-      target.redirects.added(applyForwarded(bytes, at, end, { target, keys }), bytes, at, end);
-      return applyRedirects(bytes, at, end, { target, keys });
+      target.redirects.added(applyForwarded(bytes, at, end, target), bytes, at, end);
+      return applyRedirects(bytes, at, end, target);
     case EventType.mark:
-      return applyMark(bytes, at, end, { target, keys });
+      return applyMark(bytes, at, end, target);
     case EventType.unmarked: {
       const session = bytes.readUIntBE(rest, numberBytes);
       const timestamp = bytes.subarray(rest + numberBytes, rest + numberBytes + 8);
@@ -178,9 +144,9 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
 }
 
 /** In log version 1, this event also stands for the deletion of a record, which a restore may have imported. */
-function applyUnsubscribed(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+function applyUnsubscribed(bytes: Buffer, at: number, end: number, target: BatchTarget): void {
   const [rest, from] = [at + eventHead, at + eventHead + numberBytes];
-  target.streamEvent?.("cursor");
+  target.streamEvents ??= "cursor";
   target.delete(keys.joined(KeySpace.subscription, bytes, rest, { from, to: end }));
   const record = bytes[from] === dollarSign ? recordOfFilter(bytes.toString("utf8", from, end)) : null;
   if (record === null) return;
@@ -191,7 +157,7 @@ function applyUnsubscribed(bytes: Buffer, at: number, end: number, { target, key
 }
 
 /** Both events delete the subscription that stands for the record in older data, which converts that data. */
-function applyRecord(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+function applyRecord(bytes: Buffer, at: number, end: number, target: BatchTarget): void {
   const rest = at + eventHead;
   const filter = Buffer.from(filterOfRecord(readStateRecord(bytes, at, end)));
   target.delete(Buffer.concat([keys.copied(KeySpace.subscription, bytes, rest, numberBytes), filter]));
@@ -201,7 +167,7 @@ function applyRecord(bytes: Buffer, at: number, end: number, { target, keys }: A
 }
 
 /** Stores the event once per receiving shard, numbered in commit order. Returns the last number. */
-function applyForwarded(bytes: Buffer, at: number, end: number, { target, keys }: Application): number {
+function applyForwarded(bytes: Buffer, at: number, end: number, target: BatchTarget): number {
   const event = bytes.subarray(at, end);
   let last = 0;
   const receiversEnd = forwardedContent(bytes, at, end);
@@ -215,7 +181,7 @@ function applyForwarded(bytes: Buffer, at: number, end: number, { target, keys }
 }
 
 /** Copies a forwarded message to the slots that redirect its sender's messages. */
-function applyRedirects(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+function applyRedirects(bytes: Buffer, at: number, end: number, target: BatchTarget): void {
   if (target.redirects.all.length === 0) return;
   for (const shardIndex of target.redirects.targetsOf(bytes, at, end)) {
     const number = target.forwardedNumber(shardIndex, bytes.subarray(at, end));
@@ -224,7 +190,7 @@ function applyRedirects(bytes: Buffer, at: number, end: number, { target, keys }
 }
 
 /** Forwards a handoff marker to its shards and stores it until the handoff completes, in case of a crash. */
-function applyMark(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+function applyMark(bytes: Buffer, at: number, end: number, target: BatchTarget): void {
   const receiversEnd = forwardedContent(bytes, at, end);
   const header = receiversEnd + 3;
   if (receiversEnd < at + forwardedLayout.shardIndexes + 4 || header + markHeaderBytes > end) {
@@ -233,16 +199,16 @@ function applyMark(bytes: Buffer, at: number, end: number, { target, keys }: App
   const kept = Buffer.alloc(numberBytes * 2 + 5);
   kept[numberBytes * 2 + 4] = bytes[receiversEnd] as number;
   bytes.copy(kept, numberBytes, receiversEnd - 4, receiversEnd);
-  kept.writeUIntBE(Math.max(0, applyForwarded(bytes, at, end, { target, keys })), 0, numberBytes);
+  kept.writeUIntBE(Math.max(0, applyForwarded(bytes, at, end, target)), 0, numberBytes);
   const session = bytes.readUIntBE(header, numberBytes);
   const timestamp = bytes.subarray(header + numberBytes, header + numberBytes + 8);
   bytes.copy(kept, numberBytes + 4, header + numberBytes + 8, header + markHeaderBytes);
   target.put(markKey(session, timestamp, bytes.readUInt16BE(at + forwardedLayout.from)), kept, 0, kept.length);
 }
 
-function release(bytes: Buffer, rest: number, { target, keys }: Application): void {
+function release(bytes: Buffer, rest: number, target: BatchTarget): void {
   const at = rest + numberBytes * 2;
-  if (!target.bodyReleased(bytes.readUIntBE(at, numberBytes))) return;
+  if (!target.bodies.release(bytes.readUIntBE(at, numberBytes))) return;
   target.delete(keys.copied(KeySpace.body, bytes, at, numberBytes));
 }
 
@@ -286,4 +252,4 @@ class KeyScratch {
   }
 }
 
-const scratch = new KeyScratch();
+const keys = new KeyScratch();

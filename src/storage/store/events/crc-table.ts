@@ -8,3 +8,17 @@ export function crcTables(reversed: number): Int32Array {
   }
   return tables;
 }
+
+/** Adds two little-endian words. The first word is already combined with the sum. */
+export function crcOfWords(tables: Int32Array, first: number, second: number): number {
+  return (
+    (tables[1792 + (first & 255)] as number) ^
+    (tables[1536 + ((first >>> 8) & 255)] as number) ^
+    (tables[1280 + ((first >>> 16) & 255)] as number) ^
+    (tables[1024 + (first >>> 24)] as number) ^
+    (tables[768 + (second & 255)] as number) ^
+    (tables[512 + ((second >>> 8) & 255)] as number) ^
+    (tables[256 + ((second >>> 16) & 255)] as number) ^
+    (tables[second >>> 24] as number)
+  );
+}

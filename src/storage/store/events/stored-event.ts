@@ -2,7 +2,6 @@ import type { Qos } from "../../../foundation/protocol/mod.ts";
 import { numberAt } from "./big-endian.ts";
 import { damaged } from "./damaged.ts";
 import {
-  bodyLayout,
   delayedMessageAt,
   eventHead,
   EventType,
@@ -15,11 +14,8 @@ import {
 import { readStateRecord, type StateRecord } from "./state-record.ts";
 import type { ReplicaPosition } from "./position-event.ts";
 
-/** A decoded event. Messages stay encoded; decode them with `readMessage`. */
+/** A decoded event that is the value of an entry. Messages stay encoded; decode them with `readMessage`. */
 export type StoredEvent =
-  | { readonly kind: "void" | "inboxBody" }
-  /** Only `StreamStore` decodes the events of streams and queues. */
-  | { readonly kind: "appended" | "streamCommand" }
   | {
       readonly kind: "session";
       readonly session: number;
@@ -37,7 +33,6 @@ export type StoredEvent =
       /** The encoded `LastConnection`, if it was recorded. */
       readonly lastConnection?: string;
     }
-  | { readonly kind: "ended" | "willGone"; readonly session: number }
   | {
       readonly kind: "subscribed";
       readonly session: number;
@@ -45,9 +40,7 @@ export type StoredEvent =
       readonly identifier: number;
       readonly filter: string;
     }
-  | { readonly kind: "unsubscribed"; readonly session: number; readonly filter: string }
-  | { readonly kind: "recorded" | "unrecorded"; readonly session: number; readonly record: StateRecord }
-  | { readonly kind: "body"; readonly body: number; readonly references: number; readonly message: Buffer }
+  | { readonly kind: "recorded"; readonly session: number; readonly record: StateRecord }
   | {
       readonly kind: "queued";
       readonly session: number;
@@ -60,18 +53,9 @@ export type StoredEvent =
       readonly identifiers: readonly number[] | null;
       readonly shared: string;
     }
-  | {
-      readonly kind: "finished" | "acknowledged";
-      readonly session: number;
-      readonly sequence: number;
-      readonly body: number;
-    }
   | { readonly kind: "retained"; readonly message: Buffer }
-  | { readonly kind: "cleared"; readonly topic: string }
-  | { readonly kind: "previewed"; readonly timestamp: number }
-  | { readonly kind: "expired"; readonly now: number; readonly topic: string }
   | { readonly kind: "will"; readonly session: number; readonly delaySeconds: number; readonly message: Buffer }
-  | { readonly kind: "taken" | "released"; readonly session: number; readonly packetId: number }
+  | { readonly kind: "taken"; readonly session: number; readonly packetId: number }
   | {
       /** `mark` is a handoff marker. */
       readonly kind: "forwarded" | "mark";
@@ -83,8 +67,6 @@ export type StoredEvent =
       /** Empty for a control record. */
       readonly message: Buffer;
     }
-  | { readonly kind: "unmarked"; readonly session: number; readonly timestamp: number }
-  | { readonly kind: "delivered" | "undelayed" | "lastWillGone"; readonly shardIndex: number; readonly number: number }
   | {
       readonly kind: "delayed" | "lastWill";
       readonly shardIndex: number;
@@ -98,12 +80,6 @@ export type StoredEvent =
 const restMin: readonly number[] = [
   0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7, 22,
 ];
-
-const keyedKinds = {
-  [EventType.delivered]: "delivered",
-  [EventType.undelayed]: "undelayed",
-  [EventType.lastWillGone]: "lastWillGone",
-} as const;
 
 /** Returns the end offset of the event at `at`. Throws {@link damaged} if its type or length is invalid. */
 export function eventEnd(bytes: Buffer, at: number, end: number): number {
@@ -123,12 +99,6 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
   const rest = at + eventHead;
   const type = bytes[at] as EventType;
   switch (type) {
-    case EventType.void:
-    case EventType.inboxBody:
-      return { kind: type === EventType.void ? "void" : "inboxBody" };
-    case EventType.appended:
-    case EventType.streamCommand:
-      return { kind: type === EventType.appended ? "appended" : "streamCommand" };
     case EventType.session:
       return {
         kind: "session",
@@ -138,9 +108,6 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
       };
     case EventType.presence:
       return readPresence(bytes, rest, end);
-    case EventType.ended:
-    case EventType.willGone:
-      return { kind: type === EventType.ended ? "ended" : "willGone", session: numberAt(bytes, rest) };
     case EventType.subscribed: {
       const options = bytes[rest + 6] as number;
       const identifier = bytes.readUInt32BE(rest + 7);
@@ -152,65 +119,28 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
         filter: bytes.toString("utf8", rest + 11, end),
       };
     }
-    case EventType.unsubscribed:
-      return { kind: "unsubscribed", session: numberAt(bytes, rest), filter: bytes.toString("utf8", rest + 6, end) };
     case EventType.recorded:
-    case EventType.unrecorded:
-      return readRecorded(bytes, at, end);
-    case EventType.body: {
-      const references = bytes.readUInt32BE(at + bodyLayout.references);
-      return {
-        kind: "body",
-        body: numberAt(bytes, rest),
-        references,
-        message: bytes.subarray(at + bodyLayout.message, end),
-      };
-    }
+      return { kind: "recorded", session: numberAt(bytes, rest), record: readStateRecord(bytes, at, end) };
     case EventType.queued:
       return readQueued(bytes, at, end);
-    case EventType.finished:
-    case EventType.acknowledged: {
-      const kind = type === EventType.finished ? "finished" : "acknowledged";
-      return {
-        kind,
-        session: numberAt(bytes, rest),
-        sequence: numberAt(bytes, rest + 6),
-        body: numberAt(bytes, rest + 12),
-      };
-    }
     case EventType.retained:
       return { kind: "retained", message: bytes.subarray(rest, end) };
-    case EventType.cleared:
-      return { kind: "cleared", topic: bytes.toString("utf8", rest, end) };
-    case EventType.previewed:
-      return { kind: "previewed", timestamp: bytes.readDoubleBE(rest) };
-    case EventType.expired:
-      return { kind: "expired", now: numberAt(bytes, rest), topic: bytes.toString("utf8", rest + numberBytes, end) };
     case EventType.will: {
       const delaySeconds = bytes.readUInt32BE(rest + 6);
       return { kind: "will", session: numberAt(bytes, rest), delaySeconds, message: bytes.subarray(rest + 10, end) };
     }
     case EventType.taken:
-    case EventType.released: {
-      const kind = type === EventType.taken ? "taken" : "released";
-      return { kind, session: numberAt(bytes, rest), packetId: bytes.readUInt16BE(rest + 6) };
-    }
-    case EventType.unmarked:
-      return { kind: "unmarked", session: numberAt(bytes, rest), timestamp: bytes.readDoubleBE(rest + 6) };
+      return { kind: "taken", session: numberAt(bytes, rest), packetId: bytes.readUInt16BE(rest + 6) };
     case EventType.mark:
     case EventType.forwarded:
       return readForwarded(bytes, at, end);
-    case EventType.delivered:
-    case EventType.undelayed:
-    case EventType.lastWillGone: {
-      const kind = keyedKinds[type];
-      return { kind, shardIndex: bytes.readUInt16BE(rest), number: numberAt(bytes, rest + 2) };
-    }
     case EventType.delayed:
     case EventType.lastWill:
       return readDelayed(bytes, at, end);
     case EventType.position:
       return readPosition(bytes, rest);
+    default:
+      throw damaged(`unexpected event type ${type} in a store entry`);
   }
 }
 
@@ -233,11 +163,6 @@ function readForwarded(bytes: Buffer, at: number, end: number): StoredEvent {
   const message = bytes.subarray(messageAt, end);
   const kind = bytes[at] === EventType.mark ? "mark" : "forwarded";
   return { kind, from, shardIndexes, what: bytes[contentAt] as number, header, message };
-}
-
-function readRecorded(bytes: Buffer, at: number, end: number): StoredEvent {
-  const kind = bytes[at] === EventType.recorded ? "recorded" : "unrecorded";
-  return { kind, session: numberAt(bytes, at + eventHead), record: readStateRecord(bytes, at, end) };
 }
 
 function readPresence(bytes: Buffer, rest: number, end: number): StoredEvent {
@@ -307,13 +232,9 @@ export interface WillCondition {
   readonly topic: string;
 }
 
-function hasWillCondition(bytes: Buffer, at: number): boolean {
-  return bytes[at] === EventType.previewed && bytes.readUInt32BE(at + 1) > 8;
-}
-
 /** Returns null unless a `previewed` event with a will condition is at `at`. */
 export function readWillCondition(bytes: Buffer, at: number): WillCondition | null {
-  if (!hasWillCondition(bytes, at)) return null;
+  if (bytes[at] !== EventType.previewed || bytes.readUInt32BE(at + 1) <= 8) return null;
   const start = at + eventHead + 8;
   const topicStart = start + 14 + bytes.readUInt32BE(start + 10);
   return {

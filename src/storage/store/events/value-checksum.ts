@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import { AkasaError } from "../../../foundation/base/mod.ts";
-import { crcTables } from "./crc-table.ts";
+import { crcOfWords, crcTables } from "./crc-table.ts";
 import { damaged } from "./damaged.ts";
 import { eventHead, EventType, numberBytes } from "./event-type.ts";
 import { KeySpace } from "./store-keys.ts";
@@ -18,15 +18,10 @@ const loopBytesMax = 256;
 /** Returns a copy of the value with a checksum of key and value, so that a corrupt byte costs only this value. */
 export function sealValue(key: Buffer, value: Buffer): Buffer {
   const stored = Buffer.allocUnsafe(value.length + checksumBytes);
-  appendChecksum(key, stored, 0, value.copy(stored));
+  const end = value.copy(stored);
+  stored.writeUInt32BE(crcOf(value, 0, end, addBytes(0, key, 0, key.length)), end);
+  stored[0] = (stored[0] as number) | sealedBit;
   return stored;
-}
-
-/** Turns `bytes[start..end)` into a stored value, by writing its checksum at `end`. */
-function appendChecksum(key: Buffer, bytes: Buffer, start: number, end: number): void {
-  const sum = crcOf(bytes, start, end, addBytes(0, key, 0, key.length));
-  for (let index = 0; index < checksumBytes; index++) bytes[end + index] = sum >>> (24 - index * 8);
-  bytes[start] = (bytes[start] as number) | sealedBit;
 }
 
 /**
@@ -150,7 +145,7 @@ function crcOf(bytes: Buffer, start: number, end: number, before: number): numbe
   if (end - start > loopBytesMax) return crc32(bytes.subarray(start, end), before >>> 0);
   let sum = ~before;
   let at = start;
-  for (; at + 8 <= end; at += 8) sum = crcOfWords(sum ^ wordAt(bytes, at), wordAt(bytes, at + 4));
+  for (; at + 8 <= end; at += 8) sum = crcOfWords(crc32Tables, sum ^ wordAt(bytes, at), wordAt(bytes, at + 4));
   for (; at < end; at++) sum = crcOfByte(sum, bytes[at] as number);
   return ~sum >>> 0;
 }
@@ -162,21 +157,6 @@ function wordAt(bytes: Buffer, at: number): number {
 
 function crcOfByte(sum: number, byte: number): number {
   return (sum >>> 8) ^ (crc32Tables[(sum ^ byte) & 255] as number);
-}
-
-/** Adds two little-endian words. The first word is already combined with the sum. */
-function crcOfWords(first: number, second: number): number {
-  const tables = crc32Tables;
-  return (
-    (tables[1792 + (first & 255)] as number) ^
-    (tables[1536 + ((first >>> 8) & 255)] as number) ^
-    (tables[1280 + ((first >>> 16) & 255)] as number) ^
-    (tables[1024 + (first >>> 24)] as number) ^
-    (tables[768 + (second & 255)] as number) ^
-    (tables[512 + ((second >>> 8) & 255)] as number) ^
-    (tables[256 + ((second >>> 16) & 255)] as number) ^
-    (tables[second >>> 24] as number)
-  );
 }
 
 /** Returns a view for reading and writing several bytes at once. */
@@ -243,7 +223,7 @@ export class ValueCopier {
       const second = from.getInt32(at + 4, true);
       to.setInt32(at + shift, first, true);
       to.setInt32(at + shift + 4, second, true);
-      sum = crcOfWords(sum ^ first, second);
+      sum = crcOfWords(crc32Tables, sum ^ first, second);
     }
     for (; at < end; at++) {
       const byte = from.getUint8(at);

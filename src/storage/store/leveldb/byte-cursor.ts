@@ -26,6 +26,11 @@ export class ByteCursor {
     throw damaged("truncated varint");
   }
 
+  /** Reads a little-endian number. @throws AkasaError `store_damaged` */
+  fixed(length: number): number {
+    return this.take(length).readUIntLE(0, length);
+  }
+
   /** @throws AkasaError `store_damaged` */
   take(length: number): Buffer {
     const start = this.at;

@@ -51,11 +51,9 @@ function beginsRecord(type: number): boolean {
 
 class LogBytes {
   readonly #bytes: Buffer;
-  readonly #view: DataView;
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 
   /** Returns the offset of the next fragment. A header never spans two blocks. */
@@ -105,6 +103,6 @@ class LogBytes {
   }
 
   #hasValidChecksum(at: number, end: number): boolean {
-    return maskedCrc32c(this.#view, at + 6, end) === this.#bytes.readUInt32LE(at);
+    return maskedCrc32c(this.#bytes, at + 6, end) === this.#bytes.readUInt32LE(at);
   }
 }

@@ -21,78 +21,42 @@ export interface Manifest {
   readonly logBefore: number;
 }
 
-/** A {@link Manifest} while it is being read. */
-interface Files {
-  readonly tables: Map<number, Table>;
-  log: number;
-  logBefore: number;
-}
-
 /** Field tags of a manifest record. */
-const Field = {
-  comparator: 1,
-  log: 2,
-  nextFile: 3,
-  lastSequence: 4,
-  compactPointer: 5,
-  deletedTable: 6,
-  newTable: 7,
-  logBefore: 9,
-} as const;
+const Field = { log: 2, deletedTable: 6, newTable: 7, logBefore: 9 } as const;
+
+/** The parts of each field: so many numbers, and then so many byte strings. */
+const layouts: Readonly<Record<number, readonly [numbers: number, strings: number]>> = {
+  1: [0, 1], // comparator
+  [Field.log]: [1, 0],
+  3: [1, 0], // next file
+  4: [1, 0], // last sequence
+  5: [1, 1], // compaction pointer: level, key
+  [Field.deletedTable]: [2, 0], // level, file
+  [Field.newTable]: [3, 2], // level, file, size, smallest key, largest key
+  [Field.logBefore]: [1, 0],
+};
 
 /**
  * Reads a manifest (LevelDB's `db/version_edit.cc`).
  * @throws AkasaError `store_damaged`
  */
 export function readManifest(bytes: Buffer): Manifest {
-  const files: Files = { tables: new Map(), log: 0, logBefore: 0 };
-  let pieces: Buffer[] = [];
+  const files = { tables: new Map<number, Table>(), log: 0, logBefore: 0 };
+  const pieces: Buffer[] = [];
   const reading = readLog(bytes, (piece, endsRecord) => {
     pieces.push(piece);
     if (!endsRecord) return;
-    readChanges(new ByteCursor(Buffer.concat(pieces)), files);
-    pieces = [];
+    for (const cursor = new ByteCursor(Buffer.concat(pieces.splice(0))); !cursor.done;) {
+      const field = cursor.number();
+      const layout = layouts[field];
+      if (layout === undefined) throw damaged(`unknown manifest field ${field}`);
+      const [first = 0, table = 0, size = 0] = Array.from({ length: layout[0] }, () => cursor.number());
+      const [smallestKey] = Array.from({ length: layout[1] }, () => cursor.take(cursor.number()));
+      if (field === Field.log) files.log = first;
+      if (field === Field.logBefore) files.logBefore = first;
+      if (field === Field.deletedTable) files.tables.delete(table);
+      if (field === Field.newTable) files.tables.set(table, { size, firstSpace: smallestKey?.[0] ?? 0 });
+    }
   });
   return { reading, ...files };
-}
-
-function readChanges(cursor: ByteCursor, files: Files): void {
-  const skipText = (): unknown => cursor.take(cursor.number());
-  while (!cursor.done) {
-    const field = cursor.number();
-    switch (field) {
-      case Field.comparator:
-        skipText();
-        break;
-      case Field.log:
-        files.log = cursor.number();
-        break;
-      case Field.logBefore:
-        files.logBefore = cursor.number();
-        break;
-      case Field.lastSequence:
-      case Field.nextFile:
-        cursor.number();
-        break;
-      case Field.compactPointer:
-        cursor.number();
-        skipText();
-        break;
-      case Field.deletedTable:
-        cursor.number();
-        files.tables.delete(cursor.number());
-        break;
-      case Field.newTable: {
-        // Level, file number, file size, smallest key, largest key.
-        cursor.number();
-        const table = cursor.number();
-        const size = cursor.number();
-        files.tables.set(table, { size, firstSpace: cursor.take(cursor.number())[0] ?? 0 });
-        skipText();
-        break;
-      }
-      default:
-        throw damaged(`unknown manifest field ${field}`);
-    }
-  }
 }

@@ -2,10 +2,10 @@
 // tolerate missing messages, so the block is replaced with an empty block. Only `akasa repair` does the same to other
 // data. The original file is saved first. A table may have hard links, so it is never written to: a repaired file takes
 // its name.
-import { mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { AkasaError, randomToken } from "../../../foundation/base/mod.ts";
+import { AkasaError, replaceFileAsync } from "../../../foundation/base/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { maskedCrc32c } from "./crc32c.ts";
 import { findManifest, readIfThere, tableNumber } from "./live-files.ts";
@@ -14,9 +14,6 @@ import type { Table } from "./manifest.ts";
 
 /** The smallest block has only its number of restart points, which is zero. */
 const emptyBlockBytes = 4;
-
-/** Bytes to write at a position of a file. */
-type Patch = readonly [position: number, bytes: Buffer];
 
 /** The corrupt data that may be discarded. */
 type Scope = "streams" | "all";
@@ -40,26 +37,10 @@ async function repairTable(file: string, { firstSpace, size }: Table, scope: Sco
   const corrupt = corruptBlocksOf(bytes, firstSpace, scope);
   if (corrupt === null ? scope === "streams" && firstSpace < KeySpace.piece : corrupt.length === 0) return null;
   await saveOriginal(file, bytes);
-  const patches = corrupt?.map(emptyBlock) ?? emptyTable(size);
-  await replaceTable(file, bytes, patches);
+  for (const block of corrupt ?? []) clearBlock(bytes, block);
+  const content = corrupt === null ? emptyTable(size) : bytes;
+  await replaceFileAsync({ path: file, content, expected: null, mayTakeOwnership: true });
   return file;
-}
-
-async function replaceTable(file: string, bytes: Buffer, patches: readonly Patch[]): Promise<void> {
-  const replacement = `${file}.${randomToken()}.new`;
-  try {
-    await writeFile(replacement, bytes);
-    await patchFile(replacement, patches);
-    await rename(replacement, file);
-  } finally {
-    await rm(replacement, { force: true });
-  }
-}
-
-async function patchFile(file: string, patches: readonly Patch[]): Promise<void> {
-  await using handle = await open(file, "r+");
-  for (const [at, patch] of patches) await handle.write(patch, 0, patch.length, at);
-  await handle.datasync();
 }
 
 /** Copies a table to the data directory's `corrupt` folder, from which an operator can still recover its messages. */
@@ -72,10 +53,9 @@ async function saveOriginal(file: string, bytes: Buffer): Promise<void> {
 
 /** Returns the corrupt blocks in the scope; null if no block can be found, for lack of an index. */
 function corruptBlocksOf(bytes: Buffer, firstSpace: number, scope: Scope): Block[] | null {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   try {
     const blocks = [...blocksOf(bytes, firstSpace)];
-    return blocks.filter((block) => (scope === "all" || block.isOfStreams) && !isIntact(view, block));
+    return blocks.filter((block) => (scope === "all" || block.isOfStreams) && !isIntact(bytes, block));
   } catch (error) {
     if (error instanceof AkasaError) return null;
     throw error;
@@ -83,25 +63,21 @@ function corruptBlocksOf(bytes: Buffer, firstSpace: number, scope: Scope): Block
 }
 
 /** Zeros are an uncompressed block without entries. */
-function emptyBlock({ start, end }: Block): Patch {
-  const size = end - start;
-  const block = Buffer.alloc(size + trailerBytes);
-  block.writeUInt32LE(maskedCrc32c(new DataView(block.buffer, block.byteOffset, block.length), 0, size + 1), size + 1);
-  return [start, block];
+function clearBlock(table: Buffer, { start, end }: Block): void {
+  table.fill(0, start, end + 1);
+  table.writeUInt32LE(maskedCrc32c(table, start, end + 1), end + 1);
 }
 
 /** The manifest has the size of each table, so an empty metaindex fills the file. */
-function emptyTable(size: number): Patch[] {
+function emptyTable(size: number): Buffer {
   const indexAt = size - footerBytes - trailerBytes - emptyBlockBytes;
   const metaindex = { start: 0, end: indexAt - trailerBytes };
-  const footer = Buffer.alloc(footerBytes);
-  footer.set([0, metaindex.end, indexAt, emptyBlockBytes].flatMap(varintOf));
-  footer.writeBigUInt64LE(magic, footerBytes - 8);
-  return [
-    emptyBlock(metaindex),
-    emptyBlock({ start: indexAt, end: indexAt + emptyBlockBytes }),
-    [size - footerBytes, footer],
-  ];
+  const table = Buffer.alloc(size);
+  clearBlock(table, metaindex);
+  clearBlock(table, { start: indexAt, end: indexAt + emptyBlockBytes });
+  table.set([0, metaindex.end, indexAt, emptyBlockBytes].flatMap(varintOf), size - footerBytes);
+  table.writeBigUInt64LE(magic, size - 8);
+  return table;
 }
 
 function varintOf(value: number): number[] {

@@ -31,22 +31,20 @@ export interface TableBlock extends Block {
  * @throws AkasaError `store_damaged`
  */
 export function checkTable(bytes: Buffer, firstSpace: number): void {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  for (const block of blocksOf(bytes, firstSpace)) if (!block.isOfStreams) checkBlock(view, block);
+  for (const block of blocksOf(bytes, firstSpace)) if (!block.isOfStreams) checkBlock(bytes, block);
 }
 
 /** Lists the blocks of a table. @throws AkasaError `store_damaged` if its footer or its index is corrupt */
 export function* blocksOf(bytes: Buffer, firstSpace: number): Generator<TableBlock> {
   const footerAt = bytes.length - footerBytes;
   if (footerAt < 0 || bytes.readBigUInt64LE(bytes.length - 8) !== magic) throw damaged("not a table, or truncated");
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   const footer = new ByteCursor(bytes, footerAt);
   const metaindex = readHandle(footer);
   const index = readHandle(footer);
   // The blocks are contiguous: data, optional filter, metaindex, index.
   if (index.end + trailerBytes !== footerAt || metaindex.end + trailerBytes !== index.start)
     throw damaged("invalid table footer");
-  checkBlock(view, index);
+  checkBlock(bytes, index);
   let at = 0;
   let lowestSpace = firstSpace;
   for (const { start, end, separatorSpace } of readIndex(bytes, index)) {
@@ -60,13 +58,13 @@ export function* blocksOf(bytes: Buffer, firstSpace: number): Generator<TableBlo
 }
 
 /** Returns true if a block has a valid checksum. */
-export function isIntact(view: DataView, { start, end }: Block): boolean {
-  const isInBounds = end >= start && end + trailerBytes <= view.byteLength;
-  return isInBounds && maskedCrc32c(view, start, end + 1) === view.getUint32(end + 1, true);
+export function isIntact(bytes: Buffer, { start, end }: Block): boolean {
+  const isInBounds = end >= start && end + trailerBytes <= bytes.length;
+  return isInBounds && maskedCrc32c(bytes, start, end + 1) === bytes.readUInt32LE(end + 1);
 }
 
-function checkBlock(view: DataView, block: Block): void {
-  if (!isIntact(view, block)) throw damaged(`checksum mismatch in the block at byte ${block.start}`);
+function checkBlock(bytes: Buffer, block: Block): void {
+  if (!isIntact(bytes, block)) throw damaged(`checksum mismatch in the block at byte ${block.start}`);
 }
 
 function readHandle(cursor: ByteCursor): Block {

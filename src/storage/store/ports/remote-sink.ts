@@ -2,9 +2,9 @@ import { AkasaError } from "../../../foundation/base/mod.ts";
 import { PendingCalls } from "../../../foundation/async/mod.ts";
 import { conditionOf, healthy, isFailing, type StoreCondition } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
-import type { EventSink, SinkListener } from "../event-sink.ts";
+import type { EventSink } from "../event-sink.ts";
 import type { JournalStatistics } from "../journal.ts";
-import { noListener } from "../writer/store-writer.ts";
+import { noListener, type StoreListener, type TurnEvents } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
@@ -15,7 +15,7 @@ export class RemoteSink implements EventSink {
   /** Commits and committed bytes count only this shard. The size covers the whole store. */
   readonly statistics: JournalStatistics = newStatistics();
   condition: StoreCondition = healthy;
-  listener: SinkListener = noListener;
+  listener: StoreListener = noListener;
   /** Sent with the next segment. */
   marks: LiveMarks = {};
   readonly #port: StorePort<ToStore, FromStore>;
@@ -28,7 +28,7 @@ export class RemoteSink implements EventSink {
     this.#port = port;
   }
 
-  write(events: Buffer, fsync: boolean): void {
+  write([{ events, fsync = true }]: readonly [TurnEvents]): void {
     const copy = new Uint8Array(events);
     this.#writtenBytes = copy.length;
     this.#port.send({ kind: "write", events: copy, fsync, ...this.marks }, [copy.buffer]);

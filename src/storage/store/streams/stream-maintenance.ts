@@ -2,7 +2,6 @@ import type { Timer } from "../../../foundation/base/mod.ts";
 import { deleteRange } from "../engine/delete-range.ts";
 import { EntryList } from "../engine/entries.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { sealValue } from "../events/value-checksum.ts";
 import type { Catalog } from "./catalog.ts";
 import type { QueueAudit } from "./queue-audit.ts";
 import { StoredStream } from "./stored-stream.ts";
@@ -207,5 +206,5 @@ export class StreamMaintenance {
 
 function retentionBatch({ id, retention: { trimmedTo } }: StoredStream, first: number): EntryList {
   const record: RetentionRecord = { offset: trimmedTo, first };
-  return new EntryList().put(trimmedKey(id), sealValue(trimmedKey(id), jsonValue(record)));
+  return new EntryList().putWithChecksum(trimmedKey(id), jsonValue(record));
 }

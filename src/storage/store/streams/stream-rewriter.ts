@@ -3,7 +3,6 @@
 import type { Database } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { sealValue } from "../events/value-checksum.ts";
 import type { ErasureRule } from "./erasure-rules.ts";
 import type { StoredStream } from "./stored-stream.ts";
 import {
@@ -137,7 +136,7 @@ export class StreamRewriter {
     for (const space of [KeySpace.block, KeySpace.blockIndex]) {
       for (const { end } of merged.slice(0, -1)) batch.delete(offsetKey(space, this.#stream.id, end));
       const key = offsetKey(space, this.#stream.id, last.end);
-      batch.put(key, sealValue(key, space === KeySpace.block ? taggedValue(block.records) : summarize(block)));
+      batch.putWithChecksum(key, space === KeySpace.block ? taggedValue(block.records) : summarize(block));
     }
     await this.#database.write(batch, "later");
   }

@@ -4,7 +4,6 @@ import { EntryList } from "../engine/entries.ts";
 import { appendedLayout, eventHead, EventType, messageLayout, numberBytes } from "../events/event-type.ts";
 import { TimeKey } from "../events/store-keys.ts";
 import { eventEnd } from "../events/stored-event.ts";
-import { sealValue } from "../events/value-checksum.ts";
 import type { TurnEvents } from "../writer/store-writer.ts";
 import { Catalog } from "./catalog.ts";
 import { groupOf, groupProgress, withMessages } from "./consumer-group.ts";
@@ -131,7 +130,7 @@ export class StreamStore {
     const batch = new EntryList();
     for (const [key, value] of changes) {
       if (value === null) batch.delete(key);
-      else batch.put(key, sealValue(key, value));
+      else batch.putWithChecksum(key, value);
     }
     this.#publish();
     return this.#dependencies.database.write(batch, "later");

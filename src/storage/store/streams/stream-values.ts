@@ -5,6 +5,7 @@ import { openIfIntact, openValue } from "../events/value-checksum.ts";
 
 /** The first byte of every value. It is not an event type, so a value that lost its checksum bit is invalid. */
 export const valueTag = 0x40;
+const tagByte = Buffer.of(valueTag);
 
 /** Replaces the tag of a value that stands in for a corrupt value. */
 const placeholderTag = 0x41;
@@ -72,14 +73,7 @@ export function rangeOf(space: KeySpace, id: number, from = 0): { readonly gte: 
 
 /** Returns a value that holds these parts. */
 export function taggedValue(...parts: readonly Uint8Array[]): Buffer {
-  const value = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 1));
-  value[0] = valueTag;
-  let at = 1;
-  for (const part of parts) {
-    value.set(part, at);
-    at += part.length;
-  }
-  return value;
+  return Buffer.concat([tagByte, ...parts]);
 }
 
 /** Returns a value with `size` bytes of content that is read as corrupt. */

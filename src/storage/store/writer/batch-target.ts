@@ -1,5 +1,5 @@
 import { EntryList } from "../engine/entries.ts";
-import type { EventTarget } from "../events/apply-events.ts";
+import type { WillFences } from "../events/will-fences.ts";
 import { BodyCounts } from "../events/body-counts.ts";
 import { Redirects } from "../events/redirects.ts";
 import type { ForwardedEntry } from "./read-forwarded.ts";
@@ -9,22 +9,23 @@ import { KeySpace } from "../events/store-keys.ts";
 const keptBytesMax = 16 * 1024 * 1024;
 
 /** Collects the changes of one commit after the other. A failed write is retried with the same bytes. */
-export class BatchTarget implements EventTarget {
+export class BatchTarget {
   readonly batch: EntryList = new EntryList();
   /** Reference counts of the bodies. */
   readonly bodies: BodyCounts = new BodyCounts();
   readonly redirects: Redirects = new Redirects();
-  willFences: EventTarget["willFences"];
+  /** Only in a cluster. */
+  willFences: WillFences | undefined;
   lastForwarded = 0;
-  /** Sessions that ended in this commit. */
+  /** Sessions that ended in this commit. Their remaining keys are deleted in the background. */
   ended: number[] = [];
   /** The messages that this commit forwards to other shards. Their values are views of its events. */
   forwardedMessages: ForwardedEntry[] = [];
-  /** The `inboxBody` events of this commit. */
+  /** The `inboxBody` events of this commit, whose messages `readInboxBodies` reads. */
   inboxBodies: Buffer[] = [];
-  /** True if the commit has an `expired` event. */
+  /** True if the commit has an `expired` event, whose effect `expiredKeys` reads. */
   hasExpired = false;
-  /** See {@link EventTarget.streamEvent}; `own` if the commit has both kinds. */
+  /** `own` if `StreamStore` must apply an event of the commit; otherwise `cursor` if an event may delete a cursor. */
   streamEvents: "own" | "cursor" | null = null;
   /** During {@link coalesce}, the last change of each key, by key in Latin-1. Null: the key is deleted. */
   #latest: Map<string, Buffer | null> | null = null;
@@ -57,6 +58,7 @@ export class BatchTarget implements EventTarget {
     else this.put(key, value, 0, value.length);
   }
 
+  /** The value is `source[from..to)`, which avoids a view per entry. The key is valid only during the call. */
   put(key: Buffer, source: Buffer, from: number, to: number): void {
     if (this.#latest === null || isOfQueues(key)) this.batch.putWithChecksum(key, source, from, to);
     else this.#latest.set(key.toString("latin1"), source.subarray(from, to));
@@ -67,30 +69,7 @@ export class BatchTarget implements EventTarget {
     else this.#latest.set(key.toString("latin1"), null);
   }
 
-  sessionEnded(session: number): void {
-    this.ended.push(session);
-  }
-
-  inboxBody(event: Buffer): void {
-    this.inboxBodies.push(event);
-  }
-
-  retainedExpired(): void {
-    this.hasExpired = true;
-  }
-
-  streamEvent(kind: "own" | "cursor"): void {
-    if (this.streamEvents !== "own") this.streamEvents = kind;
-  }
-
-  bodyHeld(body: number, references: number): void {
-    this.bodies.add(body, references);
-  }
-
-  bodyReleased(body: number): boolean {
-    return this.bodies.release(body);
-  }
-
+  /** Returns the next number, always increasing, for a message forwarded to a shard. */
   forwardedNumber(shardIndex: number, value: Buffer): number {
     const number = ++this.lastForwarded;
     this.forwardedMessages.push({ shardIndex, number, value });

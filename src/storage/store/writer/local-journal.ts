@@ -1,19 +1,16 @@
 import type { Clock, Logger } from "../../../foundation/base/mod.ts";
-import type { NumberRange } from "../body-numbers.ts";
 import { CommitClaim } from "../engine/commit-claim.ts";
 import { EventJournal } from "../event-journal.ts";
-import type { EventSink } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import { readSingleEvent } from "../events/queue-entry.ts";
 import { readEvent } from "../events/stored-event.ts";
-import type { PackedValues } from "../packed-values.ts";
-import type { QueueRequest, StoreVisitor } from "../stored-message.ts";
+import type { StoreVisitor } from "../stored-message.ts";
 import { StoreTime } from "../store-time.ts";
-import type { ReadStreams, StreamRequest, StreamResponse } from "../streams/stream-request.ts";
+import type { ReadStreams, StreamRequest } from "../streams/stream-request.ts";
 import type { JournalDatabase } from "./journal-database.ts";
-import { type EntryVisitor, noEntries, type PageRead } from "./restore.ts";
-import { type LocalJournalLimits, noListener, StoreWriter } from "./store-writer.ts";
+import type { EntryVisitor, PageRead } from "./restore.ts";
+import { type LocalJournalLimits, StoreWriter } from "./store-writer.ts";
 
 /** Dependencies of a {@link LocalJournal}. */
 export interface LocalJournalDependencies {
@@ -42,7 +39,7 @@ export class LocalJournal extends EventJournal {
       { ...limits, coalesces: flushPolicy.bufferedBytesMax > 0 },
       { pace, logger, time },
     );
-    super(new WriterSink(writer), { clock, pace, time }, flushPolicy);
+    super(writer, { clock, pace, time }, flushPolicy);
     if (writer.ledger !== undefined) this.claim = new CommitClaim(writer.ledger, null);
     this.#writer = writer;
   }
@@ -82,50 +79,5 @@ export class LocalJournal extends EventJournal {
   /** Resolves when no cleanup of ended sessions is running. */
   swept(): Promise<void> {
     return this.#writer.swept();
-  }
-}
-
-/** A sink that gives one journal exclusive use of a writer on the same thread. */
-class WriterSink implements EventSink {
-  readonly #writer: StoreWriter;
-
-  constructor(writer: StoreWriter) {
-    this.#writer = writer;
-  }
-
-  get statistics(): EventSink["statistics"] {
-    return this.#writer.statistics;
-  }
-
-  get condition(): EventSink["condition"] {
-    return this.#writer.condition;
-  }
-
-  set listener(listener: EventSink["listener"]) {
-    this.#writer.listener = { ...noListener, ...listener };
-  }
-
-  write(events: Buffer, fsync: boolean): void {
-    this.#writer.write([{ shardIndex: 0, events, fsync }]);
-  }
-
-  readQueue(request: QueueRequest): Promise<PackedValues> {
-    return this.#writer.readQueue(request);
-  }
-
-  readStreams(request: StreamRequest): Promise<StreamResponse> {
-    return this.#writer.readStreams(request);
-  }
-
-  async findFreeBodies(): Promise<NumberRange> {
-    return (await this.#writer.scan(noEntries, () => {})).freeBodies;
-  }
-
-  recycle(values: PackedValues): void {
-    this.#writer.recycle(values);
-  }
-
-  close(): Promise<void> {
-    return this.#writer.close();
   }
 }

@@ -43,7 +43,7 @@ import {
 } from "./restore.ts";
 import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
-import { healthOf, logHealth, refusesData, roundedRoom, stateOf, type StoreHealth } from "./store-health.ts";
+import { healthOf, logHealth, roundedRoom, type StoreHealth } from "./store-health.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { putTimeBound, readTimeMark, writeTimeMark } from "./time-record.ts";
 
@@ -182,7 +182,7 @@ export class StoreWriter {
     database.limitTo(limits.storeBytesMax);
     const warn = (message: string, error: unknown): void => {
       // The cause has been logged if the store rejects writes.
-      if (!refusesData(this.#health) && !this.#isClosed) logger.warn(message, { error: errorDetail(error) });
+      if (this.#health.cause === undefined && !this.#isClosed) logger.warn(message, { error: errorDetail(error) });
     };
     this.#sweeper = new SessionSweeper({
       database,
@@ -394,7 +394,12 @@ export class StoreWriter {
     return this.#target.redirects.all.length > 0;
   }
 
-  /** Reads from a session's queue; see `EventSink`. */
+  /** Scans the store for a large range of body numbers that no committed entry has. */
+  async findFreeBodies(): Promise<LastNumbers["freeBodies"]> {
+    return (await this.scan(noEntries, () => {})).freeBodies;
+  }
+
+  /** Reads committed entries of a queue, each a queued event after its body. Waits while the store is failing. */
   readQueue(request: QueueRequest): Promise<PackedValues> {
     const read = (): Promise<PackedValues> => readQueue(this.#database, request, (size) => this.#pages.take(size));
     return this.#readWithRetry(() => this.#reads.run(read));
@@ -531,18 +536,12 @@ export class StoreWriter {
     const roomBefore = this.roomBytes;
     this.statistics.folderLost = this.#database.problem?.kind === "folder_lost" ? 1 : 0;
     this.roomBytes = roundedRoom(this.#database.roomBytes);
-    this.#health = healthOf({
-      commitFailure: this.#commit.phase === "idle" ? null : this.#commit.failure,
-      problem: this.#database.problem,
-      isDiskAlmostFull: this.#database.isDiskAlmostFull === true,
-      bytes: this.statistics.storeBytes,
-      limit: this.#limits.storeBytesMax,
-    });
-    const stateBefore = this.state;
-    this.condition = conditionOf(stateOf(this.#health), this.roomBytes);
-    if (this.#health.state === before.state) return this.roomBytes !== roomBefore || this.state !== stateBefore;
+    const failure = this.#commit.phase === "idle" ? null : this.#commit.failure;
+    this.#health = healthOf(this.#database, failure, this.statistics.storeBytes, this.#limits.storeBytesMax);
+    this.condition = conditionOf(this.#health.state, this.roomBytes);
+    if (this.#health.cause === before.cause) return this.roomBytes !== roomBefore || this.state !== before.state;
     logHealth(this.#logger, before, this.#health);
-    if (before.state === "failing") this.#wakeReaders();
+    if (before.cause === "commit") this.#wakeReaders();
     return true;
   }
 

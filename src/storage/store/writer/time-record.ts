@@ -4,7 +4,7 @@ import type { TimeGap, TimeMark } from "../store-time.ts";
 import { idKey, jsonValue, readJson } from "../streams/stream-values.ts";
 import type { Database } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
-import { openValue, sealValue } from "../events/value-checksum.ts";
+import { openValue } from "../events/value-checksum.ts";
 
 const key = spaceStart(KeySpace.time);
 
@@ -39,13 +39,13 @@ export async function writeTimeMark(database: Database, mark: TimeMark): Promise
   value.writeDoubleBE(Math.max(0, wall), 8);
   value.writeDoubleBE(uptime?.milliseconds ?? 0, 16);
   value.write(uptime?.boot ?? "", bootAt);
-  const batch = new EntryList().put(key, sealValue(key, value));
-  batch.put(TimeKey.clockSteps, sealValue(TimeKey.clockSteps, jsonValue(steps)));
-  if (gaps.length > 0) batch.put(TimeKey.gaps, sealValue(TimeKey.gaps, jsonValue(gaps)));
+  const batch = new EntryList().putWithChecksum(key, value);
+  batch.putWithChecksum(TimeKey.clockSteps, jsonValue(steps));
+  if (gaps.length > 0) batch.putWithChecksum(TimeKey.gaps, jsonValue(gaps));
   await database.write(batch.delete(TimeKey.bound), "now");
 }
 
 /** Adds `TimeMark.bound` to the batch of a commit. */
 export function putTimeBound(batch: EntryList, bound: number): void {
-  batch.put(TimeKey.bound, sealValue(TimeKey.bound, jsonValue({ bound })));
+  batch.putWithChecksum(TimeKey.bound, jsonValue({ bound }));
 }
