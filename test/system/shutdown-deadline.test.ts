@@ -4,9 +4,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connectAsync } from "mqtt";
 import { exportLines } from "../../src/storage/archive/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { collect } from "../kit/collect.ts";
-import { temporaryFolder } from "../kit/mod.ts";
-import { startAkasaProcess } from "./akasa-process.ts";
+import { run, temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 
 /** Returns the path of a new module. */
@@ -19,14 +19,20 @@ function moduleOf(source: string): string {
 /** Publishes a retained message before or during the shutdown, and checks that it is stored. Returns the output. */
 async function stopWithMessage(yaml: string, moment: "before" | "during"): Promise<string> {
   const folder = temporaryFolder("deadline");
-  const settings = "shards: 1\ndurability: interval\nflush_interval_seconds: 3600\n";
-  await using broker = await startAkasaProcess(settings + yaml, ["env", `AKASA_DATA_DIR=${folder}`]);
-  const client = await connectAsync({ host: broker.host, port: broker.port, reconnectPeriod: 0 });
+  const config = join(temporaryFolder("config"), "akasa.yaml");
+  const store = `data_dir: ${folder}\nflush_interval_seconds: 3600\n`;
+  writeFileSync(config, `listeners: { mqtt: { addr: "127.0.0.1:0" } }\n${store}${yaml}`);
+  await using broker = run("env", ["AKASA_DURABILITY=interval", process.execPath, akasaMain, "start", "-c", config]);
+  const address = /127\.0\.0\.1:\d+/.exec(await broker.line(/listening/))?.[0];
+  const client = await connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });
   client.on("error", () => {});
-  const stopping = moment === "during" ? broker.stop() : null;
-  if (stopping !== null) await broker.line(/plugin is blocked/);
+  if (moment === "during") {
+    broker.signal("SIGTERM");
+    await broker.line(/plugin is blocked/);
+  }
   await client.publishAsync("kept", "acknowledged", { qos: 1, retain: true });
-  const { output, errors } = await (stopping ?? broker.stop());
+  if (moment === "before") broker.signal("SIGTERM");
+  const { output, errors } = await broker.finished;
   await client.endAsync(true);
   assert.match((await collect(exportLines(folder))).join(), /"topic":"kept"/);
   return output + errors;

@@ -385,6 +385,7 @@ export class Shard {
 
   #disconnectAll(): void {
     this.#accepting = false;
+    this.journal.hurry?.();
     this.dispatcher.broadcasts.finishAll();
     this.sessions.stop();
     for (const connection of this.context.connections) {

@@ -79,6 +79,8 @@ export interface Journal {
   attempted(): Promise<boolean>;
   /** Starts committing the turn's events. Called at the end of each turn. */
   commit(): void;
+  /** See `Database.hurry`. */
+  readonly hurry?: () => void;
   /** Resolves when everything recorded is durable, or the write has failed. */
   close(): Promise<void>;
 }

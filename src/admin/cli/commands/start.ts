@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
-import { AkasaError, LogFeed, type Logger, packageVersion, systemClock } from "../../../foundation/base/mod.ts";
+import { AkasaError, LogFeed, type Logger, packageVersion, pause, systemClock } from "../../../foundation/base/mod.ts";
 import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../../server/broker/mod.ts";
 import {
@@ -46,6 +46,9 @@ interface StartOptions {
 
 /** The time after the shutdown timeout for closing the store. A node also leaves its cluster and stops etcd. */
 const graceSeconds = { standalone: 1, node: 4 } as const;
+
+/** A flush that takes longer is waiting for a checkpoint, and stopping the broker ends that wait. */
+const earlyFlushMilliseconds = 500;
 
 const more = `
 Without --config the broker listens on 127.0.0.1:1883, where only programs on this machine can reach it, and needs no
@@ -151,7 +154,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const deadline = systemClock.now() + config.shutdown_timeout_seconds * 1000;
   telemetry.stop();
   // Plugins stop before the store does, and could block the event loop.
-  if (exit.isHeld) await broker.call("flushStore", null);
+  if (exit.isHeld) await Promise.race([broker.call("flushStore", null), pause(systemClock, earlyFlushMilliseconds)]);
   await broker.stop();
   // Stopped last, so that /health reports the shutdown.
   await admin?.stop(Math.max(0, deadline - systemClock.now()));

@@ -89,6 +89,8 @@ export interface Database extends DatabaseReader {
   releasePurgeClaim?(): Promise<void>;
   /** Removes deleted and replaced values from the files now. Later blocks of the stream go to a new segment. */
   scrub(stream: number): Promise<void>;
+  /** Announces a shutdown: writes no longer wait for slow checkpoints. */
+  hurry?(): void;
   close(): Promise<void>;
 }
 

@@ -307,9 +307,14 @@ export class Engine implements Database {
     while (this.#background.phase !== "idle") await this.#background.done;
   }
 
+  hurry(): void {
+    this.#deadline = Math.min(this.#deadline, systemClock.now() + this.#closeMilliseconds);
+    this.#deferral.advance(this.#table, 0);
+  }
+
   /** Writes a last checkpoint. If that fails or takes too long, the log keeps the changes for the next start. */
   close(): Promise<void> {
-    if (this.#closing === null) this.#deadline = systemClock.now() + this.#closeMilliseconds;
+    this.hurry();
     this.#closing ??= this.#writes.run(async () => {
       await this.settled();
       if (this.#log.bytes > 0 && systemClock.now() < this.#deadline) await this.#startCheckpoint("keep");
@@ -344,9 +349,10 @@ export class Engine implements Database {
   /** Begins a checkpoint for a full table. Writes wait if they are faster than the checkpoints. */
   async #makeRoom(): Promise<void> {
     const isBehind = (): boolean =>
+      this.#deadline === Infinity &&
       this.#table.length - this.#deferral.overlapOf(this.#table) >= this.#tableBytes * waitFactor;
     while (this.#background.phase === "checkpointing" && isBehind()) await this.#deferral.progress();
-    if (this.#undeferredBytes < this.#tableBytes || (await this.#defer())) return;
+    if (this.#deadline < Infinity || this.#undeferredBytes < this.#tableBytes || (await this.#defer())) return;
     if (this.#undeferredBytes >= this.#tableBytes * waitFactor) await this.settled();
     if (this.#space.isFull) return;
     if (this.#failure === null) await this.#beginCheckpoint("keep");

@@ -26,7 +26,7 @@ import { openSqlite } from "./sqlite.ts";
 function open(disk: FaultyDisk, replaced: Partial<Checkpoint> = {}): Promise<Engine> {
   const { files, volume, checkpoint } = disk.open();
   const parts = { files, checkpoint: Object.assign(checkpoint, replaced), space: new DiskSpace(volume) };
-  return Engine.open({ ...parts, onInterrupted: () => {}, tableBytesMax: 1000 });
+  return Engine.open({ ...parts, onInterrupted: () => {}, tableBytesMax: 1000, closeMilliseconds: 60_000 });
 }
 
 function message(number: number): EntryList {
@@ -50,6 +50,17 @@ test("writes wait for a slow checkpoint, which bounds the memory", async () => {
   assert.ok(written > 10 && written < 30, `${written} writes`);
   slow.resolve();
   await Promise.all(writes);
+});
+
+test("the last writes of a shutdown do not wait for a slow checkpoint", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const engine = await open(disk, { startThread: () => new Promise(() => {}) });
+  const writes = Array.from({ length: 100 }, (_, number) => engine.write(message(number), "now"));
+  await nextTurn();
+  engine.hurry();
+  await Promise.all(writes);
+  disk.restart("power failure");
+  assert.equal((await readEntries(await open(disk), allKeys)).length, 100);
 });
 
 test("writes fail after a backlog while checkpoints fail, which bounds the memory", async () => {

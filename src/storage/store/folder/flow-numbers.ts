@@ -10,7 +10,7 @@ import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { isFlowSession } from "../events/state-record.ts";
 import { KeySpace, numberKey, spaceRange, TimeKey } from "../events/store-keys.ts";
 import { readEvent } from "../events/stored-event.ts";
-import { openIfIntact } from "../events/value-checksum.ts";
+import { openIfIntact, sealValue } from "../events/value-checksum.ts";
 import { contentOf, taggedValue } from "../streams/stream-values.ts";
 import { readTimeMark } from "../writer/time-record.ts";
 import { storeFolder } from "./data-folder.ts";
@@ -69,7 +69,7 @@ export async function skipFlowNumbers(database: Database): Promise<void> {
         sentToAt,
         numberBytes,
       );
-      batch.putWithChecksum(key, presence);
+      batch.put(key, sealValue(key, presence));
     }
   }
   await database.write(batch, "now");
@@ -84,7 +84,8 @@ export async function skipFlowNumbersIfCopied({ path, database }: JournalDatabas
   const stored = await getValue(database, TimeKey.origin);
   if (stored !== null && contentOf(TimeKey.origin, stored)?.equals(origin) === true) return;
   await skipFlowNumbers(database);
-  await database.write(new EntryList().putWithChecksum(TimeKey.origin, taggedValue(origin)), "later");
+  const value = sealValue(TimeKey.origin, taggedValue(origin));
+  await database.write(new EntryList().put(TimeKey.origin, value), "later");
 }
 
 /** Replaces a presence event that a repair has lost. */

@@ -29,6 +29,7 @@ export interface LocalJournalDependencies {
 export class LocalJournal extends EventJournal {
   /** Like `readStreams`, for commands: a disk error rejects with `store_damaged` instead of being retried. */
   readonly readStreamsOnce: ReadStreams = (request) => this.#writer.readStreamsOnce(request as StreamRequest);
+  readonly hurry: () => void;
   readonly #writer: StoreWriter;
 
   constructor(store: JournalDatabase, limits: LocalJournalLimits, services: LocalJournalDependencies) {
@@ -42,6 +43,7 @@ export class LocalJournal extends EventJournal {
     super(writer, { clock, pace, time }, flushPolicy);
     if (writer.ledger !== undefined) this.claim = new CommitClaim(writer.ledger, null);
     this.#writer = writer;
+    this.hurry = () => store.database.hurry?.();
   }
 
   /**
