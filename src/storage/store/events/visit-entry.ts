@@ -1,6 +1,7 @@
 import type { StoredEvent } from "./stored-event.ts";
 import type { Publication } from "../publication.ts";
 import type { StoreVisitor } from "../stored-message.ts";
+import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import { damaged } from "./damaged.ts";
 import { ForwardedContentKind } from "./event-type.ts";
 import { type LastTopic, readMessage } from "./message-bytes.ts";
@@ -47,20 +48,13 @@ function messageOf(bytes: Buffer, monotonicOf: (wall: number) => number): Public
   return readMessage(bytes, 0, bytes.length, { monotonicOf, topics: null });
 }
 
-/** The input of {@link visitForwarded}. */
-export interface StoredForwarded {
-  readonly shardIndex: number;
-  readonly number: number;
-  readonly value: Buffer;
-}
-
 /**
  * Passes a stored forwarded message to a visitor.
  * @param topics if given, a message for all subscribers is not copied until the visitor calls `keep()`
  * @throws AkasaError `store_damaged`
  */
 export function visitForwarded(
-  { shardIndex, number, value }: StoredForwarded,
+  { shardIndex, number, value }: ForwardedEntry,
   visitor: Pick<StoreVisitor, "forwarded">,
   monotonicOf: (wall: number) => number,
   topics: LastTopic | null = null,

@@ -60,16 +60,19 @@ export async function lockStore(folder: string, mode: "exclusive" | "shared"): P
       truncateSync(path);
       return await lockStore(folder, mode);
     }
-    throw new AkasaError(
-      "file_unwritable",
-      `${path}: the data folder cannot be locked (${errorDetail(error)}); it has to be ` +
-        "writable, on a file system that supports locks, which network file systems do not always do",
-      { cause: error },
-    );
+    throw unlockable(path, error);
   }
 }
 
-function locked(folder: string, cause?: unknown): AkasaError {
+/** Returns the error for a lock that fails although no process holds it. */
+export function unlockable(path: string, cause: unknown): AkasaError {
+  const advice = "writable, on a file system that supports locks, which network file systems do not always do";
+  const problem = `the data folder cannot be locked (${errorDetail(cause)}); it has to be ${advice}`;
+  return new AkasaError("file_unwritable", `${path}: ${problem}`, { cause });
+}
+
+/** Returns the error for a lock that another process holds. */
+export function locked(folder: string, cause?: unknown): AkasaError {
   const advice = "another process uses this data folder; stop it, or use another data_dir";
   return new AkasaError("store_locked", `${dirname(folder)}: ${advice}`, { cause });
 }

@@ -2,15 +2,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { KeySpace } from "../events/store-keys.ts";
 import { damagedStore } from "../events/damaged-store.ts";
-import {
-  checkFile,
-  type DatabaseFiles,
-  findManifest,
-  hasItsLog,
-  logsOf,
-  readIfThere,
-  tableNumber,
-} from "./live-files.ts";
+import { checkFile, findManifest, hasItsLog, logsOf, readIfThere, tableNumber } from "./live-files.ts";
 import { readLog } from "./log-records.ts";
 import type { Manifest } from "./manifest.ts";
 import { checkTable } from "./table-blocks.ts";
@@ -51,21 +43,10 @@ export async function checkDatabase(folder: string): Promise<readonly Interrupte
     const content = await readIfThere(file);
     if (content !== null) checkFile(file, () => checkTable(content, table.firstSpace));
   }
-  await checkLogExists(folder, files, { path, bytes, manifest });
-  return interrupted;
-}
-
-/** Detects a missing log, which LevelDB would silently replace with an empty one. */
-async function checkLogExists(
-  folder: string,
-  files: readonly string[],
-  { path, bytes, manifest }: DatabaseFiles,
-): Promise<void> {
-  if (hasItsLog(files, manifest)) return;
-  // A process that has the database open may have rotated the log. The lock reports that case.
-  const now = await readIfThere(path);
-  if (now?.equals(bytes) === true)
+  // LevelDB would silently replace a missing log. If a running process has rotated the log, the lock reports that.
+  if (!hasItsLog(files, manifest) && (await readIfThere(path))?.equals(bytes) === true)
     throw damagedStore(join(folder, `${String(manifest.log).padStart(6, "0")}.log`), "it is missing");
+  return interrupted;
 }
 
 function checkLogScan(

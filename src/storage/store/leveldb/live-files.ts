@@ -5,7 +5,7 @@ import { damagedStore } from "../events/damaged-store.ts";
 import { type Manifest, readManifest } from "./manifest.ts";
 
 /** A database's current manifest, which lists its live files. */
-export interface DatabaseFiles {
+interface DatabaseFiles {
   /** Path of the manifest. */
   readonly path: string;
   readonly bytes: Buffer;

@@ -1,6 +1,7 @@
 import { ClassicLevel } from "classic-level";
 import { AkasaError, errorDetail, isError, systemCode } from "../../../foundation/base/mod.ts";
 import { damagedStore } from "../events/damaged-store.ts";
+import { locked, unlockable } from "../folder/store-lock.ts";
 
 /** The database of formats 1 to 3. */
 export type LevelDatabase = ClassicLevel<Buffer, Buffer>;
@@ -41,21 +42,7 @@ function openingError(path: string, error: unknown): AkasaError {
   const cause = isError(error) && isError(error.cause) ? error.cause : error;
   const code = systemCode(cause);
   const text = errorDetail(cause);
-  if (code === "LEVEL_LOCKED" && !heldLock.test(text)) {
-    return new AkasaError(
-      "file_unwritable",
-      `${path}: the data folder cannot be locked (${text}); the file system has to support locks, which network file ` +
-        "systems do not always do: use a data_dir on a local disk",
-      { cause: error },
-    );
-  }
-  if (code === "LEVEL_LOCKED") {
-    return new AkasaError(
-      "store_locked",
-      `${path}: another process uses this data folder; stop it, or use another data_dir`,
-      { cause: error },
-    );
-  }
+  if (code === "LEVEL_LOCKED") return heldLock.test(text) ? locked(path, error) : unlockable(path, cause);
   if (code === "LEVEL_CORRUPTION" || /does not exist|missing/i.test(text)) {
     return damagedStore(path, text, error);
   }

@@ -4,13 +4,13 @@ import { packValues } from "../packed-values.ts";
 import type { FromStore, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
 
 /** A shard that is being restored. */
-interface Recipient {
+export interface Recipient {
   readonly shardIndex: number;
   readonly port: StorePort<FromStore, ToStore>;
   /** Called when the shard has processed the last part. */
   took: () => void;
   /** True once the shard has exited. */
-  readonly isGone: boolean;
+  isGone: boolean;
 }
 
 /**

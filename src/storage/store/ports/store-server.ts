@@ -11,7 +11,7 @@ import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { type InboxWrite, type LiveBatch, LiveInbox, sendLive } from "./live-inboxes.ts";
 import { Owners } from "./owners.ts";
-import { pageOf, PartWriter } from "./part-writer.ts";
+import { pageOf, PartWriter, type Recipient } from "./part-writer.ts";
 import { type PageLimits, RecentPages } from "./recent-pages.ts";
 import { RetainedFeed } from "./retained-feed.ts";
 import type { SharedStore } from "./shared-store.ts";
@@ -21,15 +21,9 @@ import type { FromStore, SessionOwner, StorePort, ToStore } from "./store-messag
 type Port = StorePort<FromStore, ToStore>;
 
 /** The server's state for one shard. */
-interface Client {
-  readonly shardIndex: number;
-  readonly port: Port;
+interface Client extends Recipient {
   /** Identifies the shard's process. Empty for the local process. */
   readonly process: string;
-  /** Called when the shard has processed the last part. */
-  took: () => void;
-  /** True once the shard has exited. */
-  isGone: boolean;
   /** Null in a cluster, where a shard on another node may take over the slot and consume its inbox. */
   readonly recent: RecentPages | null;
   /** The history that the shard has, if any. */
