@@ -1,5 +1,6 @@
 // The shutdown timeout holds whatever is blocked, and costs no acknowledged message.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connectAsync } from "mqtt";
@@ -45,7 +46,10 @@ scenario("a shutdown that a plugin blocks times out, and first writes the buffer
 });
 
 scenario("a shutdown ends although a module blocks the event loop", async () => {
-  const block = 'Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8000); console.log("survived")';
-  const hooks = moduleOf(`export default { stop() { ${block} } };`);
-  assert.doesNotMatch(await stopWithMessage(`shutdown_timeout_seconds: 0\nhooks: [${hooks}]\n`, "before"), /survived/);
+  // Opening a pipe without a writer never returns.
+  const pipe = join(temporaryFolder("pipe"), "pipe");
+  execFileSync("mkfifo", [pipe]);
+  const block = `fs.writeSync(1, "module is blocked\\n"); fs.readFileSync(${JSON.stringify(pipe)})`;
+  const hooks = moduleOf(`import fs from "node:fs"; export default { stop() { ${block} } };`);
+  assert.match(await stopWithMessage(`shutdown_timeout_seconds: 3\nhooks: [${hooks}]\n`, "before"), /is blocked/);
 });

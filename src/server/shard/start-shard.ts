@@ -308,8 +308,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const listeners = listenerSet.open;
   const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.streams = streams.load;
-  const onBuffering = buffersEvents(config) ? services.onBuffering : undefined;
-  onBuffering?.(() => shard.abort());
+  if (buffersEvents(config)) services.onBuffering?.(() => shard.abort());
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
@@ -319,7 +318,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     streams.stop();
     await stopFlows?.();
     await shard.stop(timeoutMilliseconds);
-    onBuffering?.(null);
+    if (buffersEvents(config)) services.onBuffering?.(null);
     actions.stop();
     await hookSet.stop();
     transport.close();
@@ -345,9 +344,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
     if (opened !== null) await listenerSet.start(opened, config);
     // After the listeners, which know the revoked certificates.
-    const pending = shard.mesh?.pendingShards() ?? null;
-    if (pending === null) shard.delayed.start(rechecks.delayedSenders);
-    else void pending.then(() => shard.delayed.start(rechecks.delayedSenders));
+    startDelayed(shard, rechecks);
     warnOfMemory(shard, settings.admission.overload.memoryBytesMax, logger);
   } catch (error) {
     await stopAll(0);
@@ -384,6 +381,12 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
   const running = new RunningShard({ ...parts, logger, certificates, applyConfig, reloadFiles, attachWebSocket });
   return running;
+}
+
+function startDelayed(shard: Shard, rechecks: AccessRechecks): void {
+  const pending = shard.mesh?.pendingShards() ?? null;
+  if (pending === null) shard.delayed.start(rechecks.delayedSenders);
+  else void pending.then(() => shard.delayed.start(rechecks.delayedSenders));
 }
 
 async function warnOfConfig(config: Config, hooks: HookRunner, logger: Logger): Promise<void> {

@@ -20,9 +20,10 @@ export interface Ledger {
   readonly claims: Uint32Array;
 }
 
+/** More than a broker or a cluster can have. */
 const shardsMax = 256;
 
-/** The headroom and the claim of deletions are these parts of the space that is available to the store, within limits. */
+/** The headroom and the claim of deletions are these parts of the available space, within limits. */
 const headroom = { divisor: 4, least: 256 * kilobyte, most: 64 * megabyte } as const;
 const deletions = { divisor: 8, least: 256 * kilobyte, most: 4 * megabyte } as const;
 
