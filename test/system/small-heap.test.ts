@@ -25,7 +25,7 @@ scenario("a flood of tiny messages does not crash a process with little memory: 
 scenario(
   "a flood of clients that abandon their sessions is refused before a process with little memory runs out",
   async () => {
-    const little = ["env", "NODE_OPTIONS=--max-old-space-size=96 --max-semi-space-size=1"];
+    const little = ["env", "NODE_OPTIONS=--max-old-space-size=44 --max-semi-space-size=1"];
     await using akasa = await startAkasaProcess(
       "durability: memory\nshards: 1\ntemporary_refusals: reason_code\n",
       little,
@@ -36,7 +36,7 @@ scenario(
     for (; reasonCode === 0 && sessions < 10_000; sessions++) {
       const client = await RawClient.open(broker, 5);
       ({ reasonCode } = await client.connect({
-        clientId: `c${sessions}`,
+        clientId: `c${sessions}`.padEnd(1000, "-"),
         properties: [[prop.sessionExpiryInterval, 3600]],
       }));
       client.close();

@@ -1,6 +1,6 @@
 // The one memory budget of a shard. See docs/reference/topics/limits.md.
 
-/** The percentage of the budget up to which each use may grow. A later use still has room when an earlier use is refused. */
+/** The percentage of the budget up to which each use may grow. Later uses are refused last. */
 export const MemoryUse = {
   /** Objects that only save reads of the store. */
   cache: 60,
@@ -12,6 +12,8 @@ export const MemoryUse = {
   queue: 95,
   /** Connections, with a few subscriptions and a will. */
   client: 100,
+  /** Messages from other shards, which then refuse their publishers. */
+  overdraft: 101,
   /** Messages whose publisher can no longer be refused. They borrow from the room for garbage. */
   accepted: 110,
 } as const;
@@ -21,20 +23,22 @@ export type MemoryUse = (typeof MemoryUse)[keyof typeof MemoryUse];
 
 /** Bytes of the V8 heap for each item. `memory-costs.test.ts` compares them with the real heap. */
 export const heapCost = {
-  /** With the objects of a dormant queue, so that a broadcast to stored sessions needs no further memory. */
-  session: 750,
+  /** Without its names. With a dormant queue, so that a broadcast to stored sessions needs no further memory. */
+  session: 680,
   /** With a send queue. */
   connection: 2200,
   /** Without its filter. */
-  subscription: 150,
+  subscription: 170,
   /** The parts of a send queue. */
-  queue: 250,
-  outbox: 600,
+  queue: 350,
+  outbox: 750,
   policies: 250,
   index: 350,
   sweep: 1600,
   /** A message that has a buffer, without the text of its topic. */
   message: 600,
+  /** A retained message as a string, without its characters. */
+  packedRetained: 60,
   /** The largest message in flight that has no buffer. */
   packedMessage: 2400,
 } as const;
@@ -103,6 +107,12 @@ export class MemoryLedger {
     const heap = this.#sampled.heapBytes + this.#charged.heapBytes - this.#waived.heapBytes + heapBytes;
     const total = this.#sampled.totalBytes + this.#charged.totalBytes - this.#waived.totalBytes + totalBytes;
     return heap * 100 <= budget.heapBytes * use && total * 100 <= budget.totalBytes * use;
+  }
+
+  /** The used part of the budget, by the last sample. */
+  get filled(): number {
+    const of = (part: keyof MemorySize): number => (this.#sampled[part] + this.#charged[part]) / this.#budget[part];
+    return Math.max(of("heapBytes"), of("totalBytes"));
   }
 
   /** Like {@link hasRoom}, after a new sample. For additions that only a gauge will show. */

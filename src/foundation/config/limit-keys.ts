@@ -272,8 +272,7 @@ export const limitKeys = {
     default: null,
     description: [
       "Maximum number of sessions, with connected and offline clients. A client that needs a new one is refused with",
-      "0x97. null: 1,000,000, but at most one for every 2 KiB of the V8 heap limit",
-      "(--max-old-space-size). The default is lower with little memory; see docs/reference/topics/limits.md.",
+      "0x97. null: as many as fit into the memory budget, at most 1,000,000; see docs/reference/topics/limits.md.",
     ],
   },
   max_subscription_bytes: {
@@ -283,9 +282,8 @@ export const limitKeys = {
     default: 0,
     unit: "bytes",
     description: [
-      "Total memory for the subscriptions of all sessions. Further ones are refused with 0x97. 0: half of the V8",
-      "heap limit (--max-old-space-size). The default is lower with little memory; see",
-      "docs/reference/topics/limits.md.",
+      "Total memory for the subscriptions of all sessions. Further ones are refused with 0x97. 0: only the memory",
+      "budget applies; see docs/reference/topics/limits.md.",
     ],
   },
   max_queued_bytes: {
@@ -296,9 +294,8 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total size of the messages queued in memory for all sessions. Further ones are kept on disk for stored",
-      "sessions, and otherwise dropped and counted. Wills may take the same amount again. null: a quarter of the",
-      "V8 heap limit (--max-old-space-size), at most 1 GiB. The default is lower with",
-      "little memory; see docs/reference/topics/limits.md.",
+      "sessions, and otherwise dropped and counted. Wills may take the same amount again. null: up to a third of",
+      "the memory budget, at most 1 GiB; see docs/reference/topics/limits.md.",
     ],
   },
   max_shard_waiting_bytes: {
@@ -535,8 +532,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total size of retained messages, including their topics and 100 bytes for each topic level. Further ones are",
-      "refused with 0x97 Quota exceeded. null: a quarter of the V8 heap limit",
-      "(--max-old-space-size), at most 1 GiB. The default is lower with little memory; see",
+      "refused with 0x97 Quota exceeded. null: a third of the memory budget, at most 1 GiB; see",
       "docs/reference/topics/limits.md.",
     ],
   },

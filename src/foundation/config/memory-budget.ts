@@ -1,7 +1,9 @@
 // Divides the memory of the container or machine between the idle broker and its data. Payloads, socket buffers and
 // the store are outside the V8 heap, so the heap limit alone does not keep the process inside a container's limit.
 import { availableParallelism } from "node:os";
-import { memoryAvailable } from "../base/mod.ts";
+import { getHeapStatistics } from "node:v8";
+import { resourceLimits } from "node:worker_threads";
+import { memoryAvailable, type MemorySize } from "../base/mod.ts";
 import type { Config, ConfigInput } from "./config.ts";
 
 const mebibyte = 1024 * 1024;
@@ -27,6 +29,13 @@ const safeDataBytes = 96 * mebibyte;
 /** The limits stay usable even if the idle broker already takes all of the memory. */
 const dataBytesMin = 32 * mebibyte;
 
+/** Heap of a shard without data, once its code is compiled. */
+const idleHeapBytes = 32 * mebibyte;
+const heapBytesMin = 8 * mebibyte;
+
+/** The part of the heap and of the data memory for live data. The rest is for garbage, caches and data in transit. */
+const livePart = { heap: 0.8, data: 0.75 } as const;
+
 /** The keys that decide how much memory the idle broker takes. */
 type Layout = Pick<ConfigInput, "shards" | "cluster">;
 
@@ -37,6 +46,8 @@ export interface MemoryBudget {
   readonly shards: number;
   /** Memory for sessions, messages, buffers and garbage. */
   readonly dataBytes: number;
+  /** The budget that all limits of a shard share. */
+  readonly ofShard: MemorySize;
   /** The smallest memory limit at which this configuration runs safely. */
   readonly requiredBytes: number;
 }
@@ -55,12 +66,27 @@ export function memoryBudget({ shards: wanted, cluster }: Layout): MemoryBudget 
   const shards = wanted === "auto" ? automatic : wanted;
   const threads = shards > 1 || cluster !== null ? shards : 0;
   const idleBytes = fixedBytes + threads * threadBytes;
+  const dataBytes = Math.max(dataBytesMin, availableBytes - idleBytes);
   return {
     availableBytes,
     shards,
-    dataBytes: Math.max(dataBytesMin, availableBytes - idleBytes),
+    dataBytes,
+    ofShard: {
+      heapBytes: Math.floor(Math.max(heapBytesMin, (oldGenerationBytes() - idleHeapBytes) * livePart.heap)),
+      totalBytes: Math.floor((dataBytes * livePart.data) / shards),
+    },
     requiredBytes: idleBytes + shards * safeDataBytes,
   };
+}
+
+/** Lasting objects must fit into V8's old generation, but V8 reports only the limit of both generations together. */
+function oldGenerationBytes(): number {
+  const limit = getHeapStatistics().heap_size_limit;
+  const options = [process.env["NODE_OPTIONS"] ?? "", ...process.execArgv].join(" ").replaceAll("_", "-");
+  const bytesOf = (option: RegExp): number => Number([...options.matchAll(option)].at(-1)?.[1] ?? 0) * mebibyte;
+  const young = 3 * bytesOf(/--max-semi-space-size[= ]"?(\d+)/g) || Math.min(192 * mebibyte, limit / 8);
+  const old = bytesOf(/--max-old-space-size[= ]"?(\d+)/g) || (resourceLimits.maxOldGenerationSizeMb ?? 0) * mebibyte;
+  return old > 0 && old < limit ? old : limit - young;
 }
 
 /** A reason why the broker may run out of memory, as a log message with its fields. */

@@ -1,27 +1,18 @@
-import { getHeapStatistics } from "node:v8";
+import { heapCost, type MemorySize } from "../base/mod.ts";
 import type { Config, ConfigInput } from "./config.ts";
 import { memoryBudget } from "./memory-budget.ts";
 
-/** Share of the heap that queued messages, wills and retained messages may each use by default. */
-const messageShare = 0.25;
-
-/** Upper bound of that default, in bytes. */
+/** Upper bound of the defaults for queued and for retained messages, in bytes. */
 const messageBytesMax = 1024 * 1024 * 1024;
-
-/** Bytes of the heap that V8's young generation and an idle broker use. */
-const reservedBytes = 96 * 1024 * 1024;
 
 /** Upper bound of the default session limit. */
 const sessionsMax = 1_000_000;
 
-/** Heap bytes per session: several times the typical size, and enough for the longest client identifier. */
-const sessionShareBytes = 2048;
+/** The sizes of buffers for data in transit, relative to the data memory (see memory-budget.ts). */
+const dataShare = { buffer: 1 / 12, packet: 1 / 32 } as const;
 
-/**
- * Shares of the data memory (see memory-budget.ts). The rest is left for connections, the store, copies of messages in
- * transit, and garbage.
- */
-const dataShare = { retained: 1 / 5, queued: 1 / 8, sessions: 1 / 2, buffer: 1 / 12, packet: 1 / 32 } as const;
+/** Bytes of the budget per cached topic. The cache then takes half of the heap that the budget leaves free. */
+const budgetBytesPerTopic = 4096;
 
 /** The smallest value that `max_shard_waiting_bytes` accepts; also used for the other buffers. */
 const bufferBytesMin = 1024 * 1024;
@@ -32,25 +23,57 @@ const slowClientsMax = 1024;
 /** The smallest value that `max_output_bytes_per_connection` accepts. */
 const outputBytesMin = 128 * 1024;
 
-/** Bytes of the V8 heap that are available for sessions, subscriptions and messages. */
-export function memoryForObjects(): number {
-  return Math.max(reservedBytes / 8, getHeapStatistics().heap_size_limit - reservedBytes);
+/**
+ * These defaults reserve no memory, because the budget protects the process. They stop a flood of messages before it
+ * leaves no room for sessions.
+ */
+function defaultLimits(config: ConfigInput): Pick<Config, "max_sessions" | "max_queued_bytes" | "max_retained_bytes"> {
+  const { ofShard, shards } = memoryBudget(config);
+  const third = (bytes: number): number => Math.floor(Math.min(messageBytesMax, ofShard.heapBytes / 3, bytes / 3));
+  const fleetBytes = Math.min(ofShard.heapBytes, ofShard.totalBytes * shards);
+  return {
+    max_sessions: Math.min(sessionsMax, Math.floor(fleetBytes / heapCost.session)),
+    // Wills may take the same amount again.
+    max_queued_bytes: third((ofShard.totalBytes * shards) / 2),
+    // Every shard holds a copy of all retained messages.
+    max_retained_bytes: third(ofShard.totalBytes),
+  };
 }
 
 /** Replaces `null` in the limits that depend on the available memory with the number that the broker enforces. */
 export function withMemoryDefaults(config: ConfigInput): Config {
-  const heapBytes = memoryForObjects();
-  const { dataBytes, shards } = memoryBudget(config);
-  const messageBytes = (bytes: number): number =>
-    Math.floor(Math.min(messageBytesMax, heapBytes * messageShare, bytes));
-  const sessionBytes = Math.min(heapBytes, dataBytes * dataShare.sessions);
+  const defaults = defaultLimits(config);
   return Object.freeze({
     ...config,
-    max_sessions: config.max_sessions ?? Math.min(sessionsMax, Math.floor(sessionBytes / sessionShareBytes)),
-    max_queued_bytes: config.max_queued_bytes ?? messageBytes(dataBytes * dataShare.queued),
-    // Every shard holds a copy of all retained messages.
-    max_retained_bytes: config.max_retained_bytes ?? messageBytes((dataBytes * dataShare.retained) / shards),
+    max_sessions: config.max_sessions ?? defaults.max_sessions,
+    max_queued_bytes: config.max_queued_bytes ?? defaults.max_queued_bytes,
+    max_retained_bytes: config.max_retained_bytes ?? defaults.max_retained_bytes,
   });
+}
+
+/** The memory budget of one shard. */
+export interface ShardBudget extends MemorySize {
+  /** The shards of this process. */
+  readonly shards: number;
+  /** True if the state of all shards must fit into one heap, so that a broker with fewer shards can restore it. */
+  readonly fitsOneShard: boolean;
+  readonly topicCacheEntries: number;
+}
+
+/** Returns a shard's budget. A limit above its default extends the budget, except for the heap, which cannot grow. */
+export function shardBudget(config: Config): ShardBudget {
+  const { ofShard, shards } = memoryBudget(config);
+  const defaults = defaultLimits(config);
+  const raised = (key: keyof typeof defaults): number => Math.max(0, config[key] - defaults[key]);
+  const ofSessions = raised("max_sessions") * heapCost.session + config.max_subscription_bytes;
+  const topics = Math.floor(Math.min(ofShard.heapBytes, ofShard.totalBytes) / budgetBytesPerTopic);
+  return {
+    heapBytes: ofShard.heapBytes,
+    totalBytes: ofShard.totalBytes + raised("max_retained_bytes") + (raised("max_queued_bytes") + ofSessions) / shards,
+    shards,
+    fitsOneShard: config.max_sessions === defaults.max_sessions && config.max_subscription_bytes === 0,
+    topicCacheEntries: Math.min(config.topic_cache_entries, topics),
+  };
 }
 
 /**

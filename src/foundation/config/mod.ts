@@ -56,7 +56,7 @@ export {
   tlsListeners,
 } from "./listeners.ts";
 export { memoryBudget, memoryWarning } from "./memory-budget.ts";
-export { memoryForObjects } from "./memory-defaults.ts";
+export { type ShardBudget, shardBudget } from "./memory-defaults.ts";
 export { isMapping, withDefaults } from "./defaults.ts";
 export { patchYaml } from "./patch-yaml.ts";
 export {

@@ -28,6 +28,7 @@ export {
   rateScopes,
   unpackRates,
 } from "./rates.ts";
+export { ShardMemory } from "./shard-memory.ts";
 export { type RefusalCause, refusalCauses, RefusalWatch } from "./refusal-watch.ts";
 export type { Replaced } from "./takeover-notices.ts";
 export { TokenBucket } from "./token-bucket.ts";

@@ -8,6 +8,7 @@ export const refusalCauses = {
   connections: "max_connections is reached",
   openFiles: "the open file limit is reached",
   memory: "the process uses more memory than max_memory_bytes allows",
+  budget: "the memory budget is used up",
   eventLoop: "the event loop delay exceeds max_event_loop_delay_ms",
 } as const;
 

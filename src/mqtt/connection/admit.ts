@@ -170,7 +170,8 @@ export function refuseForeignSession(): never {
 
 /** @throws ConnectRefused if the will would exceed the memory limit for all wills */
 export function checkWillSize({ context }: Connection, clientId: string, will: ArmedWill | null): void {
-  if (will === null || context.dependencies.sessions.hasRoomFor(will, clientId)) return;
+  const { sessions, memory } = context.dependencies;
+  if (will === null || (sessions.hasRoomFor(will, clientId) && memory.admitsWill(will))) return;
   context.statistics.reached(Limit.queuedBytes);
   throw new ConnectRefused(ReasonCode.quotaExceeded, "memory limit for wills reached");
 }
@@ -191,13 +192,16 @@ export function checkStore({ context }: Connection, { clientId, cleanStart, expi
 }
 
 /** @throws ConnectRefused if the client needs a new session and the session limit is reached */
-export function checkSessionCount({ context }: Connection, clientId: string, replaced: Replaced): void {
+export function checkSessionCount({ context }: Connection, connect: ConnectParameters, replaced: Replaced): void {
   if (replaced.kind !== "nothing") return;
   const { dependencies, settings, statistics } = context;
   const sessions = dependencies.sessions.size + statistics.otherShards.sessions;
-  if (sessions < settings.sessionsMax || dependencies.sessions.get(clientId) !== null) return;
+  const old = dependencies.sessions.get(connect.clientId);
+  const isOverCount = old === null && sessions >= settings.sessionsMax;
+  if (!isOverCount && (old?.outlivesConnection === true || dependencies.memory.admitsSession(connect.expirySeconds)))
+    return;
   statistics.reached(Limit.sessions);
-  throw new ConnectRefused(ReasonCode.quotaExceeded, "session limit reached");
+  throw new ConnectRefused(ReasonCode.quotaExceeded, isOverCount ? "session limit reached" : "memory budget used up");
 }
 
 /** Applies the limits of an authenticated client, except for its rate limits. */

@@ -1,5 +1,5 @@
 import { type Denial, Denials, type LogFields, type Logger, type Loop } from "../../foundation/base/mod.ts";
-import type { Admission } from "../admission/mod.ts";
+import type { Admission, ShardMemory } from "../admission/mod.ts";
 import type { Authorizer } from "../../security/authentication/mod.ts";
 import { AckFrame, PublishFrame } from "../../foundation/codec/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
@@ -59,6 +59,7 @@ export interface ConnectionDependencies {
   readonly statistics: Statistics;
   readonly authorizer: Authorizer;
   readonly admission: Admission;
+  readonly memory: ShardMemory;
   readonly hooks: HookRunner;
   readonly logger: Logger;
 }

@@ -177,7 +177,7 @@ function* admit(
   // The tenant may have been suspended during the claim.
   checkTenantLock(connection);
   const replaced = connection.context.dependencies.admission.takeovers.take(keyed.clientId, claimStart);
-  checkSessionCount(connection, keyed.clientId, replaced);
+  checkSessionCount(connection, keyed, replaced);
   checkTenantQuotas(connection, keyed.clientId, replaced);
   if (!isSessionKnown && willBytesOf(keyed.will) > replaced.willBytes) checkWill(connection, keyed);
   if (countsLater) checkFlapping(connection, keyed.clientId);

@@ -29,6 +29,15 @@ export class OutputReserve {
     this.#options = options;
   }
 
+  /** The bytes that all clients have borrowed and not sent yet. */
+  get lentBytes(): number {
+    const now = this.#options.now();
+    // Clients may have drained their backlogs since their usage was last updated.
+    if (now !== this.#refreshedAt) for (const borrower of this.#lent.keys()) this.#updateUsage(borrower);
+    this.#refreshedAt = now;
+    return this.#sum;
+  }
+
   /** Returns the bytes that a client has borrowed. */
   lentTo(client: Borrower): number {
     return this.#lent.get(client) ?? 0;
@@ -36,13 +45,9 @@ export class OutputReserve {
 
   /** Returns true if a client whose own output buffer is full may buffer one more message. */
   lend(client: Borrower): boolean {
-    if (this.#fits(client)) return true;
-    const now = this.#options.now();
-    if (now === this.#refreshedAt) return false;
-    // Other clients may have drained their backlogs since their usage was last updated.
-    this.#refreshedAt = now;
-    for (const borrower of this.#lent.keys()) this.#updateUsage(borrower);
-    return this.#fits(client);
+    this.#updateUsage(client);
+    const sumMax = this.#options.settings.outputBurstBytesMax - this.lentTo(client);
+    return this.#sum <= sumMax || this.lentBytes <= sumMax;
   }
 
   /** Releases the share of a disconnected client. */
@@ -56,10 +61,5 @@ export class OutputReserve {
     this.#sum += bytes - this.lentTo(client);
     if (bytes > 0) this.#lent.set(client, bytes);
     else this.#lent.delete(client);
-  }
-
-  #fits(client: Borrower): boolean {
-    this.#updateUsage(client);
-    return this.lentTo(client) <= this.#options.settings.outputBurstBytesMax - this.#sum;
   }
 }

@@ -132,15 +132,17 @@ function warnOfMissingDestination({ context, namespace, clientId }: Connection, 
 /** Returns the limit that another filter would exceed, or null. */
 export function limitFor(
   { limits, context }: Pick<Connection, "limits" | "context">,
-  { subscriptions }: Session,
+  session: Session,
   filter: TopicFilter,
 ): Limit | null {
+  const { subscriptions } = session;
   const { subscriptionsMax } = limits;
   const bytes = subscriptions.bytes + filterBytes(filter);
   if (subscriptions.size >= subscriptionsMax || bytes > filterBytesMax(subscriptionsMax)) return Limit.subscriptions;
   const { settings, statistics, dependencies } = context;
   const totalBytes = dependencies.router.subscriptionBytes + statistics.otherShards.subscriptionBytes;
-  return totalBytes >= settings.subscriptionBytesMax ? Limit.subscriptionBytes : null;
+  const fits = totalBytes < settings.subscriptionBytesMax && dependencies.memory.admitsSubscription(session, bytes);
+  return fits ? null : Limit.subscriptionBytes;
 }
 
 /** Returns false if no retained message can match, which is the common case. */

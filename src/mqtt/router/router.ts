@@ -1,3 +1,4 @@
+import { heapCost } from "../../foundation/base/mod.ts";
 import {
   localNameStart,
   ReasonCode,
@@ -103,7 +104,12 @@ export class Router {
     return this.#sharedCount - this.#spanningSharedCount;
   }
 
-  /** Memory that all subscriptions take. */
+  /** The heap that all subscriptions take. */
+  get heapBytes(): number {
+    return this.#trie.bytes + this.#subscriptionCount * heapCost.subscription + this.#sharedBytes;
+  }
+
+  /** The size that `max_subscription_bytes` limits. */
   get subscriptionBytes(): number {
     return this.#trie.bytes + this.#subscriptionCount * subscriptionOverhead + this.#sharedBytes;
   }

@@ -1,4 +1,4 @@
-import type { WheelEntry } from "../../foundation/base/mod.ts";
+import { MemoryUse, type WheelEntry } from "../../foundation/base/mod.ts";
 import { tenantOf } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import { admissionBytes, type Publication, type StoredDelayed } from "../../storage/store/mod.ts";
@@ -123,6 +123,7 @@ export class DelayedMessages implements WheelEntry {
     const own = tenant ?? this.#withoutTenant;
     if (shareLeft(own.delayedMessages, statistics.delayedMessages, limits.messagesMax) < 1) return false;
     if (shareLeft(own.delayedBytes, statistics.delayedBytes, limits.bytesMax) < bytes) return false;
+    if (!statistics.memory.admits(MemoryUse.state, 0, bytes)) return false;
     if (tenant === null) return true;
     const { delayedMessagesMax, queuedBytesMax } = quotasOf(settings, tenant.name);
     return (

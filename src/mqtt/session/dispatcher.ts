@@ -1,4 +1,4 @@
-import type { Loop, Random } from "../../foundation/base/mod.ts";
+import { heapCost, type Loop, MemoryUse, type Random } from "../../foundation/base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import {
   CrossShardGroup,
@@ -179,7 +179,10 @@ export class Dispatcher {
       retains = false;
     }
     const mayRefuse = publication.qos > 0 && whenFull !== "take";
-    if (mayRefuse && this.#mayBeFull(publication) && this.#isFullFor(topic, publication)) {
+    if (
+      mayRefuse &&
+      (this.#exceedsBudget(topic) || (this.#mayBeFull(publication) && this.#isFullFor(topic, publication)))
+    ) {
       this.#drop(DropReason.queueFull, null, publication);
       return PublishOutcome.queueRefused;
     }
@@ -300,6 +303,21 @@ export class Dispatcher {
       if ((this.groups as GroupDelivery).publish(group, publication)) matched++;
     }
     return matched;
+  }
+
+  /** Returns true if queues that have no disk lack the memory for a message, which they could only drop. */
+  #exceedsBudget(topic: Topic): boolean {
+    const { memory, otherShards } = this.#statistics;
+    if (!memory.isShort && otherShards.overdrawnShards === 0) return false;
+    const { direct, shared, remote } = this.#router.route(topic);
+    if (otherShards.overdrawnShards > 0 && remote !== null) return true;
+    let bytes = 0;
+    for (const { subscriber, qos } of direct)
+      if (qos > 0 && subscriber instanceof Session) bytes += subscriber.heapForMessage;
+    if (this.#journal.log === null)
+      for (const group of remote?.groups ?? shared)
+        if (this.groups?.hasBacklog(group) === true) bytes += heapCost.message;
+    return bytes > 0 && !memory.hasRoom(MemoryUse.queue, bytes);
   }
 
   /** Returns false if no queue can refuse the message, which saves the route lookup. */

@@ -53,11 +53,12 @@ export class QueueAccount {
   #heapBytes = 0;
   #sentHeapBytes = 0;
   #topicLengthMax = 0;
-  #counted: QueueState = "empty";
+  #counted: QueueState;
   readonly #session: AccountedSession;
   readonly #context: SessionContext;
 
-  constructor(session: AccountedSession, context: SessionContext) {
+  constructor(session: AccountedSession, context: SessionContext, counted: QueueState) {
+    this.#counted = counted;
     this.#session = session;
     this.#context = context;
   }

@@ -1,5 +1,5 @@
 // Expiry, replacement and overflow of unsent messages, for every kind of backlog. See docs/internals/delivery.md.
-import { heapCost } from "../../foundation/base/mod.ts";
+import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Backlog, BacklogEntry, BacklogMessage, BacklogPage, BacklogRange } from "./backlog.ts";
@@ -8,7 +8,7 @@ import { ExpiryIndex } from "./expiry-index.ts";
 import { type Arrival, NewestValues } from "./newest-values.ts";
 import type { Overflow } from "./overflow-policy.ts";
 import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
-import type { SessionContext } from "./session-context.ts";
+import { hasQueueRoom, type SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 import type { Sweepable } from "./sweep-scheduler.ts";
@@ -141,7 +141,8 @@ export class QueuePolicies implements Sweepable {
 
   /** Without memory for its index entry, a message on disk stays in the queue like any other. */
   #mayIndex(entry: BacklogEntry): boolean {
-    return this.#session.hasMemoryFor(0) || this.#backlog.peek(entry) !== null;
+    const hasMemory = hasQueueRoom(this.#context, 0) && this.#context.statistics.memory.hasRoom(MemoryUse.client);
+    return hasMemory || this.#backlog.peek(entry) !== null;
   }
 
   #watchExpiry(sequence: number, publication: Publication): void {

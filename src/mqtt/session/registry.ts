@@ -1,4 +1,4 @@
-import { assert, MemoryUse, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
+import { assert, heapCost, MemoryUse, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { decodeLastConnection, isDeleteOnly } from "../../storage/store/mod.ts";
 import { clientFields, localName } from "../../foundation/protocol/mod.ts";
@@ -73,6 +73,8 @@ class StandIn extends Session {
  *                                        publish
  */
 export class SessionRegistry {
+  /** The sum of `Session.heapBytes`. */
+  heapBytes = 0;
   readonly #sessions = new StripedMap<Session>(({ clientId }) => clientId);
   readonly #local = new Map<string, LocalSession>();
   #stopping = false;
@@ -212,6 +214,7 @@ export class SessionRegistry {
     session.expirySeconds = Math.min(request.expirySeconds, this.#context.settings.sessionExpirySecondsMax);
     session.writer = request.writer;
     session.lastConnection = "";
+    this.#charge(session, heapCost.session + clientId.length + (request.userName?.length ?? 0));
     session.lostMessages = 0;
     session.permissions = request.permissions;
     session.queueLimits = request.queueLimits ?? this.#context.settings;
@@ -265,12 +268,19 @@ export class SessionRegistry {
     const isNew = session.tenant !== null && this.get(session.clientId) === null;
     if (isNew) this.#context.statistics.tenants.count(session.tenant, "sessions", 1);
     this.#sessions.add(session);
+    this.#charge(session);
     if (session instanceof LocalSession) this.#local.set(session.clientId, session);
   }
 
   #remove(session: Session): void {
     this.#sessions.delete(session);
+    this.#charge(session, 0);
     this.#context.statistics.tenants.count(session.tenant, "sessions", -1);
+  }
+
+  #charge(session: Session, bytes = heapCost.session + session.clientId.length + session.lastConnection.length): void {
+    this.heapBytes += bytes - session.heapBytes;
+    session.heapBytes = bytes;
   }
 
   #countClient({ tenant }: Session, change: 1 | -1): void {
@@ -478,6 +488,7 @@ export class SessionRegistry {
   end(session: Session): void {
     session.unschedule();
     if (this.#sessions.get(session.clientId) === session) this.#remove(session);
+    else this.#charge(session, 0);
     const isLocal = session instanceof LocalSession;
     if (isLocal) {
       this.#local.delete(session.clientId);
@@ -567,6 +578,7 @@ export class SessionRegistry {
   }
 
   #startTimers(session: Session, offlineSince: number): void {
+    this.#charge(session);
     const { expirySeconds, will } = session;
     const endsAt = expirySeconds === neverExpires ? Infinity : offlineSince + expirySeconds * 1000;
     session.waitFor(endsAt, will === null ? Infinity : offlineSince + will.delaySeconds * 1000);

@@ -1,5 +1,5 @@
 // The outgoing messages of one session, from their arrival to the client's acknowledgement.
-import { heapCost } from "../../foundation/base/mod.ts";
+import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import { clientFields, isFailure, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
 import { durableHandle, type Publication } from "../../storage/store/mod.ts";
@@ -152,7 +152,9 @@ export class SendQueue {
     const admission = writer.admitQos0?.() ?? (writer.congested ? "slow" : "wait");
     if (admission === "throttled") return session.drop(DropReason.rateLimited, publication);
     if (writer.holdLive?.(publication, subscription, retain) === true) return;
-    if (admission === "slow") return session.drop(DropReason.slowConsumer, publication);
+    const { memory } = this.#context.statistics;
+    const lacksMemory = this.waitingBytes > memory.allowanceBytes && !memory.hasRoom(MemoryUse.window);
+    if (admission === "slow" || lacksMemory) return session.drop(DropReason.slowConsumer, publication);
     this.#waiting ??= new WaitingQos0(session, this.#context);
     this.#waiting.add(
       publication,

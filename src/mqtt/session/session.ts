@@ -22,7 +22,7 @@ import { SendQueue } from "./send-queue.ts";
 import { hasQueueRoom, type SessionContext } from "./session-context.ts";
 import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
-import { type ArmedWill, bytesOf } from "./will.ts";
+import { type ArmedWill, bytesOf, heapBytesOf } from "./will.ts";
 import { windowOf } from "./window-sizes.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
 
@@ -50,7 +50,8 @@ export class Session implements Receiver {
   readonly #context: SessionContext;
   /** Null while the queue is empty or *dormant*: these objects would cost a fleet of offline devices much memory. */
   #queue: SendQueue | null = null;
-  #account: QueueAccount | null = null;
+  /** `offline`: a dormant queue without a tenant, which counts in `Statistics.queues` and needs no account yet. */
+  #account: QueueAccount | "offline" | "empty" = "empty";
   #sweep: DeferredSweep | null = null;
   /** True if all messages of the dormant queue were added by this object, and none expires or can be replaced. */
   #isDormantKnown = false;
@@ -74,6 +75,8 @@ export class Session implements Receiver {
   lastConnection = "";
   /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
   lostMessages = 0;
+  /** The registry's charge for this session. */
+  heapBytes = 0;
 
   constructor(clientId: string, context: SessionContext) {
     this.clientId = clientId;
@@ -88,7 +91,7 @@ export class Session implements Receiver {
   }
 
   set will(will: ArmedWill | null) {
-    this.countWill(bytesOf(will) - bytesOf(this.#will));
+    this.countWill(this.#will, will);
     this.#will?.forget?.();
     this.#will = will;
   }
@@ -96,14 +99,15 @@ export class Session implements Receiver {
   /** Removes and returns the will. Unlike the setter, this leaves the will's record in the store. */
   takeWill(): ArmedWill | null {
     const will = this.#will;
-    // Adding -0 would turn the counter into a double, which deoptimizes all code that uses the statistics.
-    if (will !== null) this.countWill(-bytesOf(will));
+    this.countWill(will, null);
     this.#will = null;
     return will;
   }
 
-  protected countWill(bytes: number): void {
+  protected countWill(old: ArmedWill | null, will: ArmedWill | null): void {
     const { statistics } = this.#context;
+    const bytes = bytesOf(will) - bytesOf(old);
+    statistics.memory.charge(heapBytesOf(will) - heapBytesOf(old), bytes);
     statistics.willBytes += bytes;
     statistics.tenants.count(this.tenant, "willBytes", bytes);
   }
@@ -317,7 +321,7 @@ export class Session implements Receiver {
     durable.describe(qos, retain, false);
     durable.record(context.storeOnly, publication, subscription, true);
     if (expires) this.sweepAt(expiryTimeOf(publication));
-    if (isFirst || this.tenant !== null) this.usage.update();
+    if (isFirst || this.tenant !== null) this.#countDormant();
     return true;
   }
 
@@ -371,7 +375,7 @@ export class Session implements Receiver {
   /** Call when a session with queued messages has been restored. */
   queueRestored(): void {
     const needsPolicy = prefersSendQueue(this, this.#context) || exceededLimit(this, 0, 0) !== null;
-    if (this.isDormant && !(needsPolicy && this.#mayWake)) this.usage.update();
+    if (this.isDormant && !(needsPolicy && this.#mayWake)) this.#countDormant();
     else this.queue.restored();
   }
 
@@ -382,12 +386,20 @@ export class Session implements Receiver {
 
   /** The session's part of the limits that sessions share. */
   get usage(): QueueAccount {
-    return (this.#account ??= new QueueAccount(this, this.#context));
+    if (typeof this.#account === "string") this.#account = new QueueAccount(this, this.#context, this.#account);
+    return this.#account;
+  }
+
+  #countDormant(): void {
+    if (this.#account === "empty" && this.tenant === null) {
+      this.#account = "offline";
+      this.#context.statistics.queues++;
+    } else this.usage.update();
   }
 
   /** Call after an acknowledgement, with the bytes that are still in flight. */
   releaseSent(sentBytes: number): void {
-    if (this.#account !== null && this.#account.excessSentBytes > 0) this.#account.updateSent(sentBytes);
+    if (typeof this.#account !== "string" && this.#account.excessSentBytes > 0) this.#account.updateSent(sentBytes);
   }
 
   /** The heap that one more QoS 1 or 2 message needs, because the message can be neither sent nor stored. */
@@ -530,9 +542,9 @@ export class Session implements Receiver {
   #dropQueue(): void {
     this.#queue?.adopt(null);
     this.#queue = null;
-    this.#account?.update();
+    if (this.#account !== "empty") this.usage.update();
     if (this.#sweep !== null) this.#context.sweeps.deadlines.set(this.#sweep, Infinity);
-    this.#account = null;
+    this.#account = "empty";
     this.#sweep = null;
   }
 
@@ -625,7 +637,7 @@ export class Session implements Receiver {
   /** See {@link SendQueue.account}. */
   accountQueuedBytes(): void {
     if (this.#queue !== null || this.queued > 0) this.queue.account();
-    else this.#account?.update();
+    else if (this.#account !== "empty") this.usage.update();
   }
 
   /** Reports a message as dropped for this client. */

@@ -197,6 +197,8 @@ export class Statistics {
     onlineQueues: 0,
     pendingConnectBytes: 0,
     willBytes: 0,
+    stateBytes: 0,
+    overdrawnShards: 0,
   };
 
   /** Details of individual drops. Private, so that copies of the counters omit them. */

@@ -1,4 +1,5 @@
 // The QoS 0 messages that a connection cannot send yet. They are neither stored nor kept for the next connection.
+import { heapCost } from "../../foundation/base/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { type ClientWriter, PublishFlag } from "./client-writer.ts";
@@ -76,6 +77,7 @@ export class WaitingQos0 {
     if (this.bytes === 0) waitingQos0.add(this);
     this.#added++;
     this.bytes += publication.keptBytes;
+    this.#context.statistics.memory.charge(heapCost.message);
     this.#lastOf.set(publisherId, waiting);
     for (const lane of this.#lanes) {
       if (lane.last.behind !== behind || (lane.last.staleAt === Infinity) !== isKept) continue;
@@ -153,6 +155,7 @@ export class WaitingQos0 {
     if (last === first && previous !== null) this.#lastOf.set(publication.publisherId, previous);
     else if (last === first) this.#lastOf.delete(publication.publisherId);
     this.bytes -= publication.keptBytes;
+    this.#context.statistics.memory.charge(-heapCost.message);
     if (this.bytes === 0) this.#context.waitingQos0.delete(this);
     return publication;
   }

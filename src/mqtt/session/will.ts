@@ -1,3 +1,4 @@
+import { heapCost } from "../../foundation/base/mod.ts";
 import { messageMemoryBytes, Publication } from "../../storage/store/mod.ts";
 
 /** A will that is published when its connection ends and its delay has elapsed. */
@@ -16,6 +17,11 @@ export interface ArmedWill {
 /** Returns the memory that a pending will uses, in bytes. */
 export function bytesOf(will: ArmedWill | null): number {
   return will === null ? 0 : will.publication.keptBytes + messageMemoryBytes;
+}
+
+/** Returns the part of {@link bytesOf} that is in the heap. */
+export function heapBytesOf(will: ArmedWill | null): number {
+  return will === null ? 0 : heapCost.message + will.publication.topic.name.length;
 }
 
 /** Returns a copy of the message at QoS 0 and without RETAIN, which does not need the store. */

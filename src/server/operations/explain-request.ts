@@ -289,6 +289,7 @@ function checkAdmission(
   }
   if (admission.overload.memoryOver)
     return denied("maxMemory", "the process uses more memory than max_memory_bytes allows");
+  if (!dependencies.memory.admitsClient()) return denied("maxMemory", "the memory budget is used up");
   if (admission.overload.loopLate) return denied("loopDelay", "the event loop delay exceeds max_event_loop_delay_ms");
   const limit = limiter.limitFor(address);
   if (limit === Limit.listenerConnections) {
@@ -458,7 +459,7 @@ async function explainSubscribe(
     return denied("subscriptions", `the client has ${limit} subscriptions, which is its limit`, { limit });
   }
   if (reached !== null) {
-    const text = "subscription memory has reached max_subscription_bytes";
+    const text = "subscription memory has reached max_subscription_bytes or the memory budget";
     return denied("subscriptionBytes", text);
   }
   const noDestination = addressed === null && parseAddress(target.filter) !== null;

@@ -66,6 +66,8 @@ export interface ShardStats {
   readonly messagesPublished: number;
   readonly messagesDelivered: number;
   readonly heapBytes: number;
+  /** The used part of the memory budget. */
+  readonly budgetUsage?: number;
   readonly loop: LoopStats;
   /** Maximum timer delay in the last minute, in milliseconds. */
   readonly loopDelayMax: number;

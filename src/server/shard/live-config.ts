@@ -88,7 +88,8 @@ export function isLiveKey(key: string): boolean {
 
 /** Copies the reloadable values into a running shard's settings. */
 export function renewSettings(settings: BrokerSettings, config: Config, connectionsMax: number): void {
-  const next = settingsOf(config, connectionsMax);
+  const next = settingsOf(config, connectionsMax, settings.memory.shards);
+  Object.assign(settings.memory, next.memory);
   const renewed = Object.values(connectionKeys).map((name) => [name, next.connection[name]]);
   Object.assign(settings.connection, Object.fromEntries(renewed));
   const { checksRewrittenTopics, isLimitedByOpenFiles } = next.connection;

@@ -52,6 +52,7 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
         messagesPublished,
         messagesDelivered,
         heapBytes,
+        budgetUsage: shard.memory.ledger.filled,
         loop: { active: active - waited, idle: idle + waited },
         loopDelayMax: shard.lateness.max(clock.now()),
       },

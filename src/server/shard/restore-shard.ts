@@ -49,7 +49,9 @@ export async function restoreShard(
   for (const topic of restorer.outdated) shard.clearRetained(topic);
   restorer.recordShardIndexes(log);
   restorer.removeMarks(log, slots);
+  shard.memory.ledger.sample();
   restorer.finish();
+  shard.memory.ledger.restored();
   // Messages that were in flight at the last exit are now either delivered or still in flight.
   await settledUnlessFull(journal);
   await retainedIsCurrent;

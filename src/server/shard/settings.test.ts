@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { getHeapStatistics } from "node:v8";
+import { heapCost } from "../../foundation/base/mod.ts";
 import { createConfig } from "../../foundation/config/mod.ts";
 import { renewSettings } from "./live-config.ts";
 import { settingsOf } from "./settings.ts";
@@ -20,17 +20,18 @@ describe("the memory for queued and for retained messages", () => {
   });
 
   it("is what Node.js can hold if the configuration leaves it open", () => {
-    const { session, retained } = settingsOf(createConfig(), 10);
-    const quarter = getHeapStatistics().heap_size_limit / 4;
+    const { session, retained, memory } = settingsOf(createConfig(), 10);
+    const third = memory.heapBytes / 3;
     for (const bytes of [session.queuedBytesOfAllMax, retained.bytesMax]) {
-      assert.ok(bytes > 0 && bytes <= Math.min(gigabyte, quarter), `${bytes} bytes`);
+      assert.ok(bytes > 0 && bytes <= Math.min(gigabyte, third), `${bytes} bytes`);
     }
   });
 });
 
 it("there may be as many sessions as Node.js can hold, unless the configuration says how many", () => {
-  const { sessionsMax } = settingsOf(createConfig(), 10).connection;
-  assert.ok(sessionsMax > 0 && sessionsMax <= Math.min(1e6, getHeapStatistics().heap_size_limit / 2048));
+  const { connection, memory } = settingsOf(createConfig(), 10);
+  const { sessionsMax } = connection;
+  assert.ok(sessionsMax > 0 && sessionsMax <= Math.min(1e6, memory.heapBytes / heapCost.session));
   assert.equal(settingsOf(createConfig({ max_sessions: 5e6 }), 10).connection.sessionsMax, 5e6);
 });
 

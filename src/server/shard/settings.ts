@@ -1,7 +1,6 @@
-import { getHeapStatistics } from "node:v8";
 import type { AdmissionOptions } from "../../mqtt/admission/mod.ts";
 import { assert, memoryAvailable, memoryFraction } from "../../foundation/base/mod.ts";
-import { clientListeners, type Config, memoryBudget, memoryForObjects } from "../../foundation/config/mod.ts";
+import { clientListeners, type Config, type ShardBudget, shardBudget } from "../../foundation/config/mod.ts";
 import type { ConnectionSettings } from "../../mqtt/connection/mod.ts";
 import type { RouterOptions } from "../../mqtt/router/mod.ts";
 import { isTopicFilter } from "../../foundation/protocol/mod.ts";
@@ -12,6 +11,7 @@ import { tenantSettingsOf, topicLevelsOf } from "./listener-limits.ts";
 
 /** The configuration, converted to each layer's settings. */
 export interface BrokerSettings {
+  readonly memory: ShardBudget;
   readonly connection: ConnectionSettings;
   readonly admission: AdmissionOptions;
   readonly session: SessionSettings;
@@ -23,19 +23,10 @@ export interface BrokerSettings {
   readonly actions: ActionSettings;
 }
 
-/** Share of the V8 heap limit that subscriptions may take. */
-const subscriptionShare = 0.5;
-
-/** Share of the data memory (see `memoryBudget`) that subscriptions may take. */
-const subscriptionDataShare = 0.25;
-
 /** Bytes that may wait for the store before publishers are paused; less if the process has little memory. */
 export function storeWaitingBytesMax(): number {
   return memoryFraction(256, 8 * 1024 * 1024);
 }
-
-/** Heap bytes for each topic whose subscribers are cached. */
-const cachedTopicShareBytes = 2048;
 
 /**
  * @param connectionsMax the connections that the open file limit allows; more would leave no descriptors for the store
@@ -46,7 +37,7 @@ export function settingsOf(
   connectionsMax: number,
   localShards: Config["shards"] = config.shards,
 ): BrokerSettings {
-  const { dataBytes, shards } = memoryBudget({ ...config, shards: localShards });
+  const memory = shardBudget({ ...config, shards: localShards });
   const expiryRules = config.message_expiry.flatMap(({ filter, seconds }) =>
     isTopicFilter(filter) ? [{ filter, seconds }] : [],
   );
@@ -54,8 +45,8 @@ export function settingsOf(
     isTopicFilter(filter) ? [{ filter, policy }] : [],
   );
   const newestValueFilters = config.newest_value_only.filter((filter) => isTopicFilter(filter));
-  const cacheBytes = Math.min(memoryForObjects(), dataBytes / shards);
   return {
+    memory,
     connection: {
       connectionsMax: Math.min(config.max_connections || Infinity, connectionsMax),
       isLimitedByOpenFiles: (config.max_connections || Infinity) > connectionsMax,
@@ -83,10 +74,7 @@ export function settingsOf(
       reportsTemporaryRefusals: config.temporary_refusals === "reason_code",
       rateExceededCloses: config.rate_exceeded === "disconnect",
       sessionsMax: config.max_sessions,
-      subscriptionBytesMax:
-        config.max_subscription_bytes === 0
-          ? Math.min(getHeapStatistics().heap_size_limit * subscriptionShare, dataBytes * subscriptionDataShare)
-          : config.max_subscription_bytes,
+      subscriptionBytesMax: config.max_subscription_bytes || Infinity,
       storeWaitingBytesMax: storeWaitingBytesMax(),
       pendingConnectBytesMax: config.max_connect_bytes,
     },
@@ -108,7 +96,7 @@ export function settingsOf(
       tenants: tenantSettingsOf(config),
     },
     router: {
-      topicCacheEntries: Math.min(config.topic_cache_entries, Math.floor(cacheBytes / cachedTopicShareBytes)),
+      topicCacheEntries: memory.topicCacheEntries,
       topicLevelsMax: topicLevelsOf(
         config,
         clientListeners(config.listeners).map(({ settings }) => settings.limits),

@@ -19,6 +19,7 @@ import {
   MemoryInUse,
   type RefusalCause,
   RefusalWatch,
+  ShardMemory,
 } from "../../mqtt/admission/mod.ts";
 import type { Carrier, CreateMesh, Mesh } from "../../mqtt/mesh/mod.ts";
 import {
@@ -60,9 +61,6 @@ import { SharedLimits } from "./shared-limits.ts";
 import type { BrokerSettings } from "./settings.ts";
 import { Ticker, tickMilliseconds } from "./ticker.ts";
 
-/** Approximate memory of one session, and of one connection. */
-const clientBytes = 1024;
-
 /** Dependencies of a {@link Shard}. */
 export interface ShardDependencies {
   readonly clock: Clock;
@@ -101,7 +99,8 @@ const closingMax = 16;
 
 /** One event loop with its share of the connections, its sessions and its router. */
 export class Shard {
-  readonly statistics: Statistics = new Statistics();
+  readonly statistics: Statistics;
+  readonly memory: ShardMemory;
   /** Event loop delay, in milliseconds. */
   readonly lateness: RecentMaximum = new RecentMaximum();
   readonly turn: Turn;
@@ -141,7 +140,8 @@ export class Shard {
   constructor(settings: BrokerSettings, services: ShardDependencies) {
     const { clock, random, logger, transport = nodeTransport, journal = new MemoryJournal() } = services;
     const { hooks = new HookRunner({ clock, logger }), authorizer = new OpenAuthorizer() } = services;
-    const { statistics } = this;
+    const memory = (this.memory = new ShardMemory(settings.memory, this));
+    const statistics = (this.statistics = new Statistics(memory.ledger));
 
     // The event loop: output flushing, timers and background work.
     const turn = new Turn(
@@ -168,6 +168,7 @@ export class Shard {
     const retained = new MemoryRetainedStore(settings.retained, ({ topic }) => this.clearRetained(topic), {
       // The mesh recognizes the retained messages that no commit orders by object identity.
       keepsIdentity: ({ durable }) => services.carrier !== undefined && !(durable && isSharedJournal(journal)),
+      memory: memory.ledger,
     });
     const levels = new DurabilityLevels(settings.durability);
     const reports = { statistics, hooks };
@@ -200,15 +201,15 @@ export class Shard {
     });
 
     // Limits before authentication. Events that count towards bans are shared with the other shards.
-    const memory = new MemoryInUse({
+    const inUse = new MemoryInUse({
       resident: anonymousResidentBytes,
-      live: [() => this.#dataBytes(), allocatedBytes],
+      live: [() => memory.brokerBytes, allocatedBytes],
     });
-    const { memoryUsed = () => memory.read(settings.admission.overload.memoryBytesMax) } = services;
+    const { memoryUsed = () => inUse.read(settings.admission.overload.memoryBytesMax) } = services;
     const admission = new Admission(
       settings.admission,
       statistics,
-      { memoryUsed, activity: () => statistics.bytesReceived + this.#dataBytes(), now },
+      { memoryUsed, activity: () => statistics.bytesReceived + memory.brokerBytes, now },
       {
         failedLogin: (network) => this.sharedLimits?.failedLogin(network),
         opened: (clientId) => this.sharedLimits?.opened(clientId),
@@ -223,7 +224,7 @@ export class Shard {
     const ofMesh = { router, dispatcher, retained, sessions, journal, waitingBytesMax, loop, ...reports };
     const mesh = carrier === undefined || createMesh === undefined ? null : createMesh({ ...ofMesh, carrier, clock });
     const connectionOrder = new ConnectionOrder(loop, (report) => this.sharedLimits?.leftover(report));
-    const ofClients = { admission, connectionOrder, sessions, journal };
+    const ofClients = { admission, memory, connectionOrder, sessions, journal };
     const ofLimits = { ...ofClients, statistics, fullQueues: dispatcher.fullQueues, dispatcher, router, loop };
     this.sharedLimits = mesh === null ? null : new SharedLimits({ ...ofLimits, limitUpdates: mesh.limitUpdates });
 
@@ -320,14 +321,15 @@ export class Shard {
     const { overload } = this.admission;
     if (this.#isFull) return this.context.settings.isLimitedByOpenFiles ? "openFiles" : "connections";
     if (overload.wasMemoryOver) return "memory";
+    if (!this.memory.admitsClient()) return "budget";
     return overload.loopLate ? "eventLoop" : null;
   }
 
   /** Accepts a new channel from `listener`. Returns null if a limit is reached or the shard is stopping. */
   accept(channel: Channel, listener: ListenerContext): ChannelOwner | null {
     const { connections } = this.context;
-    const full = this.#isFull;
-    if (full) this.statistics.reached(Limit.connections);
+    const full = this.#isFull || !this.memory.admitsClient();
+    if (full) this.statistics.reached(this.#isFull ? Limit.connections : Limit.memory);
     const { limiter } = listener;
     const refused =
       full ||
@@ -415,6 +417,7 @@ export class Shard {
   }
 
   #onTick(now: number): void {
+    this.memory.ledger.sample();
     this.sessions.onTick(now);
     this.router.topics.onTick();
     this.dispatcher.storeAdmission.unstored.onTick(now);
@@ -434,16 +437,6 @@ export class Shard {
     const { lockedTenants } = this.retained;
     if (lockedTenants.size > 0 && lockedTenants !== this.#lockedTenants) void closeLockedTenants(this.context);
     this.#lockedTenants = lockedTenants;
-  }
-
-  /** An estimate of the memory that the clients of all shards and their messages take. */
-  #dataBytes(): number {
-    const { statistics, router, retained, sessions } = this;
-    const { otherShards: others } = statistics;
-    const clients = sessions.size + statistics.connections + others.sessions + others.connections;
-    const own = statistics.queuedBytes + statistics.willBytes + router.subscriptionBytes;
-    const ofOthers = others.queuedBytes + others.willBytes + others.subscriptionBytes;
-    return retained.bytes + own + ofOthers + clients * clientBytes;
   }
 
   /** Disconnects clients with durable sessions. Other nodes may own those sessions now and receive their messages. */

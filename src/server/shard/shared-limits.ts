@@ -6,6 +6,7 @@ import {
   packRates,
   type Replaced,
   unpackRates,
+  type ShardMemory,
 } from "../../mqtt/admission/mod.ts";
 import type { Loop } from "../../foundation/base/mod.ts";
 import type { ConnectionOrder, LeftoverReport } from "../../mqtt/connection/mod.ts";
@@ -37,6 +38,7 @@ export interface SharedLimitsDependencies {
   readonly journal: Journal;
   readonly router: Router;
   readonly admission: Admission;
+  readonly memory: ShardMemory;
   readonly connectionOrder: ConnectionOrder;
   readonly loop: Loop;
 }
@@ -64,7 +66,7 @@ const Kind = {
 } as const;
 
 /** Gauges for broker-wide limits. Counts are sent at the end of each turn, byte totals on each tick. */
-const counts = ["connections", "sessions"] as const;
+const counts = ["connections", "sessions", "overdrawnShards"] as const;
 const bytes = [
   "subscriptionBytes",
   "queuedBytes",
@@ -72,6 +74,7 @@ const bytes = [
   "onlineQueues",
   "pendingConnectBytes",
   "willBytes",
+  "stateBytes",
 ] as const;
 type Gauge = (typeof counts)[number] | (typeof bytes)[number];
 
@@ -214,6 +217,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
 
   #value(gauge: Gauge): number {
     const { statistics, sessions, router } = this.#dependencies;
+    if (gauge === "stateBytes" || gauge === "overdrawnShards") return this.#dependencies.memory[gauge];
     if (gauge === "sessions") return sessions.size;
     return gauge === "subscriptionBytes" ? router.subscriptionBytes : statistics[gauge];
   }

@@ -2,7 +2,10 @@ import {
   addChild,
   type Branch,
   copyBytes,
+  heapCost,
   isLeaf,
+  MemoryLedger,
+  MemoryUse,
   ownText,
   removeChild,
   StripedMap,
@@ -40,6 +43,8 @@ export interface RetainedStore {
   readonly count: number;
   /** Memory used by the messages, including {@link levelBytes} for each topic level. */
   readonly bytes: number;
+  /** The heap that the messages really take. */
+  readonly heapBytes: number;
   /** Usage by tenant. Tenants without retained messages are absent. */
   readonly tenants: ReadonlyMap<string, Readonly<RetainedUsage>>;
   /** The tenants that are not active. Every change replaces the map. */
@@ -288,6 +293,8 @@ export class MemoryRetainedStore implements RetainedStore {
       return ++this.#lastNumber;
     },
   });
+  heapBytes = 0;
+  readonly #memory: MemoryLedger;
   readonly #root = makeLevel("");
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
@@ -309,9 +316,12 @@ export class MemoryRetainedStore implements RetainedStore {
   constructor(
     limits: RetainedLimits,
     onExpired: (message: Publication) => void = () => {},
-    options: { readonly keepsIdentity: (message: Publication) => boolean } = { keepsIdentity: () => true },
+    options: { readonly keepsIdentity: (message: Publication) => boolean; readonly memory?: MemoryLedger } = {
+      keepsIdentity: () => true,
+    },
   ) {
     this.#keepsIdentity = options.keepsIdentity;
+    this.#memory = options.memory ?? new MemoryLedger();
     this.#limits = limits;
     this.#onExpired = onExpired;
   }
@@ -348,13 +358,18 @@ export class MemoryRetainedStore implements RetainedStore {
     const bytesMax = Math.max(this.#limits.bytesMax, this.#restoredBytesMax);
     const bytes = this.#bytes + memoryBytes(message);
     const isFull = this.count >= this.#limits.messagesMax;
+    const hasMemory = this.#memory.hasRoom(MemoryUse.state, 0, message.keptBytes);
     // Far from the limits, even a new topic with a level for each character fits.
-    if (!isFull && bytes + (message.topic.name.length + 1) * levelBytes <= bytesMax) return null;
+    if (!isFull && hasMemory && bytes + (message.topic.name.length + 1) * levelBytes <= bytesMax) return null;
     const parts = message.topic.name.split("/");
     const path = this.#pathOf(parts);
     const missing = parts.length + 1 - path.length;
     const old = path[parts.length]?.message ?? null;
     if (old === null && isFull) return "too_many_messages";
+    // Devices can still update their states when the budget has no room for new topics.
+    const growth = message.keptBytes - storedBytesOf(old);
+    const mayUpdate = old !== null && (growth <= 0 || this.#memory.hasRoom(MemoryUse.queue, 0, growth));
+    if (!hasMemory && !mayUpdate) return "too_many_bytes";
     return bytes - memoryBytes(old) + missing * levelBytes > bytesMax ? "too_many_bytes" : null;
   }
 
@@ -379,10 +394,25 @@ export class MemoryRetainedStore implements RetainedStore {
     const old = level.message;
     level.message = message;
     level.number = isLive ? ++this.#lastNumber : 0;
+    this.#countChange(topic, old, message);
+  }
+
+  #countChange(topic: TopicName, old: HeldMessage | null, message: HeldMessage | null): void {
     this.#expiring += expires(message) - expires(old);
-    if (old === null) this.#count++;
-    this.#bytes += memoryBytes(message) - memoryBytes(old);
+    this.#count += Number(message !== null) - Number(old !== null);
+    const buffers = bufferBytesOf(message) - bufferBytesOf(old);
+    this.#charge(
+      memoryBytes(message) - memoryBytes(old),
+      heapBytesOf(message, topic) - heapBytesOf(old, topic),
+      buffers,
+    );
     this.#countForTenant(topic, old, message);
+  }
+
+  #charge(bytes: number, heapBytes = bytes, bufferBytes = 0): void {
+    this.#bytes += bytes;
+    this.heapBytes += heapBytes;
+    if (heapBytes !== 0 || bufferBytes !== 0) this.#memory.charge(heapBytes, heapBytes + bufferBytes);
   }
 
   /** Returns the topic's level, after adding the missing levels. */
@@ -393,7 +423,7 @@ export class MemoryRetainedStore implements RetainedStore {
       if (child === null) {
         child = makeLevel(ownText(part, topic));
         addChild(level, child, makeTable);
-        this.#bytes += levelBytes;
+        this.#charge(levelBytes);
       }
       level = child;
     }
@@ -452,17 +482,14 @@ export class MemoryRetainedStore implements RetainedStore {
     const path = this.#pathOf(parts);
     const leaf = path.at(-1) as Level;
     if (path.length <= parts.length || leaf.message === null) return false;
-    this.#count--;
-    this.#expiring -= expires(leaf.message);
-    this.#bytes -= memoryBytes(leaf.message);
-    this.#countForTenant(topic, leaf.message, null);
+    this.#countChange(topic, leaf.message, null);
     leaf.message = null;
     // Remove levels that are no longer used, or a million topics used once would take memory forever.
     for (let depth = parts.length; depth > 0; depth--) {
       const level = path[depth] as Level;
       if (level.message !== null || !isLeaf(level)) break;
       removeChild(path[depth - 1] as Level, level);
-      this.#bytes -= levelBytes;
+      this.#charge(-levelBytes);
     }
     return true;
   }
@@ -514,6 +541,16 @@ interface Frame {
   readonly children: Iterator<Level>;
   /** Index of the filter level that the children have to match. */
   readonly depth: number;
+}
+
+/** Both the message and its levels have the text of the topic. */
+function heapBytesOf(message: HeldMessage | null, { length }: TopicName): number {
+  if (message === null) return 0;
+  return length + (typeof message === "string" ? heapCost.packedRetained + message.length : heapCost.message + length);
+}
+
+function bufferBytesOf(message: HeldMessage | null): number {
+  return typeof message === "string" ? 0 : storedBytesOf(message);
 }
 
 function memoryBytes(message: HeldMessage | null): number {

@@ -43,6 +43,14 @@ export const shardMetrics: readonly ReadMetric[] = [
     read: byShard(({ heapBytes }) => heapBytes),
   },
   {
+    type: "gauge",
+    name: "akasa_shard_memory_budget_ratio",
+    unit: "ratio",
+    help: "Used part of each shard's memory budget. New persistent sessions are refused above 0.85.",
+    labels: label,
+    read: byShard(({ budgetUsage = 0 }) => budgetUsage),
+  },
+  {
     type: "counter",
     name: "akasa_shard_messages_delivered_total",
     unit: "messages",

@@ -1,7 +1,7 @@
 // The totals of queue entries and shared bodies, which a start reads instead of the messages. Adding and subtracting
 // entries is commutative, so changes can be collected in any order. Encoded totals are sorted by kind and number:
 //
-//     total    kind and bits, number, count, size, highest, atHighest, optional expiresAt (each a variable-length integer)
+//     total    kind and bits, number, count, size, highest, atHighest, optional expiresAt (variable-length integers)
 import { bodyBucketSize } from "../body-numbers.ts";
 import { numberBytes } from "../events/event-type.ts";
 import { expiryOfBody, QueueSummary } from "../events/queue-summary.ts";

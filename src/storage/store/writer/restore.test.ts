@@ -68,7 +68,8 @@ class History implements AsyncDisposable {
 
   publish(payload: Buffer): void {
     const { log, random } = this;
-    const fields = { topic: "t", properties: Buffer.alloc(0), retain: false, expiry: -1, publisherId: "p" };
+    const expiry = payload.length % 7 === 0 ? 50_000 - this.#bodies.length : -1;
+    const fields = { topic: "t", properties: Buffer.alloc(0), retain: false, expiry, publisherId: "p" };
     const publication = publicationOf({ ...fields, qos: 2, payload });
     for (let receivers = 1 + random.below(3); receivers > 0; receivers--) {
       const session = 1 + random.below(random.below(2) === 0 ? 3 : sessions);
@@ -158,6 +159,7 @@ class History implements AsyncDisposable {
     const fast = await this.#restore(reader);
     const full = await this.#restore({ read: (range) => reader.read(range), getMany: (keys) => reader.getMany(keys) });
     assert.deepEqual(fast.exact, full.exact);
+    assert.ok(fast.expiries.every((time, at) => time > 0 && time <= (full.expiries[at] ?? 0)));
     assert.ok(fast.lastBody >= full.lastBody && fast.lastBody <= this.log.lastBody);
     assert.deepEqual(fast.freeBodies, [fast.lastBody, 2 ** 48]);
     return fast.hasReadMessages ? "messages" : "totals";
@@ -175,8 +177,10 @@ class History implements AsyncDisposable {
     const found = await scan(reader, { ...noEntries, queue }, counts, () => {});
     const { orphans, unheld, missingBodies, lastSession, lastBody, freeBodies, hasReadMessages } = found;
     const references = this.#bodies.map((body) => counts.referencesTo(body));
-    const exact = { queues, references, orphans, unheld, missingBodies, lastSession };
-    return { exact, lastBody, freeBodies, hasReadMessages };
+    const expiries = queues.map(({ expiresAt }) => expiresAt);
+    const sizes = queues.map(({ expiresAt: _, ...size }) => size);
+    const exact = { sizes, references, orphans, unheld, missingBodies, lastSession };
+    return { exact, expiries, lastBody, freeBodies, hasReadMessages };
   }
 
   async #open(): Promise<void> {
