@@ -1,46 +1,52 @@
-import type { Timer } from "../../foundation/base/mod.ts";
 import { PendingCalls } from "../../foundation/async/mod.ts";
 import type { BatchReader } from "./link/batch-reader.ts";
 import type { Link } from "./link/link.ts";
 import { Record } from "./link/record.ts";
-
-/** Dependencies of {@link Calls}. */
-export interface CallsDependencies {
-  readonly links: ReadonlyMap<number, Link>;
-  /** Calls `run` once after a delay. */
-  readonly after: (milliseconds: number, run: () => void) => Timer;
-}
+import type { Mesh } from "./mesh.ts";
 
 /** Default timeout of a request. */
 const answerMilliseconds = 1000;
 
-/** Request/response calls between shards, for operations such as listing or disconnecting clients. */
+/** The reply to a request that only needs a confirmation. */
+const confirmation = new Uint8Array(0);
+
+/** The requests that wait for another shard: operations, echoes, probes and unstored messages. */
 export class Calls {
   /** Handles requests from other shards. Set by the broker. */
   onQuestion: (question: Uint8Array) => Promise<Uint8Array> = () =>
     Promise.reject(new Error("the broker has not started yet"));
-  readonly #dependencies: CallsDependencies;
+  readonly #mesh: Mesh;
   readonly #pending = new PendingCalls<Uint8Array | null>();
 
-  constructor(dependencies: CallsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** The other shards. */
   get shards(): readonly number[] {
-    return [...this.#dependencies.links.keys()];
+    return [...this.#mesh.links.keys()];
   }
 
   /** Sends a request to a shard. Resolves with null if the shard has ended or the request times out. */
   ask(shard: number, question: Uint8Array, milliseconds: number = answerMilliseconds): Promise<Uint8Array | null> {
-    const link = this.#dependencies.links.get(shard);
+    const link = this.#mesh.links.get(shard);
     if (link === undefined) return Promise.resolve(null);
     const send = (id: number): void => {
       const writer = link.begin(Record.question);
       writer.word(id);
       writer.data(question);
     };
-    return this.#pending.call(send, { peer: shard, timeout: { clock: this.#dependencies, milliseconds, reply: null } });
+    return this.request(link, send, milliseconds);
+  }
+
+  /** Like {@link ask}, for any record. `send` writes the record, with the ID of the request. */
+  request({ shard: peer }: Link, send: (id: number) => void, milliseconds: number): Promise<Uint8Array | null> {
+    return this.#pending.call(send, { peer, timeout: { clock: this.#mesh.loop, milliseconds, reply: null } });
+  }
+
+  /** Resolves when the shard has received everything sent so far, or has ended. */
+  echo(link: Link): Promise<unknown> {
+    return this.#pending.call((id) => link.begin(Record.ask).number(id), { peer: link.shard });
   }
 
   /** Handles a request from another shard. */
@@ -48,17 +54,17 @@ export class Calls {
     const number = reader.word();
     void this.onQuestion(Buffer.from(reader.data())).then((answer) => {
       // The shard may have ended in the meantime.
-      if (this.#dependencies.links.get(link.shard) !== link) return;
+      if (this.#mesh.links.get(link.shard) !== link) return;
       const writer = link.begin(Record.reply);
       writer.word(number);
       writer.data(answer);
     });
   }
 
-  /** Handles a response from another shard. */
-  answered(reader: BatchReader): void {
-    const number = reader.word();
-    this.#pending.resolve(number, Buffer.from(reader.data()));
+  /** Handles a response from another shard. A failed outcome resolves its request with null. */
+  answered(record: Record, reader: BatchReader): void {
+    if (record === Record.reply) this.#pending.resolve(reader.word(), Buffer.from(reader.data()));
+    else this.#pending.resolve(reader.number(), record === Record.echo || reader.byte() === 1 ? confirmation : null);
   }
 
   /** Resolves all pending requests to an ended shard with null. */

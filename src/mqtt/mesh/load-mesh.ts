@@ -1,10 +1,10 @@
-import type { BatchMesh, MeshDependencies } from "./batch-mesh.ts";
+import type { Mesh, MeshDependencies } from "./mesh.ts";
 
 /** Creates the mesh of a shard. */
-export type CreateMesh = (dependencies: MeshDependencies) => BatchMesh;
+export type CreateMesh = (dependencies: MeshDependencies) => Mesh;
 
 /** Loads the code of the mesh, which a broker with a single shard does not need. */
 export async function loadMesh(): Promise<CreateMesh> {
-  const loaded = await import("./batch-mesh.ts");
-  return (dependencies) => new loaded.BatchMesh(dependencies);
+  const loaded = await import("./mesh.ts");
+  return (dependencies) => new loaded.Mesh(dependencies);
 }

@@ -1,11 +1,10 @@
 /** Makes several shards act as one broker: subscriptions, message routing, retained messages and session handoff. */
-export type { MeshDependencies } from "./batch-mesh.ts";
 export { type CreateMesh, loadMesh } from "./load-mesh.ts";
 export { Calls } from "./calls.ts";
 export type { Carrier, ShardEnd } from "./link/carrier.ts";
 export { LinkState } from "./link/link-state.ts";
 export { deliverLeft, type LeftDependencies } from "./handoff/deliver-left.ts";
-export type { Mesh } from "./mesh.ts";
+export type { Mesh, MeshDependencies } from "./mesh.ts";
 export { shardsMax } from "./mesh-clock.ts";
 export { type LimitReceiver, LimitUpdates } from "./limit-updates.ts";
 export { partsOf, restoreBatch } from "./link/bundle-format.ts";

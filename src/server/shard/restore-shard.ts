@@ -38,7 +38,7 @@ export async function restoreShard(
   if (!(journal instanceof LocalJournal || isSharedJournal(journal))) return;
   const restorer = shard.restorer();
   await journal.restore(select?.(restorer) ?? restorer);
-  const retainedIsCurrent = shard.mesh?.followRetained();
+  const retainedIsCurrent = shard.mesh?.replication.follow();
   // Most brokers have never had a second shard, and do not need this code.
   const meshCode = shard.mesh ?? (restorer.hasTransits ? await import("../../mqtt/mesh/mod.ts") : null);
   await restorer.dropDuplicates();

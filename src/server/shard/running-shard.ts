@@ -74,7 +74,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
   }
 
   drain(): boolean {
-    return this.#dependencies.sources.shard.mesh?.drain() ?? true;
+    return this.#dependencies.sources.shard.mesh?.claims.drain() ?? true;
   }
 
   readonly moveClients: OneShard["moveClients"] = async (step) => {

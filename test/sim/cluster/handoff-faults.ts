@@ -8,7 +8,7 @@ const pollMilliseconds = 0.2;
 const handoffMilliseconds = 25;
 
 function hasDeparture({ run }: SimulatedNode): boolean {
-  return [...(run?.shards.values() ?? [])].some(({ shard }) => shard.mesh?.drain() === false);
+  return [...(run?.shards.values() ?? [])].some(({ shard }) => shard.mesh?.claims.drain() === false);
 }
 
 /** Waits for a handoff, and then kills its old node, another node or both, each at a random step. */

@@ -309,7 +309,7 @@ export class NodeRun {
       const isEmpty = !this.shards.has(slot);
       if (isOwn && isHomeReady && (isEmpty || !isStarting)) {
         const running = this.shards.get(slot);
-        if (running?.isStarted === true && running.shard.mesh?.drain() === false) continue;
+        if (running?.isStarted === true && running.shard.mesh?.claims.drain() === false) continue;
         await this.#stopShard(writer, store, slot);
         const now = await this.#read();
         if (now.slots.get(slot)?.run === this.name) await this.#assign(slot, home, now);

@@ -131,7 +131,7 @@ function fillCompileCache(): void {
     "server/broker/mod",
     "server/cluster/mod",
     "server/threads/mod",
-    "mqtt/mesh/batch-mesh",
+    "mqtt/mesh/mesh",
   ];
   spawnSync(process.execPath, [
     ...modules.map((name) => `--import=${new URL(`src/${name}.ts`, root).href}`),

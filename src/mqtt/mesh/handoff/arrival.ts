@@ -10,9 +10,9 @@ import {
 } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { storeSource } from "../routing/durable-forwarding.ts";
-import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import type { HandoffRequest } from "./handoff-entry.ts";
 import { type HeldMessage, HeldMessages } from "./held-messages.ts";
+import type { Mesh } from "../mesh.ts";
 
 /**
  * Subscribes on behalf of a session that is moving to this shard, and holds its messages until it has arrived.
@@ -29,17 +29,17 @@ export class Arrival implements Receiver {
   readonly request: HandoffRequest;
   /** The progress of the request entry: not written yet, written by this shard, or read back from the inbox. */
   #entry: "none" | "written" | "read" = "none";
-  readonly #dependencies: ClaimsDependencies;
+  readonly #mesh: Mesh;
   /** Parallel to the subscriptions of the request. */
   readonly #subscriptions: (Subscription | undefined)[] = [];
   readonly #held = new HeldMessages();
   /** Bytes of the messages that were held beyond the limit of the queue. */
   #excessBytes = 0;
 
-  constructor(request: HandoffRequest, dependencies: ClaimsDependencies) {
+  constructor(request: HandoffRequest, mesh: Mesh) {
     this.clientId = request.clientId;
     this.request = request;
-    this.#dependencies = dependencies;
+    this.#mesh = mesh;
     // As an offline member, this gets no messages of shared groups. It only keeps the groups from ending.
     this.#subscribe(this.persistent ? "direct" : "all");
   }
@@ -60,16 +60,16 @@ export class Arrival implements Receiver {
   }
 
   #subscribe(which: "direct" | "all"): void {
-    const { router, announceGroups } = this.#dependencies;
+    const { router, announcements } = this.#mesh;
     for (const [index, saved] of this.request.subscriptions.entries()) {
       if (which === "direct" && saved.shareName !== null) continue;
       this.#subscriptions[index] ??= router.subscribe(this, saved, saved.options, saved.identifier);
     }
-    announceGroups();
+    announcements.announceGroups();
   }
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
-    const { sessions, forwarding, source, shard } = this.#dependencies;
+    const { sessions, forwarding, source, shard } = this.#mesh;
     if (this.#isForOldShard(publication)) {
       this.#held.takeBefore(publication);
       return;
@@ -86,7 +86,7 @@ export class Arrival implements Receiver {
       this.#held.size >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0) &&
       !this.#holdsExcess(publication)
     ) {
-      dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);
+      dropMessage(this.#mesh, DropReason.queueFull, this.clientId, publication);
       return;
     }
     const isInInbox = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
@@ -99,7 +99,7 @@ export class Arrival implements Receiver {
 
   /** With a policy other than dropping the newest message, the session's queue decides once it has arrived. */
   #holdsExcess(publication: Publication): boolean {
-    const { overflow, settings } = this.#dependencies.sessions;
+    const { overflow, settings } = this.#mesh.sessions;
     if (overflow.of(publication) === "drop_newest" && settings.newestValueFilters === undefined) return false;
     this.#excessBytes += publication.keptBytes;
     return this.#excessBytes <= queueBurst.bytes;
@@ -107,7 +107,7 @@ export class Arrival implements Receiver {
 
   /** Mesh messages for the old shard never get here; see `UnswitchedSources`. */
   #isForOldShard(publication: Publication): boolean {
-    const { source, shard, forwarding } = this.#dependencies;
+    const { source, shard, forwarding } = this.#mesh;
     if (source.shard === shard) return this.#entry === "none" && forwarding?.takesNew(publication) === true;
     // The old shard delivers the messages that its own clients publish until it transfers the session.
     return source.shard < 0 && (this.#entry !== "read" || source.shard === storeSource(this.request.owner));
@@ -126,11 +126,11 @@ export class Arrival implements Receiver {
   /** Ends an aborted handoff. The old shard has all held messages. */
   abort(): void {
     this.#close();
-    this.#dependencies.unswitched.abort(this.request);
+    this.#mesh.unswitched.abort(this.request);
   }
 
   #close(): readonly HeldMessage[] {
-    for (const each of this.#subscriptions) if (each !== undefined) this.#dependencies.router.unsubscribe(each);
+    for (const each of this.#subscriptions) if (each !== undefined) this.#mesh.router.unsubscribe(each);
     return this.#held.takeAll();
   }
 }

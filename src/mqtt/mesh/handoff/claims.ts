@@ -7,13 +7,13 @@ import { ForwardedKind, readHeld } from "../routing/durable-forwarding.ts";
 import type { ReorderBuffer } from "../routing/reorder-buffer.ts";
 import type { Arrival } from "./arrival.ts";
 import { type Claimant, claimantOf, isForeign } from "./claimant.ts";
-import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import { Departure } from "./departure.ts";
 import { beginEntry, openEntry, readOffer, readRequest } from "./handoff-entry.ts";
 import { type ClaimRequest, grant, OwnClaim } from "./own-claim.ts";
 import type { ClaimName } from "./peers.ts";
 import { RecentTakeovers } from "./recent-takeovers.ts";
 import { readState } from "./state-record.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** A claim from another shard. */
 interface RemoteClaim extends ClaimName {
@@ -30,7 +30,7 @@ interface RemoteClaim extends ClaimName {
  * time, and further claims wait in a queue.
  */
 export class Claims {
-  readonly #dependencies: ClaimsDependencies;
+  readonly #mesh: Mesh;
   /** The active claim or departure of each client. */
   readonly #active = new Map<string, OwnClaim | Departure>();
   /** Continues the claims that wait for an active claim or departure, by client. */
@@ -41,30 +41,36 @@ export class Claims {
   readonly #transferred = new Map<string, Departure>();
   readonly #takeovers = new RecentTakeovers();
 
-  constructor(dependencies: ClaimsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** See `SessionClaims.claim`. */
   claim(client: ClaimingClient, done: ClaimRequest["done"]): void {
-    const { clock, sessions } = this.#dependencies;
+    const { claimClock, sessions } = this.#mesh;
     const { clientId, userName } = client;
     const claimant = userName === undefined ? null : claimantOf(userName);
     if (this.#isForeign(clientId, claimant)) {
       done(ClaimOutcome.foreign);
       return;
     }
-    const { quiet } = clock;
+    const { quiet } = claimClock;
     // A claim is timestamped when the client connects, no matter how long it has to wait.
-    const request: ClaimRequest = { ...client, timestamp: client.arrivedAt ?? clock.tick(), quiet, claimant, done };
+    const request: ClaimRequest = {
+      ...client,
+      timestamp: client.arrivedAt ?? claimClock.tick(),
+      quiet,
+      claimant,
+      done,
+    };
     // A client could publish messages that this shard would not route to all subscribers yet.
-    const pending = this.#dependencies.pendingShards();
+    const pending = this.#mesh.pendingShards();
     const mustWait = pending !== null || this.#active.has(clientId);
     if (!mustWait && (client.isAssigned || sessions.get(clientId) !== null)) {
-      grant(request, quiet, this.#dependencies);
+      grant(request, quiet, this.#mesh);
       return;
     }
-    this.#dependencies.wills.unanswered.claimed(request);
+    this.#mesh.wills.unanswered.claimed(request);
     const own = this.#newClaim(request);
     const start = (): void => {
       if (own.state === "ended") return;
@@ -86,7 +92,7 @@ export class Claims {
   }
 
   #newClaim(claim: ClaimRequest | ClaimName): OwnClaim {
-    const own: OwnClaim = new OwnClaim(claim, this.#dependencies, () => this.#deactivate(own));
+    const own: OwnClaim = new OwnClaim(claim, this.#mesh, () => this.#deactivate(own));
     return own;
   }
 
@@ -123,10 +129,7 @@ export class Claims {
   #isForeign(clientId: string, claimant: Claimant): boolean {
     if (claimant === null) return false;
     const active = this.#active.get(clientId);
-    return isForeign(
-      claimant,
-      active instanceof Departure ? active.user : this.#dependencies.sessions.userOf(clientId),
-    );
+    return isForeign(claimant, active instanceof Departure ? active.user : this.#mesh.sessions.userOf(clientId));
   }
 
   #own({ clientId, timestamp }: ClaimName): OwnClaim | null {
@@ -141,9 +144,9 @@ export class Claims {
 
   /** Handles a mesh record that concerns a claim. @param claimant from the preceding record */
   receive(record: Record, from: number, reader: BatchReader, claimant: Claimant = null): void {
-    const { clock, unswitched, buffers, messages, loop, peers, wills } = this.#dependencies;
+    const { claimClock, unswitched, buffers, messages, loop, peers, wills } = this.#mesh;
     const claim = { clientId: reader.text(), timestamp: reader.number() };
-    clock.saw(claim.timestamp);
+    claimClock.saw(claim.timestamp);
     switch (record) {
       case Record.claimant:
         assert(reader.byte() === Record.claim, "a claim follows its claimant");
@@ -179,7 +182,7 @@ export class Claims {
   }
 
   #receiveAboutWill(record: Record, from: number, claim: ClaimName): void {
-    const { sessions, peers, wills } = this.#dependencies;
+    const { sessions, peers, wills } = this.#mesh;
     const { clientId, timestamp } = claim;
     switch (record) {
       case Record.willDue:
@@ -200,7 +203,7 @@ export class Claims {
 
   /** Handles a claim from another shard. */
   #claimed(from: number, claim: RemoteClaim): void {
-    const { sessions, links, pauses, loop } = this.#dependencies;
+    const { sessions, links, pauses, loop } = this.#mesh;
     const { clientId, timestamp, cleanStart, claimant } = claim;
     // The claiming shard may have crashed while its claim was queued here.
     if (!links.has(from)) return;
@@ -234,7 +237,7 @@ export class Claims {
     });
     const surrendered = sessions.surrender(clientId, cleanStart);
     if (surrendered === null) return this.#answerNone(from, claim);
-    const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#dependencies, () =>
+    const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#mesh, () =>
       this.#onDeparted(departure),
     );
     return this.#activate(departure);
@@ -245,7 +248,7 @@ export class Claims {
    * does not know {@link Record.willDue} would not object to the will.
    */
   #dropRetainedWill(clientId: string): void {
-    const { sessions } = this.#dependencies;
+    const { sessions } = this.#mesh;
     sessions.wills.discard(clientId, ({ publication }) => publication.retain);
     const session = sessions.get(clientId);
     // The new connection of a stored session waits for this shard, so the order of its messages is safe.
@@ -253,7 +256,7 @@ export class Claims {
   }
 
   #answerNone(from: number, claim: ClaimName): void {
-    const { sessions, journal, receipts, wills } = this.#dependencies;
+    const { sessions, journal, receipts, wills } = this.#mesh;
     // The will of a connection that is taken over is published before the new connection is accepted.
     const decided = wills.decided(claim.clientId);
     if (decided !== null) return void decided.then(() => this.#answerNone(from, claim));
@@ -266,11 +269,11 @@ export class Claims {
   }
 
   #answer(to: number, claim: ClaimName, answer: ClaimAnswer): void {
-    this.#dependencies.peers.send(to, Record.answer, claim)?.byte(answer);
+    this.#mesh.peers.send(to, Record.answer, claim)?.byte(answer);
   }
 
   #answered(from: number, claim: ClaimName, reader: BatchReader): void {
-    const { sessions, peers } = this.#dependencies;
+    const { sessions, peers } = this.#mesh;
     const answer = reader.byte() as ClaimAnswer;
     const own = this.#own(claim);
     if (answer === ClaimAnswer.foreign) return this.#refused(claim, own);
@@ -289,7 +292,7 @@ export class Claims {
 
   /** Handles the response that a claim's session belongs to another user. */
   #refused(claim: ClaimName, own: OwnClaim | null): void {
-    const { sessions, wills, links, shard } = this.#dependencies;
+    const { sessions, wills, links, shard } = this.#mesh;
     const unanswered = wills.unanswered.get(claim.clientId);
     wills.unanswered.refused(claim);
     if (own !== null) return own.foreign();
@@ -306,7 +309,7 @@ export class Claims {
 
   /** Confirms to the new and the old shard, in the same instant, that this shard has switched its mesh messages. */
   #moving(to: number, claim: ClaimName, owner: number): void {
-    const { peers, shard } = this.#dependencies;
+    const { peers, shard } = this.#mesh;
     peers.send(to, Record.moved, claim);
     if (owner === shard) this.#departure(claim)?.moving();
     else peers.send(owner, Record.moved, claim);
@@ -326,7 +329,7 @@ export class Claims {
 
   /** Handles a handoff entry in this slot's inbox. */
   take(entry: ForwardedMessage): void {
-    const { forwarding, messages, loop, peers, confirmations } = this.#dependencies;
+    const { forwarding, messages, loop, peers, confirmations } = this.#mesh;
     if (entry.what === ForwardedKind.redirect) return confirmations.committed(entry);
     if (entry.what === ForwardedKind.held) {
       const own = this.#requested.get(readHeld(entry.header).timestamp);
@@ -350,8 +353,8 @@ export class Claims {
 
   /** Discards the wills that are older than a claim whose connection has retained a message. */
   #fenced({ clientId, timestamp }: ClaimName, claimant: Claimant): void {
-    const { sessions, clock } = this.#dependencies;
-    clock.saw(timestamp);
+    const { sessions, claimClock } = this.#mesh;
+    claimClock.saw(timestamp);
     if (this.#isForeign(clientId, claimant)) return;
     sessions.awaited.returned(clientId, timestamp);
     sessions.wills.discard(clientId, ({ claimedAt }) => claimedAt < timestamp);
@@ -365,7 +368,7 @@ export class Claims {
 
   /** Ends a session that lost against an earlier session of the same client in the log. */
   conflict(clientId: string, stored: number): void {
-    const { sessions, loop } = this.#dependencies;
+    const { sessions, loop } = this.#mesh;
     loop.wake();
     const active = this.#active.get(clientId);
     if (active instanceof Departure) active.cancel();
@@ -375,7 +378,7 @@ export class Claims {
     sessions.surrender(clientId, true);
   }
 
-  /** See `Mesh.drain`. */
+  /** Returns false while outgoing handoffs are in progress, whose clients would have to wait if this shard stopped. */
   drain(): boolean {
     for (const active of this.#active.values()) if (active instanceof Departure) return false;
     return true;
@@ -383,7 +386,7 @@ export class Claims {
 
   /** Handles a shard that has restored its slot, or that was ready when this shard had restored its own slot. */
   ready(shard: number): void {
-    const { sessions, peers } = this.#dependencies;
+    const { sessions, peers } = this.#mesh;
     for (const active of this.#active.values()) if (active instanceof OwnClaim) active.ready(shard);
     // A client of this shard's predecessor may have reconnected before this shard could receive its claim.
     for (const clientId of sessions.awaited.clientIds()) peers.send(shard, Record.awaited, { clientId, timestamp: 0 });

@@ -1,5 +1,4 @@
-import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
-import { GroupName, type Router, type Subscriber } from "../../router/mod.ts";
+import type { Router, Subscriber } from "../../router/mod.ts";
 import type { Dispatcher, OldOrNewShard, SessionRestorer } from "../../session/mod.ts";
 import type { EventLog, ForwardedMessage } from "../../../storage/store/mod.ts";
 import type { Mesh } from "../mesh.ts";
@@ -13,7 +12,7 @@ export interface LeftDependencies {
   readonly log: EventLog;
   readonly restorer: Pick<SessionRestorer, "findMoves" | "isFor" | "takeFor" | "find" | "forget">;
   /** Null if there is only one shard, which then has all sessions and all members of all shared groups. */
-  readonly mesh: Pick<Mesh, "resumeHandoff"> | null;
+  readonly mesh: Pick<Mesh, "claims"> | null;
   /** Upper bound (exclusive) of the slots. */
   readonly slots: number;
 }
@@ -89,7 +88,7 @@ function findInterrupted(
     if (decision === undefined && mesh !== null && request.shardIndex === log.shardIndex) {
       // If the transfer was committed while the store was being read, its entry will bring the session.
       restorer.forget(stored);
-      receiver = mesh.resumeHandoff(request);
+      receiver = mesh.claims.resume(request);
     }
     handoffs.set(timestamp, { request, owner, transferredAt: decision?.number ?? Infinity, receiver });
   }
@@ -129,9 +128,8 @@ function deliver(
       return side === "old" && isForNewSlot(entry, handoff);
     });
   } else if (what === ForwardedKind.handOn && side === "old") {
-    const { group } = readHandOn(header);
     publication.durable = true;
-    dispatcher.deliverLateShared(publication, new GroupName(group.shareName, group.filter as TopicFilter));
+    dispatcher.deliverLateShared(publication, readHandOn(header).group);
   }
 }
 

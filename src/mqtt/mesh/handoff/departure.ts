@@ -11,11 +11,11 @@ import {
 import type { Publication } from "../../../storage/store/mod.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
 import { ForwardedKind } from "../routing/durable-forwarding.ts";
-import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import { beginEntry, writeOffer } from "./handoff-entry.ts";
 import { type HeldMessage, HeldMessages } from "./held-messages.ts";
 import type { ClaimName } from "./peers.ts";
 import { writeState } from "./state-record.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** The states of a {@link Departure}. */
 export type DepartureState =
@@ -60,7 +60,7 @@ export class Departure implements Receiver, ClaimName {
   readonly timestamp: number;
   #state: DepartureState = "offered";
   readonly #session: Session;
-  readonly #dependencies: ClaimsDependencies;
+  readonly #mesh: Mesh;
   readonly #onChange: () => void;
   /** Shards whose mesh messages belong to this shard up to a position; see `MessageSource.precedes`. */
   readonly #sources: Map<number, number>;
@@ -80,20 +80,20 @@ export class Departure implements Receiver, ClaimName {
   constructor(
     session: Session,
     claim: { readonly to: number; readonly timestamp: number },
-    dependencies: ClaimsDependencies,
+    mesh: Mesh,
     onChange: () => void,
   ) {
-    assert(dependencies.sessions.get(session.clientId) !== session, "no client can open an offered session");
+    assert(mesh.sessions.get(session.clientId) !== session, "no client can open an offered session");
     assert(claim.timestamp >= session.claimedAt, "a session moves only to a later connection");
     this.clientId = session.clientId;
     this.persistent = session.persistent;
     this.to = claim.to;
     this.timestamp = claim.timestamp;
     this.#session = session;
-    this.#dependencies = dependencies;
+    this.#mesh = mesh;
     this.#onChange = onChange;
-    this.#sources = new Map([dependencies.shard, ...dependencies.links.keys()].map((shard) => [shard, Infinity]));
-    const receipts = dependencies.receipts.ofClient(this.clientId);
+    this.#sources = new Map([mesh.shard, ...mesh.links.keys()].map((shard) => [shard, Infinity]));
+    const receipts = mesh.receipts.ofClient(this.clientId);
     this.#awaitsReceipts = receipts !== null;
     void receipts?.then(() => {
       this.#awaitsReceipts = false;
@@ -101,7 +101,7 @@ export class Departure implements Receiver, ClaimName {
     });
     const own: Subscription[] = [];
     for (const subscription of session.subscriptions) own.push(subscription);
-    const writer = dependencies.peers.send(this.to, Record.answer, this);
+    const writer = mesh.peers.send(this.to, Record.answer, this);
     writer?.byte(ClaimAnswer.offer);
     const offer = { stored: session.durable?.session ?? 0, subscriptions: own.map(saveSubscription) };
     if (writer !== null) writeOffer(writer, offer);
@@ -131,7 +131,7 @@ export class Departure implements Receiver, ClaimName {
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     if (!this.hasSession) return;
-    const { source, shard, forwarding, sessions } = this.#dependencies;
+    const { source, shard, forwarding, sessions } = this.#mesh;
     const isDurable = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
     if (isDurable) this.#deliverAll(this.#held.takeBefore(publication));
     if (isDurable || source.precedes(this.#sources.get(source.shard) ?? 0)) {
@@ -153,13 +153,13 @@ export class Departure implements Receiver, ClaimName {
     if (this.#state !== "offered") return;
     this.#state = "switching";
     this.#after(switchMilliseconds, () => this.#release());
-    this.#sources.delete(this.#dependencies.shard);
+    this.#sources.delete(this.#mesh.shard);
     this.switched(this.to);
   }
 
   /** Handles a shard that sends the session's mesh messages to the new shard from now on. */
   switched(shard: number): void {
-    const buffer = this.#dependencies.buffers.of(shard);
+    const buffer = this.#mesh.buffers.of(shard);
     if (buffer === undefined || this.#sources.get(shard) !== Infinity) return this.#releaseIfSwitched();
     this.#sources.set(shard, buffer.position);
     return buffer.afterWaiting(() => {
@@ -174,7 +174,7 @@ export class Departure implements Receiver, ClaimName {
 
   #release(): void {
     if (this.#state !== "switching") return;
-    const { peers, loop } = this.#dependencies;
+    const { peers, loop } = this.#mesh;
     const writer = peers.send(this.to, this.persistent ? Record.released : Record.session, this);
     if (writer === null) return;
     this.#state = "released";
@@ -186,7 +186,7 @@ export class Departure implements Receiver, ClaimName {
   /** Handles the request entry: records the new owner and the session's state in one commit. */
   transfer(): void {
     assert(this.#state === "released" && this.persistent, "a stored session is transferred once, after its release");
-    const { sessions, forwarding, peers, loop } = this.#dependencies;
+    const { sessions, forwarding, peers, loop } = this.#mesh;
     const session = this.#session;
     const slot = peers.slotOf(this.to);
     if ((session.outbox?.memoryBytes ?? 0) > transferredBytesMax) session.evict(0);
@@ -205,7 +205,7 @@ export class Departure implements Receiver, ClaimName {
   /** Keeps the session on this shard, unless it has been transferred. A later request entry is refused. */
   cancel(): void {
     if (!this.hasSession) return;
-    const { sessions, peers } = this.#dependencies;
+    const { sessions, peers } = this.#mesh;
     this.#deliverAll(this.#held.takeAll());
     sessions.adopt(this.#takeState()).claimedAt = this.timestamp;
     peers.send(this.to, Record.withdrawn, this);
@@ -216,7 +216,7 @@ export class Departure implements Receiver, ClaimName {
     assert(!this.persistent, "a handoff never discards a stored session");
     if (!this.hasSession) return;
     this.#takeState();
-    this.#dependencies.peers.send(this.to, Record.withdrawn, this);
+    this.#mesh.peers.send(this.to, Record.withdrawn, this);
     this.#withdraw();
   }
 
@@ -237,7 +237,7 @@ export class Departure implements Receiver, ClaimName {
   /** Withdraws the session's filters and groups. The session must have an owner again, or have ended. */
   #withdraw(): void {
     if (this.#state === "ended") return;
-    const { router } = this.#dependencies;
+    const { router } = this.#mesh;
     for (const subscription of this.#standIns) router.unsubscribe(subscription);
     for (const group of this.#groups) router.remote?.hasLeft(group);
     this.#enter("ended");
@@ -251,7 +251,7 @@ export class Departure implements Receiver, ClaimName {
   }
 
   #after(milliseconds: number, run: () => void): void {
-    const { loop } = this.#dependencies;
+    const { loop } = this.#mesh;
     const inTurn = (): void => {
       loop.wake();
       run();
@@ -262,7 +262,7 @@ export class Departure implements Receiver, ClaimName {
   /** Ends the session on this shard and returns its state. */
   #takeState(): SessionState {
     assert(this.hasSession, "a transfer is never reverted or repeated");
-    const { router, loop } = this.#dependencies;
+    const { router, loop } = this.#mesh;
     const state = saveSession(this.#session, loop.now());
     for (const subscription of this.#session.subscriptions) {
       if (subscription.group === null) continue;
@@ -278,7 +278,7 @@ export class Departure implements Receiver, ClaimName {
   }
 
   #standInFor(subscription: Subscription): void {
-    const { router } = this.#dependencies;
+    const { router } = this.#mesh;
     const saved = saveSubscription(subscription);
     // Subscribe first, so that this shard does not withdraw the filter in between.
     this.#standIns.push(router.subscribe(this, saved, saved.options, saved.identifier));

@@ -527,10 +527,10 @@ test("a shard cannot shut down cleanly while a session handoff from it is in fli
   await using scene = await Scene.start(folder.path);
   const { mesh } = scene.cluster.shards[0] ?? assert.fail();
   await scene.beginMove();
-  assert.equal(mesh?.drain(), false);
+  assert.equal(mesh?.claims.drain(), false);
   scene.cluster.network.setBusy(1, false);
   await scene.settle();
-  assert.equal(mesh?.drain(), true);
+  assert.equal(mesh?.claims.drain(), true);
 });
 
 test("a shard that has given a session away keeps none of its subscriptions", async () => {

@@ -5,9 +5,9 @@ import { Record } from "../link/record.ts";
 import { ForwardedKind, type InboxKey } from "../routing/durable-forwarding.ts";
 import { Arrival } from "./arrival.ts";
 import { type Claimant, isForeign } from "./claimant.ts";
-import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import { type HandoffRequest, type SessionOffer, writeRequest } from "./handoff-entry.ts";
 import type { ClaimName } from "./peers.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** A client's request for its session. */
 export interface ClaimRequest extends ClaimingClient, ClaimName {
@@ -66,18 +66,18 @@ export class OwnClaim implements ClaimName {
   #state: ClaimState = { name: "queued" };
   /** The client that waits for the outcome; null once it has the outcome. */
   #client: ClaimRequest | null;
-  readonly #dependencies: ClaimsDependencies;
+  readonly #mesh: Mesh;
   readonly #onEnd: () => void;
   #poll: Timer | null = null;
   #deadline: Timer | null = null;
 
   /** @param claim without a client, the claim continues a handoff of this shard's predecessor; see {@link resume} */
-  constructor(claim: ClaimRequest | ClaimName, dependencies: ClaimsDependencies, onEnd: () => void) {
+  constructor(claim: ClaimRequest | ClaimName, mesh: Mesh, onEnd: () => void) {
     this.clientId = claim.clientId;
     this.timestamp = claim.timestamp;
     this.#client = "done" in claim ? claim : null;
     this.claimant = this.#client?.claimant ?? null;
-    this.#dependencies = dependencies;
+    this.#mesh = mesh;
     this.#onEnd = onEnd;
   }
 
@@ -93,7 +93,7 @@ export class OwnClaim implements ClaimName {
   /** Asks all other slots for the session, unless it is on this shard. */
   search(): void {
     assert(this.#state.name === "queued", "a claim releases its previous offer before it searches");
-    const { peers, sessions, forwarding } = this.#dependencies;
+    const { peers, sessions, forwarding } = this.#mesh;
     const client = this.#client;
     if (client === null || sessions.get(this.clientId) !== null) return this.#end(ClaimOutcome.granted, client?.quiet);
     const state: Searching = { name: "searching", silent: peers.slots(), offer: null, polls: 0 };
@@ -104,7 +104,7 @@ export class OwnClaim implements ClaimName {
   }
 
   #ask(shard: number): void {
-    const { peers } = this.#dependencies;
+    const { peers } = this.#mesh;
     const { claimant, timestamp } = this;
     if (claimant !== null) peers.send(shard, Record.claimant, { clientId: claimant, timestamp });
     peers.send(shard, Record.claim, this)?.byte(this.#client?.cleanStart === true ? 1 : 0);
@@ -122,7 +122,7 @@ export class OwnClaim implements ClaimName {
   yieldTo(shard: number): boolean {
     const state = this.#state;
     if (state.name !== "searching" || state.offer !== null) return false;
-    if (!state.silent.has(this.#dependencies.peers.slotOf(shard))) this.ready(shard);
+    if (!state.silent.has(this.#mesh.peers.slotOf(shard))) this.ready(shard);
     return true;
   }
 
@@ -130,7 +130,7 @@ export class OwnClaim implements ClaimName {
   answered(from: number, offer: SessionOffer | null): boolean {
     const state = this.#state;
     if (state.name !== "searching") return false;
-    state.silent.delete(this.#dependencies.peers.slotOf(from));
+    state.silent.delete(this.#mesh.peers.slotOf(from));
     const accepts = offer !== null && state.offer === null;
     if (accepts) state.offer = { ...offer, from };
     this.#decide(state);
@@ -146,16 +146,16 @@ export class OwnClaim implements ClaimName {
   #decide(state: Searching): void {
     if (state.silent.size > 0 && state.polls === 0) return;
     if (state.offer !== null) this.#subscribe(state.offer);
-    else if (state.silent.size === 0 || this.#dependencies.forwarding === null) this.#end(ClaimOutcome.granted);
+    else if (state.silent.size === 0 || this.#mesh.forwarding === null) this.#end(ClaimOutcome.granted);
   }
 
   #pollAfter(milliseconds: number): void {
     this.#poll?.cancel();
-    this.#poll = this.#dependencies.loop.after(milliseconds, () => this.#onPoll());
+    this.#poll = this.#mesh.loop.after(milliseconds, () => this.#onPoll());
   }
 
   #onPoll(): void {
-    const { loop, wills, shard } = this.#dependencies;
+    const { loop, wills, shard } = this.#mesh;
     loop.wake();
     // Started here, so that a usual claim needs only one timer.
     this.#deadline ??= loop.after(deadlineMilliseconds - pollMilliseconds, () => this.#onDeadline());
@@ -173,16 +173,16 @@ export class OwnClaim implements ClaimName {
 
   /** Asks the store whether a slot that has not responded owns the session. */
   #lookUp(state: Searching): void {
-    const { forwarding, journal } = this.#dependencies;
+    const { sharedJournal, journal } = this.#mesh;
     // A session that is not stored does not need a quorum, so the local replica has to suffice.
     const mayBeLocal = this.#client?.isPersistent === false && (state.polls > 1 || journal.admit("add") !== "admitted");
-    void forwarding?.ownerOf(this.clientId, mayBeLocal ? "local" : "current").then((owner) => {
+    void sharedJournal?.ownerOf(this.clientId, mayBeLocal ? "local" : "current").then((owner) => {
       if (this.#state === state && state.offer === null) this.#lookedUp(state, owner);
     });
   }
 
   #lookedUp({ silent }: Searching, owner: SessionOwner): void {
-    const { peers, loop } = this.#dependencies;
+    const { peers, loop } = this.#mesh;
     loop.wake();
     if (owner === "none") return this.#end(ClaimOutcome.granted);
     if (owner === "unknown" || silent.has(owner)) return undefined;
@@ -200,11 +200,11 @@ export class OwnClaim implements ClaimName {
   #progressed(): void {
     if (this.#deadline === null) return;
     this.#deadline.cancel();
-    this.#deadline = this.#dependencies.loop.after(deadlineMilliseconds, () => this.#onDeadline());
+    this.#deadline = this.#mesh.loop.after(deadlineMilliseconds, () => this.#onDeadline());
   }
 
   #onDeadline(): void {
-    const { forwarding, loop } = this.#dependencies;
+    const { forwarding, loop } = this.#mesh;
     loop.wake();
     // With a store, a second session would hide the first, so the client is rejected and has to retry.
     if (this.#state.name === "requested") this.#report(ClaimOutcome.unavailable);
@@ -214,9 +214,9 @@ export class OwnClaim implements ClaimName {
 
   /** Accepts an offer: subscribes on behalf of the session, and tells all shards to send its messages here. */
   #subscribe({ from, ...offer }: NonNullable<Searching["offer"]>): void {
-    const { peers, links, unswitched, confirmations } = this.#dependencies;
+    const { peers, links, unswitched, confirmations } = this.#mesh;
     const { clientId, timestamp } = this;
-    const arrival = new Arrival({ ...offer, clientId, timestamp, owner: peers.slotOf(from) }, this.#dependencies);
+    const arrival = new Arrival({ ...offer, clientId, timestamp, owner: peers.slotOf(from) }, this.#mesh);
     for (const shard of links.keys()) {
       unswitched.add(shard, this);
       peers.send(shard, Record.moving, this)?.word(from);
@@ -235,7 +235,7 @@ export class OwnClaim implements ClaimName {
   #met(state: Subscribing, condition: "release" | "routes"): void {
     state.awaited.delete(condition);
     if (this.#state !== state || state.awaited.size > 0) return;
-    const { confirmations, forwarding, peers, shard } = this.#dependencies;
+    const { confirmations, forwarding, peers, shard } = this.#mesh;
     const { arrival, from, round } = state;
     confirmations.redirect(round);
     assert(confirmations.covers(round), "every slot has confirmed or is redirected before the request entry");
@@ -248,7 +248,7 @@ export class OwnClaim implements ClaimName {
 
   /** Continues a handoff whose request entry this shard's predecessor has written. */
   resume(request: HandoffRequest, entry: ForwardedMessage): Arrival {
-    const arrival = new Arrival(request, this.#dependencies);
+    const arrival = new Arrival(request, this.#mesh);
     this.#state = { name: "requested", arrival, from: -1, round: 0, entries: [] };
     this.keep(entry);
     return arrival;
@@ -269,7 +269,7 @@ export class OwnClaim implements ClaimName {
   arrived(saved: SessionState): void {
     const state = this.#state;
     if (state.name !== "subscribing" && state.name !== "requested") return;
-    const { sessions, confirmations, peers } = this.#dependencies;
+    const { sessions, confirmations, peers } = this.#mesh;
     const session = sessions.adopt(saved);
     session.claimedAt = this.timestamp;
     state.arrival.finish(session);
@@ -293,13 +293,13 @@ export class OwnClaim implements ClaimName {
   /** Handles the end of another shard. With a store, its successor is asked instead. */
   gone(shard: number): void {
     this.withdrawn(shard);
-    if (this.#dependencies.forwarding === null) this.answered(shard, null);
+    if (this.#mesh.forwarding === null) this.answered(shard, null);
   }
 
   /** Handles a shard that has restored its slot. */
   ready(shard: number): void {
     if (this.#state.name !== "searching") return;
-    this.#state.silent.add(this.#dependencies.peers.slotOf(shard));
+    this.#state.silent.add(this.#mesh.peers.slotOf(shard));
     this.#ask(shard);
   }
 
@@ -310,7 +310,7 @@ export class OwnClaim implements ClaimName {
 
   /** Releases what the current state holds. */
   #leave(outcome: "arrived" | "aborted"): void {
-    const { peers, forwarding } = this.#dependencies;
+    const { peers, forwarding } = this.#mesh;
     const state = this.#state;
     this.#state = { name: "queued" };
     if (state.name === "requested") for (const entry of state.entries) forwarding?.remove(entry);
@@ -329,7 +329,7 @@ export class OwnClaim implements ClaimName {
     this.#deadline?.cancel();
     const client = this.#client;
     this.#client = null;
-    if (client !== null && outcome === ClaimOutcome.granted) grant(client, timestamp, this.#dependencies);
+    if (client !== null && outcome === ClaimOutcome.granted) grant(client, timestamp, this.#mesh);
     else client?.done(outcome);
     this.#onEnd();
   }
@@ -342,14 +342,14 @@ export class OwnClaim implements ClaimName {
 }
 
 /** Lets the client open its session, which is on this shard or does not exist. */
-export function grant(client: ClaimRequest, timestamp: number, dependencies: ClaimsDependencies): void {
-  const { sessions, journal, isDistributed } = dependencies;
+export function grant(client: ClaimRequest, timestamp: number, mesh: Mesh): void {
+  const { sessions, journal, carrier } = mesh;
   const { clientId, cleanStart, claimant } = client;
   if (claimant !== null && isForeign(claimant, sessions.userOf(clientId))) return client.done(ClaimOutcome.foreign);
   // [MQTT-3.1.2-4] Unless the end of a stored session is committed, a failover would bring the session back.
   const cannotDiscard =
     journal.admit("replace") !== "admitted" &&
-    isDistributed() &&
+    carrier.isDistributed &&
     (sessions.isEnding(clientId) || (cleanStart && sessions.get(clientId)?.persistent === true));
   if (cannotDiscard) return client.done(ClaimOutcome.unavailable);
   const claimedAt = Math.max(timestamp, sessions.get(clientId)?.claimedAt ?? 0);

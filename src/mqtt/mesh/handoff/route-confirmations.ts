@@ -1,18 +1,7 @@
-import type { ForwardedMessage, Journal } from "../../../storage/store/mod.ts";
-import type { UnstoredForwarding } from "../routing/unstored-forwarding.ts";
+import type { ForwardedMessage } from "../../../storage/store/mod.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import type { DurableForwarding } from "../routing/durable-forwarding.ts";
-import type { Peers } from "./peers.ts";
-
-/** Dependencies of {@link RouteConfirmations}. */
-export interface ConfirmationsDependencies {
-  readonly links: ReadonlyMap<number, Link>;
-  readonly peers: Peers;
-  readonly unstored: UnstoredForwarding;
-  readonly journal: Journal;
-  readonly forwarding: DurableForwarding | null;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** A redirect of one slot's messages to this slot. */
 interface Redirect {
@@ -30,7 +19,7 @@ interface Redirect {
  * of that slot's forwarded messages to this slot, until the slot or its successor confirms.
  */
 export class RouteConfirmations {
-  readonly #dependencies: ConfirmationsDependencies;
+  readonly #mesh: Mesh;
   #round = 0;
   /** The latest round that each slot has confirmed. */
   readonly #confirmed = new Map<number, number>();
@@ -39,15 +28,15 @@ export class RouteConfirmations {
   readonly #redirects = new Map<number, Redirect>();
   #waiting: { readonly round: number; readonly run: () => void }[] = [];
 
-  constructor(dependencies: ConfirmationsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** Starts a round and returns its number. Without a store there is nothing to confirm, and the number is 0. */
   request(): number {
-    if (this.#dependencies.forwarding === null) return 0;
+    if (this.#mesh.forwarding === null) return 0;
     this.#round++;
-    for (const shard of this.#dependencies.peers.ready()) this.#ask(shard);
+    for (const shard of this.#mesh.peers.ready()) this.#ask(shard);
     return this.#round;
   }
 
@@ -59,7 +48,7 @@ export class RouteConfirmations {
 
   /** Redirects the messages of all slots that have not confirmed the round. */
   redirect(round: number): void {
-    const { peers, forwarding } = this.#dependencies;
+    const { peers, forwarding } = this.#mesh;
     for (const slot of peers.slots()) {
       if ((this.#confirmed.get(slot) ?? 0) >= round) continue;
       const known = this.#redirects.get(slot);
@@ -70,7 +59,7 @@ export class RouteConfirmations {
 
   /** Returns true if each slot has confirmed the round, or is redirected until it does. */
   covers(round: number): boolean {
-    return [...this.#dependencies.peers.slots()].every(
+    return [...this.#mesh.peers.slots()].every(
       (slot) => Math.max(this.#confirmed.get(slot) ?? 0, this.#redirects.get(slot)?.round ?? 0) >= round,
     );
   }
@@ -79,7 +68,7 @@ export class RouteConfirmations {
   committed(entry: ForwardedMessage): void {
     const slot = entry.header.readUInt16LE(0);
     const known = this.#redirects.get(slot);
-    if (known !== undefined && known.entry !== null) this.#dependencies.forwarding?.remove(known.entry);
+    if (known !== undefined && known.entry !== null) this.#mesh.forwarding?.remove(known.entry);
     this.#redirects.set(slot, { round: known?.round ?? this.request(), entry });
     this.#endRedirect(slot);
   }
@@ -90,15 +79,17 @@ export class RouteConfirmations {
   }
 
   /** Handles another shard's request. */
-  asked(link: Link, round: number): void {
-    const { journal, unstored } = this.#dependencies;
+  async asked(link: Link, round: number): Promise<void> {
+    const { journal, unstored } = this.#mesh;
     // The old shard must still have the session's filters when an unstored message arrives, so that it refuses.
-    unstored.afterRequests(() => void journal.settled().then(() => link.begin(Record.confirmed).number(round)));
+    await unstored.settled();
+    await journal.settled();
+    link.begin(Record.confirmed).number(round);
   }
 
   /** Handles another shard's confirmation. */
   confirmed(shard: number, round: number): void {
-    const { peers } = this.#dependencies;
+    const { peers } = this.#mesh;
     const slot = peers.slotOf(shard);
     this.#confirmed.set(slot, Math.max(round, this.#confirmed.get(slot) ?? 0));
     this.#endRedirect(slot);
@@ -112,13 +103,13 @@ export class RouteConfirmations {
   }
 
   #ask(shard: number): void {
-    this.#dependencies.links.get(shard)?.begin(Record.confirm).number(this.#round);
+    this.#mesh.links.get(shard)?.begin(Record.confirm).number(this.#round);
   }
 
   #endRedirect(slot: number): void {
     const { round, entry } = this.#redirects.get(slot) ?? { round: 0, entry: null };
     if (entry === null || (this.#confirmed.get(slot) ?? 0) < round) return;
     this.#redirects.delete(slot);
-    this.#dependencies.forwarding?.remove(entry);
+    this.#mesh.forwarding?.remove(entry);
   }
 }

@@ -1,38 +1,16 @@
 // Orders a will before the messages of its client's later connections on all shards. The protocol is described in
 // docs/internals/session-handoff.md.
-import type { Loop } from "../../../foundation/base/mod.ts";
-import type { DueWill, SessionRegistry, WillPeers } from "../../session/mod.ts";
-import type { Journal, Publication } from "../../../storage/store/mod.ts";
-import type { Link } from "../link/link.ts";
+import type { DueWill, WillPeers } from "../../session/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
 import { Record } from "../link/record.ts";
-import type { RetainedReplication } from "../retained/retained-replication.ts";
-import type { Announcements } from "../routing/announcements.ts";
-import type { Reachability } from "../routing/reachability.ts";
-import { type DurableForwarding, ForwardedKind } from "../routing/durable-forwarding.ts";
-import type { Receipts } from "../routing/receipts.ts";
+import { ForwardedKind } from "../routing/durable-forwarding.ts";
 import { beginEntry } from "./handoff-entry.ts";
-import type { PauseGuard } from "./pause-guard.ts";
-import type { ClaimName, Peers } from "./peers.ts";
+import type { ClaimName } from "./peers.ts";
 import { UnansweredClaims } from "./unanswered-claims.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** Wills that take this long to settle may have outlasted the wait for their receipts. */
 const outageMilliseconds = 1000;
-
-/** Dependencies of {@link WillOrder}. */
-export interface WillOrderDependencies {
-  readonly shard: number;
-  readonly links: ReadonlyMap<number, Link>;
-  readonly peers: Peers;
-  readonly sessions: SessionRegistry;
-  readonly journal: Journal;
-  readonly forwarding: DurableForwarding | null;
-  readonly announcements: Announcements;
-  readonly reachability: Reachability;
-  readonly receipts: Receipts;
-  readonly retained: RetainedReplication;
-  readonly pauses: PauseGuard;
-  readonly loop: Loop;
-}
 
 /** The unsettled wills that one other shard has announced for one client. */
 interface RemoteWills {
@@ -49,7 +27,7 @@ function nameOf({ clientId, claimedAt }: DueWill): ClaimName {
 
 /** Both sides of the protocol. All wills of one turn share their round trips and their commit. */
 export class WillOrder implements WillPeers {
-  readonly #dependencies: WillOrderDependencies;
+  readonly #mesh: Mesh;
   readonly unanswered: UnansweredClaims = new UnansweredClaims();
   /** This shard's unsettled wills. */
   readonly #own = new Set<DueWill>();
@@ -60,12 +38,12 @@ export class WillOrder implements WillPeers {
   /** Callbacks for the next round of settling. */
   readonly #settling: (() => void)[] = [];
 
-  constructor(dependencies: WillOrderDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   announce(will: DueWill): boolean {
-    if (this.#dependencies.links.size === 0) return false;
+    if (this.#mesh.links.size === 0) return false;
     this.#own.add(will);
     this.#broadcast(Record.willDue, nameOf(will));
     return true;
@@ -73,7 +51,7 @@ export class WillOrder implements WillPeers {
 
   afterObjections(then: () => void): void {
     this.#objecting.push(then);
-    this.#dependencies.loop.wake();
+    this.#mesh.loop.wake();
   }
 
   isOutdated(will: DueWill): boolean {
@@ -81,7 +59,7 @@ export class WillOrder implements WillPeers {
     const claim = this.unanswered.get(clientId);
     if (claim?.hasPublished === true && claim.timestamp > will.claimedAt) return true;
     // A shard whose link is down cannot object, but its retained messages still arrive through the store.
-    return publication.retain && this.#dependencies.retained.unheardPublisherOf(publication.topic.name) === clientId;
+    return publication.retain && this.#mesh.replication.unheardPublisherOf(publication.topic.name) === clientId;
   }
 
   settle(will: DueWill, then: () => void): void {
@@ -94,18 +72,18 @@ export class WillOrder implements WillPeers {
 
   afterSettling(then: () => void): void {
     this.#settling.push(then);
-    this.#dependencies.loop.wake();
+    this.#mesh.loop.wake();
   }
 
   beginsPublishing(clientId: string): void {
     const claim = this.unanswered.get(clientId);
-    if (claim?.shard !== this.#dependencies.shard || claim.hasPublished) return;
+    if (claim?.shard !== this.#mesh.shard || claim.hasPublished) return;
     claim.hasPublished = true;
     this.#broadcast(Record.published, claim);
   }
 
   endsPublishing(clientId: string): void {
-    this.#dependencies.receipts.left(clientId);
+    this.#mesh.receipts.left(clientId);
   }
 
   /**
@@ -115,7 +93,7 @@ export class WillOrder implements WillPeers {
   fence(clientId: string): void {
     const claim = this.unanswered.get(clientId);
     if (claim === undefined || !claim.hasPublished || claim.unfenced.length === 0) return;
-    const { forwarding, journal } = this.#dependencies;
+    const { forwarding, journal } = this.#mesh;
     const entry = beginEntry(claim);
     // Older nodes do not read this far.
     if (typeof claim.claimant === "string") entry.text(claim.claimant);
@@ -131,7 +109,7 @@ export class WillOrder implements WillPeers {
       const wills = clients.get(clientId);
       if (shard === from || wills?.state !== "awaited" || wills.timestamp >= claim.timestamp) continue;
       wills.state = "outdated";
-      this.#dependencies.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
+      this.#mesh.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
     }
   }
 
@@ -140,7 +118,7 @@ export class WillOrder implements WillPeers {
       const wills = clients.get(clientId);
       if (wills === undefined || wills.state === "overtaken") continue;
       wills.state = "overtaken";
-      this.#dependencies.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
+      this.#mesh.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
     }
   }
 
@@ -151,7 +129,7 @@ export class WillOrder implements WillPeers {
   }
 
   async #awaitObjections(callbacks: readonly (() => void)[]): Promise<void> {
-    const { announcements, reachability, pauses } = this.#dependencies;
+    const { announcements, reachability, pauses } = this.#mesh;
     await announcements.roundTrip();
     // The client may have reconnected behind a stalled link.
     for (let wait = reachability.nextRecovery(); wait !== null; wait = reachability.nextRecovery()) {
@@ -164,7 +142,7 @@ export class WillOrder implements WillPeers {
   }
 
   async #settle(callbacks: readonly (() => void)[]): Promise<void> {
-    const { receipts, journal, loop } = this.#dependencies;
+    const { receipts, journal, loop } = this.#mesh;
     const startedAt = loop.now();
     await receipts.ofShards();
     // No timeout: retained messages are ordered by their commits.
@@ -177,13 +155,13 @@ export class WillOrder implements WillPeers {
 
   /** Resolves when the client's announced wills are published or discarded; null if none waits for objections. */
   decided(clientId: string): Promise<void> | null {
-    if (!this.#dependencies.sessions.wills.isAnnounced(clientId)) return null;
+    if (!this.#mesh.sessions.wills.isAnnounced(clientId)) return null;
     return new Promise((resolve) => this.afterObjections(resolve));
   }
 
   /** Handles a {@link Record.willDue}. */
   due(from: number, will: ClaimName): void {
-    const { sessions, peers } = this.#dependencies;
+    const { sessions, peers } = this.#mesh;
     const { clientId, timestamp } = will;
     const clients = this.#remote.get(from) ?? new Map<string, RemoteWills>();
     const wills = clients.get(clientId) ?? { count: 0, timestamp, state: "awaited" };
@@ -202,7 +180,7 @@ export class WillOrder implements WillPeers {
   }
 
   #isPublishingHere({ clientId, timestamp }: ClaimName): boolean {
-    const session = this.#dependencies.sessions.get(clientId);
+    const session = this.#mesh.sessions.get(clientId);
     return session?.online === true && session.hasPublished && session.claimedAt > timestamp;
   }
 
@@ -213,7 +191,7 @@ export class WillOrder implements WillPeers {
     if (clients === undefined || wills === undefined || --wills.count > 0) return;
     clients.delete(clientId);
     if (clients.size === 0) this.#remote.delete(from);
-    this.#dependencies.sessions.wills.gate.open(clientId);
+    this.#mesh.sessions.wills.gate.open(clientId);
   }
 
   /**
@@ -226,12 +204,12 @@ export class WillOrder implements WillPeers {
 
   /** Repeats the announcements for a shard that has joined. */
   joined(shard: number): void {
-    for (const will of this.#own) this.#dependencies.peers.send(shard, Record.willDue, nameOf(will));
+    for (const will of this.#own) this.#mesh.peers.send(shard, Record.willDue, nameOf(will));
   }
 
   /** Stops waiting for the wills of a shard that has ended. Its successor announces the stored wills again. */
   gone(shard: number): void {
-    const { sessions, peers, shard: own } = this.#dependencies;
+    const { sessions, peers, shard: own } = this.#mesh;
     const unfenced = [peers.slotOf(shard)];
     for (const [clientId, { timestamp }] of this.#remote.get(shard) ?? []) {
       // The will may still be stored, so the client's next connection is treated as if its claim had no response.
@@ -244,7 +222,7 @@ export class WillOrder implements WillPeers {
   }
 
   #broadcast(record: Record, name: ClaimName): void {
-    const { links, peers } = this.#dependencies;
+    const { links, peers } = this.#mesh;
     for (const shard of links.keys()) peers.send(shard, record, name);
   }
 }

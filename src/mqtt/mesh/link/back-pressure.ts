@@ -1,17 +1,7 @@
-import { dropMessage, DropReason, type DropReports } from "../../session/mod.ts";
+import { dropMessage, DropReason } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { Carrier } from "./carrier.ts";
 import type { Link } from "./link.ts";
-
-/** Dependencies of {@link BackPressure}. */
-export interface BackPressureDependencies extends DropReports {
-  readonly carrier: Carrier;
-  readonly links: ReadonlyMap<number, Link>;
-  /** Bytes that may be in transit to one other shard. */
-  readonly waitingBytesMax: number;
-  /** Monotonic milliseconds of this turn. */
-  readonly now: () => number;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** A congested shard that accepts nothing for this many milliseconds counts as stuck. */
 const stuckMilliseconds = 1000;
@@ -34,12 +24,14 @@ interface CongestedShard {
  * until it recovers.
  */
 export class BackPressure {
-  readonly #dependencies: BackPressureDependencies;
+  readonly #mesh: Mesh;
+  readonly #waitingBytesMax: number;
   readonly #congested = new Map<number, CongestedShard>();
   #drained: { readonly promise: Promise<void>; readonly resolve: () => void } | null = null;
 
-  constructor(dependencies: BackPressureDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh, waitingBytesMax: number) {
+    this.#waitingBytesMax = waitingBytesMax;
+    this.#mesh = mesh;
   }
 
   /** True if no shard is congested. */
@@ -55,7 +47,7 @@ export class BackPressure {
   /** True if the shard is stuck, so that the message must be dropped. Also counts the drop. */
   refuses(link: Link, publication: Publication): boolean {
     if (this.#congested.size === 0 || !this.isStuck(link.shard)) return false;
-    dropMessage(this.#dependencies, DropReason.shardStuck, null, publication);
+    dropMessage(this.#mesh, DropReason.shardStuck, null, publication);
     return true;
   }
 
@@ -67,32 +59,32 @@ export class BackPressure {
 
   /** Accounts for a sent batch. */
   sent({ shard }: Link, bytes: number): void {
-    const { carrier, waitingBytesMax, now } = this.#dependencies;
+    const { carrier, loop } = this.#mesh;
     const congested = this.#congested.get(shard);
     if (congested !== undefined) {
       congested.given += bytes;
       return;
     }
     const given = carrier.waiting(shard);
-    if (given <= waitingBytesMax) return;
-    this.#congested.set(shard, { given, taken: 0, progress: carrier.progress?.(shard), movedAt: now() });
+    if (given <= this.#waitingBytesMax) return;
+    this.#congested.set(shard, { given, taken: 0, progress: carrier.progress?.(shard), movedAt: loop.now() });
     this.#drained ??= Promise.withResolvers();
   }
 
   /** Updates the state of congested shards. Has to be called at the end of each turn and at each tick. */
   update(): void {
     if (this.#congested.size === 0) return;
-    const { carrier, links, waitingBytesMax, now } = this.#dependencies;
+    const { carrier, links, loop } = this.#mesh;
     let wait = false;
     for (const [shard, congested] of this.#congested) {
       const bytes = carrier.waiting(shard);
       const taken = congested.given - bytes;
       const progress = carrier.progress?.(shard);
-      if (taken > congested.taken || progress !== congested.progress) congested.movedAt = now();
+      if (taken > congested.taken || progress !== congested.progress) congested.movedAt = loop.now();
       congested.progress = progress;
       congested.taken = taken;
       // Resume at half the limit, so that publishers are not paused again immediately.
-      if (!links.has(shard) || bytes <= waitingBytesMax / 2) this.#congested.delete(shard);
+      if (!links.has(shard) || bytes <= this.#waitingBytesMax / 2) this.#congested.delete(shard);
       else if (!this.#isStuck(congested)) wait = true;
     }
     if (wait || this.#drained === null) return;
@@ -101,6 +93,6 @@ export class BackPressure {
   }
 
   #isStuck({ movedAt }: CongestedShard): boolean {
-    return this.#dependencies.now() - movedAt >= stuckMilliseconds;
+    return this.#mesh.loop.now() - movedAt >= stuckMilliseconds;
   }
 }

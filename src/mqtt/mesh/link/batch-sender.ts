@@ -1,35 +1,29 @@
-import type { Loop } from "../../../foundation/base/mod.ts";
-import type { MeshClock } from "../mesh-clock.ts";
-import type { BackPressure } from "./back-pressure.ts";
+import type { Timer } from "../../../foundation/base/mod.ts";
 import { Bundle } from "./bundle.ts";
 import { partsOf } from "./bundle-format.ts";
-import type { Carrier } from "./carrier.ts";
 import { Link } from "./link.ts";
 import { SpareBatches } from "./spare-batches.ts";
+import type { Mesh } from "../mesh.ts";
 
-/** Dependencies of a {@link BatchSender}. */
-export interface BatchSenderDependencies {
-  readonly carrier: Carrier;
-  readonly links: ReadonlyMap<number, Link>;
-  readonly clock: MeshClock;
-  readonly backPressure: BackPressure;
-  readonly loop: Loop;
-}
+/** Larger batches are sent before the turn ends. */
+const batchBytesMax = 1024 * 1024;
 
 /** Creates links, and passes their batches to the carrier: bundled if the other node runs several shards. */
 export class BatchSender {
   readonly spare: SpareBatches = new SpareBatches();
-  readonly #dependencies: BatchSenderDependencies;
+  readonly #mesh: Mesh;
   /** By node index. */
   readonly #bundles = new Map<number, Bundle>();
+  /** Starts a turn that sends the coalesced batches; null if no batch is being held back. */
+  #coalescing: Timer | null = null;
 
-  constructor(dependencies: BatchSenderDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** Creates the link to a shard that has joined. */
   open(shard: number): Link {
-    const { carrier, loop } = this.#dependencies;
+    const { carrier, loop } = this.#mesh;
     const node = carrier.nodeOf(shard);
     const bundle = node === null ? null : (this.#bundles.get(node) ?? new Bundle(node));
     const link = new Link(shard, {
@@ -51,18 +45,44 @@ export class BatchSender {
     if (bundle?.links.size === 0) this.#bundles.delete(bundle.node);
   }
 
+  /** Sends the batches of this turn, except for those that wait for more messages. */
+  endTurn(): void {
+    const { links, loop } = this.#mesh;
+    for (const link of links.values()) {
+      if (!link.begun) continue;
+      if (link.waits(loop.now())) this.#coalescing ??= loop.after(1, this.#endCoalescing);
+      else this.send(link);
+    }
+  }
+
+  readonly #endCoalescing = (): void => {
+    this.#coalescing = null;
+    this.#mesh.loop.wake();
+  };
+
+  sendAll(): void {
+    for (const link of this.#mesh.links.values()) if (link.begun) this.send(link);
+  }
+
+  /** Sends the link's batch now if it has grown large. */
+  sendIfLarge(link: Link): void {
+    if (link.size <= batchBytesMax) return;
+    this.send(link);
+    this.#mesh.pacing.update();
+  }
+
   /** Sends the link's batch, together with the batches for the other shards of the same node. */
   send(link: Link): void {
-    const { carrier, links, clock, backPressure, loop } = this.#dependencies;
+    const { carrier, links, meshClock, backPressure, loop } = this.#mesh;
     const { bundle } = link;
     if (bundle === null || !bundle.isInUse) {
-      const batch = link.take(clock.latest, loop.now());
+      const batch = link.take(meshClock.latest, loop.now());
       const bytes = batch.length;
       carrier.send(link.shard, batch);
       backPressure.sent(link, bytes);
       return;
     }
-    const bytes = bundle.take(clock.latest, loop.now());
+    const bytes = bundle.take(meshClock.latest, loop.now());
     const parts = partsOf(bytes);
     carrier.sendBundle(bundle.node, bytes, parts);
     for (const { shard, size } of parts) backPressure.sent(links.get(shard) as Link, size);

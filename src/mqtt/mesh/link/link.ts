@@ -1,5 +1,3 @@
-import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
-import type { CrossShardGroup } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { BatchWriter } from "./batch-writer.ts";
 import type { Bundle } from "./bundle.ts";
@@ -121,25 +119,6 @@ export class Link {
   /** True if the batch should be delayed, by at most one millisecond; see {@link Coalescing}. */
   waits(now: number): boolean {
     return !this.#isUrgent && this.#coalescing?.waits(now) === true;
-  }
-
-  filter(
-    record: typeof Record.announce | typeof Record.persistent | typeof Record.withdraw,
-    filter: TopicFilter,
-  ): void {
-    this.begin(record).text(filter);
-  }
-
-  /** Announces this shard's members of a shared group. */
-  group(group: CrossShardGroup): void {
-    const { members } = group;
-    const writer = this.begin(Record.group);
-    writer.text(group.filter);
-    writer.text(group.shareName);
-    writer.word(members.group);
-    writer.word(members.online);
-    writer.word(members.offline);
-    writer.number(members.since);
   }
 
   /** Returns the batch to send, with the current time on the mesh clock. @param now milliseconds of this shard */

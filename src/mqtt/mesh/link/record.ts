@@ -22,7 +22,7 @@ export const Record = {
    * same, and delivers it.
    */
   retained: 6,
-  /** timestamp(8): asks for an {@link Record.echo}, which confirms that the receiver has everything sent before. */
+  /** request(8): asks for an {@link Record.echo}, which confirms that the receiver has everything sent before. */
   ask: 7,
   /** client id, timestamp(8), Clean Start(1): the client has connected to the sender, which claims its session. */
   claim: 8,
@@ -34,7 +34,7 @@ export const Record = {
   moved: 11,
   /** client id, timestamp(8), session state: hands over a session that is not stored. */
   session: 12,
-  /** timestamp(8) of the {@link Record.ask} that it answers. */
+  /** request(8) of the {@link Record.ask} that it answers. */
   echo: 13,
   /** version(8), message: a tombstone or an unstored retained message, for a shard that has joined or recovered. */
   held: 14,

@@ -1,35 +1,22 @@
-import type { Clock, Loop } from "../../../foundation/base/mod.ts";
+import type { Clock } from "../../../foundation/base/mod.ts";
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
-import type { DueWill, DurabilityLevels } from "../../session/mod.ts";
-import { Publication, type RetainedStore, type SharedJournal } from "../../../storage/store/mod.ts";
+import type { DueWill } from "../../session/mod.ts";
+import { Publication } from "../../../storage/store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import { type MeshClock, shardsMax } from "../mesh-clock.ts";
-import type { Announcements } from "../routing/announcements.ts";
+import { shardsMax } from "../mesh-clock.ts";
 import { writeMessage } from "../routing/message-record.ts";
 import { ClockOrder } from "./clock-order.ts";
 import { CommitOrder } from "./commit-order.ts";
-
-/** Dependencies of {@link RetainedReplication}. */
-export interface RetainedReplicationDependencies {
-  readonly retained: RetainedStore;
-  /** Null if the shards share no store. */
-  readonly journal: SharedJournal | null;
-  readonly levels: DurabilityLevels;
-  readonly links: ReadonlyMap<number, Link>;
-  readonly announcements: Pick<Announcements, "askWithoutTimeout">;
-  readonly meshClock: MeshClock;
-  /** The monotonic clock within a process, and the wall clock in a cluster. */
-  readonly time: Clock["now"];
-  readonly loop: Loop;
-  /** Sends the link's batch now if it has grown large. */
-  readonly sendIfLarge: (link: Link) => void;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** Messages sent per step to a shard that needs all of them. */
 const messagesPerStep = 512;
+
+/** How long a shard counts as new after it became ready. Longer than the spread with which nodes learn of a crash. */
+const newMilliseconds = 5000;
 
 /** Ticks between two attempts to drop tombstones. */
 const ticksPerCleanup = 10;
@@ -39,7 +26,9 @@ const ticksPerCleanup = 10;
  * follow {@link ClockOrder}.
  */
 export class RetainedReplication {
-  readonly #dependencies: RetainedReplicationDependencies;
+  /** Shards that were stuck and have missed changes. They get all messages when they have recovered. */
+  readonly lagging: Set<number> = new Set();
+  readonly #mesh: Mesh;
   readonly #byClock: ClockOrder;
   readonly #byCommit: CommitOrder;
   /** True once the stored messages are in memory. Earlier previews are ignored; their commits follow. */
@@ -47,21 +36,21 @@ export class RetainedReplication {
   #isCleaning = false;
   #ticks = 0;
 
-  constructor(dependencies: RetainedReplicationDependencies) {
-    const { retained, time } = dependencies;
-    this.#dependencies = dependencies;
-    this.#byClock = new ClockOrder(retained, time);
+  constructor(mesh: Mesh, clock: Clock) {
+    const { retained, carrier, loop } = mesh;
+    this.#mesh = mesh;
+    this.#byClock = new ClockOrder(retained, () => (carrier.isDistributed ? loop.wallTime() : clock.now()));
     this.#byCommit = new CommitOrder({ retained, isDurable: (topic) => this.#isDurable(topic) });
   }
 
   #isDurable(topic: TopicName): boolean {
-    return this.#dependencies.journal !== null && this.#dependencies.levels.keeps(topic);
+    return this.#mesh.sharedJournal !== null && this.#mesh.dispatcher.levels.keeps(topic);
   }
 
   /** Starts applying committed changes. Call directly after the restore. Resolves when this shard is up to date. */
   async follow(): Promise<void> {
     this.#isFollowing = true;
-    await this.#dependencies.journal?.retainedChanges.follow(this.#byCommit);
+    await this.#mesh.sharedJournal?.retainedChanges.follow(this.#byCommit);
   }
 
   /**
@@ -71,7 +60,7 @@ export class RetainedReplication {
    * @returns the timestamp or version for {@link writeOrder}
    */
   changed(change: Publication, previous: Publication | null, will: DueWill | null): number {
-    const { journal, meshClock } = this.#dependencies;
+    const { sharedJournal: journal, meshClock } = this.#mesh;
     if (journal === null || !change.durable) return this.#byClock.changed(change);
     const timestamp = meshClock.tick();
     if (will === null || !journal.isReplicated) journal.log.previewed(timestamp);
@@ -82,7 +71,7 @@ export class RetainedReplication {
 
   /** Writes the fields that follow the message in a {@link Record.retained}. */
   writeOrder(writer: BatchWriter, change: Publication, timestamp: number): void {
-    writer.byte(this.#dependencies.journal !== null && change.durable ? 1 : 0);
+    writer.byte(this.#mesh.sharedJournal !== null && change.durable ? 1 : 0);
     writer.number(timestamp);
   }
 
@@ -98,7 +87,7 @@ export class RetainedReplication {
 
   /** Returns the publisher of the topic's message if its shard has not been heard from since; otherwise null. */
   unheardPublisherOf(topic: TopicName): string | null {
-    const { retained, links } = this.#dependencies;
+    const { retained, links } = this.#mesh;
     const message = retained.get(topic);
     if (message === null) return null;
     const timestamp = this.#byCommit.unpreviewedAt(message);
@@ -106,8 +95,11 @@ export class RetainedReplication {
   }
 
   /** Handles a {@link Record.held}. */
-  held(change: Publication, version: number): void {
-    this.#byClock.apply(change, version, "replayed");
+  held(reader: BatchReader): void {
+    const { messages, loop } = this.#mesh;
+    const version = reader.number();
+    messages.read(reader, loop.now());
+    this.#byClock.apply(messages.publication, version, "replayed");
   }
 
   /** Handles a {@link Record.retainedVersion}. */
@@ -117,19 +109,24 @@ export class RetainedReplication {
 
   joined(link: Link): void {
     this.#byCommit.joined(link.shard);
-    this.sendAll(link);
+    this.#sendAll(link);
   }
 
   gone(shard: number): void {
+    const { carrier, links, loop } = this.#mesh;
     this.#byCommit.gone(shard);
+    this.lagging.delete(shard);
+    if (!carrier.isDistributed) return;
+    // The shard may not have known the new shards, and then sent them no changes.
+    for (const link of links.values()) if (link.readyAt > loop.now() - newMilliseconds) this.#sendAll(link);
   }
 
   /**
    * Sends the tombstones and the messages that are not stored, incrementally. Every shard does this for a new shard,
    * because each may have changes that the others have not received yet.
    */
-  sendAll(link: Link): void {
-    const { retained, links, loop, sendIfLarge } = this.#dependencies;
+  #sendAll(link: Link): void {
+    const { retained, links, loop, sender } = this.#mesh;
     const send = (change: Publication, version: number): void => {
       const writer = link.begin(Record.held);
       writer.number(version);
@@ -147,26 +144,29 @@ export class RetainedReplication {
         const version = message === null ? 0 : this.#byClock.versionOf(message);
         if (message !== null && version > 0) send(message, version);
       }
-      sendIfLarge(link);
+      sender.sendIfLarge(link);
       return cursor.done;
     });
   }
 
   /** True if {@link onTick} has nothing to clean up. */
   get isIdle(): boolean {
-    return this.#byClock.tombstones.size === 0 && !this.#byCommit.hasPreviews;
+    return this.#byClock.tombstones.size === 0 && !this.#byCommit.hasPreviews && this.lagging.size === 0;
   }
 
   /** Call about ten times per second. */
   onTick(): void {
-    if (this.#dependencies.journal?.admit("add") === "admitted") this.#byCommit.onTick();
+    const { links, backPressure } = this.#mesh;
+    for (const [shard, link] of links)
+      if (!backPressure.isStuck(shard) && this.lagging.delete(shard)) this.#sendAll(link);
+    if (this.#mesh.sharedJournal?.admit("add") === "admitted") this.#byCommit.onTick();
     if (++this.#ticks % ticksPerCleanup > 0 || this.#isCleaning) return;
     if (this.#byClock.tombstones.size > 0) void this.#dropTombstones();
   }
 
   /** A shard's echo follows all its earlier changes, and its later changes are newer than `version`. */
   async #dropTombstones(): Promise<void> {
-    const { links, announcements } = this.#dependencies;
+    const { links, announcements } = this.#mesh;
     const version = this.#byClock.latest;
     this.#isCleaning = true;
     for (const link of links.values()) link.begin(Record.retainedVersion).number(version);

@@ -1,17 +1,10 @@
-import type { Timer } from "../../../foundation/base/mod.ts";
+import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
+import type { CrossShardGroup, OwnInterest } from "../../router/mod.ts";
+import type { BatchReader } from "../link/batch-reader.ts";
 import type { Link } from "../link/link.ts";
-import type { MeshClock } from "../mesh-clock.ts";
 import { Record } from "../link/record.ts";
 import { confirmationMilliseconds } from "./reachability.ts";
-
-/** Dependencies of {@link Announcements}. */
-export interface AnnouncementsDependencies {
-  readonly links: ReadonlyMap<number, Link>;
-  readonly clock: MeshClock;
-  readonly after: (milliseconds: number, run: () => void) => Timer;
-  /** Writes pending changes of this shard's shared groups. */
-  readonly announceGroups: () => void;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** Timeout of an echo request. */
 const echoMilliseconds = 1000;
@@ -19,138 +12,132 @@ const echoMilliseconds = 1000;
 /** An evicted node accepts no QoS 1 or 2 message after this time. The margin is for clocks with different rates. */
 const evictionMilliseconds = confirmationMilliseconds + 50;
 
-/** A request for an echo, sent to all other shards. */
-interface EchoRequest {
-  /** Identifies the request. */
-  readonly timestamp: number;
-  /** Shards that have not responded yet. */
-  readonly waiting: Set<number>;
-  /** True if the request has no timeout. */
-  readonly isUnbounded: boolean;
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-}
-
 /**
- * Tracks when all other shards have received this shard's announcements, such as its subscriptions. It requests an echo
- * from each shard. Batches arrive in order, so an echo confirms everything sent before the request.
+ * Announces this shard's subscriptions, and tracks when all other shards have received them. It requests an echo from
+ * each shard. Batches arrive in order, so an echo confirms everything sent before the request.
  */
-export class Announcements {
-  readonly #dependencies: AnnouncementsDependencies;
-  /** Pending requests, oldest first. */
-  #open: EchoRequest[] = [];
-  /** True if something was announced after the last request. */
+export class Announcements implements OwnInterest {
+  readonly shard: number;
+  readonly #mesh: Mesh;
+  /** All announced filters, for shards that join later. */
+  readonly #announced = new Set<TopicFilter>();
+  /** Announced filters with persistent subscribers. */
+  readonly #persistent = new Set<TopicFilter>();
+  readonly #changedGroups = new Set<CrossShardGroup>();
+  /** True if something was announced after the last round trip began. */
   #changed = false;
-  /** The timestamp of the latest request, and the shards that have not echoed it. Timeouts do not change this. */
-  #latest = { timestamp: 0, waiting: new Set<number>() };
-  /** The requests that callers of {@link confirmed} wait for, by timestamp. */
-  readonly #proofs = new Map<number, Pick<EchoRequest, "waiting" | "promise" | "resolve">>();
+  /** The latest request, until all shards have echoed it. */
+  #echoes: Promise<void> | null = null;
+  /** The latest round trip, until it has ended. */
+  #roundTrip: Promise<void> | null = null;
   /** Resolves when the shards of evicted nodes have stopped; null if there are none. */
   #eviction: Promise<void> | null = null;
 
-  constructor(dependencies: AnnouncementsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.shard = mesh.shard;
+    this.#mesh = mesh;
   }
 
-  /** This shard has announced something. */
-  changed(): void {
+  readonly tick = (): number => this.#mesh.meshClock.tick();
+
+  announce(filter: TopicFilter): void {
+    this.#announced.add(filter);
     this.#changed = true;
+    for (const link of this.#mesh.links.values()) link.begin(Record.announce).text(filter);
+  }
+
+  announcePersistent(filter: TopicFilter): void {
+    if (this.#mesh.forwarding === null || this.#persistent.has(filter)) return;
+    this.#persistent.add(filter);
+    this.#changed = true;
+    for (const link of this.#mesh.links.values()) link.begin(Record.persistent).text(filter);
+  }
+
+  withdraw(filter: TopicFilter): void {
+    this.#announced.delete(filter);
+    this.#persistent.delete(filter);
+    for (const link of this.#mesh.links.values()) link.begin(Record.withdraw).text(filter);
+  }
+
+  readonly onChanged = (group: CrossShardGroup): void => {
+    this.#changedGroups.add(group);
+    this.#changed = true;
+    this.#mesh.loop.wake();
+  };
+
+  /** Writes pending changes of this shard's shared groups, so that they come before whatever is written next. */
+  announceGroups(): void {
+    for (const group of this.#changedGroups) for (const link of this.#mesh.links.values()) writeGroup(link, group);
+    this.#changedGroups.clear();
+  }
+
+  /** Repeats the announcements for a shard that has joined. */
+  joined(link: Link): void {
+    for (const filter of this.#announced) link.begin(Record.announce).text(filter);
+    for (const filter of this.#persistent) link.begin(Record.persistent).text(filter);
+    for (const group of this.#mesh.interest.groups()) if (group.hasOwn) writeGroup(link, group);
+  }
+
+  /** Handles a {@link Record.group}. */
+  receiveGroup(shard: number, reader: BatchReader): void {
+    const name = { filter: reader.text() as TopicFilter, shareName: reader.text() };
+    const members = { group: reader.word(), online: reader.word(), offline: reader.word(), since: reader.number() };
+    this.#mesh.interest.placed(shard, name, members);
   }
 
   /** Resolves when all other shards know everything announced so far, or after a timeout; null if they do. */
   propagated(): Promise<void> | null {
-    if (this.#dependencies.links.size === 0) return null;
-    if (this.#changed) this.ask();
-    return this.#open.findLast(({ isUnbounded }) => !isUnbounded)?.promise ?? null;
+    return this.#changed ? this.roundTrip() : this.#roundTrip;
   }
 
   /** Like {@link propagated}, but only an echo or the end of a shard counts. */
   confirmed(): Promise<void> | null {
-    if (this.#changed && this.#dependencies.links.size > 0) this.ask();
-    const { timestamp, waiting } = this.#latest;
-    if (waiting.size === 0) return this.#eviction;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const known = this.#proofs.get(timestamp) ?? { waiting, promise, resolve };
-    this.#proofs.set(timestamp, known);
-    return known.promise;
-  }
-
-  /** Requests an echo from all other shards. */
-  ask(): void {
-    const request = this.#request(false);
-    this.#changed = false;
-    this.#dependencies.after(echoMilliseconds, () => this.#end(request));
+    void this.propagated();
+    return this.#echoes?.then(() => this.#eviction ?? undefined) ?? this.#eviction;
   }
 
   /** Resolves when all other shards have received everything sent so far, or after a timeout; null without shards. */
   roundTrip(): Promise<void> | null {
-    this.changed();
-    return this.propagated();
+    if (this.#mesh.links.size === 0) return null;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const end = (): void => {
+      timeout.cancel();
+      if (this.#roundTrip === promise) this.#roundTrip = null;
+      resolve();
+    };
+    const timeout = this.#mesh.loop.after(echoMilliseconds, end);
+    void this.askWithoutTimeout().then(end);
+    this.#changed = false;
+    return (this.#roundTrip = promise);
   }
 
   /** Requests an echo without a timeout. Resolves when every shard has responded or ended. */
   askWithoutTimeout(): Promise<void> {
-    const request = this.#request(true);
-    this.#endIfComplete(request);
-    return request.promise;
+    const { links, calls } = this.#mesh;
+    this.announceGroups();
+    const echoes: Promise<void> = Promise.all(Array.from(links.values(), (link) => calls.echo(link))).then(() => {
+      if (this.#echoes === echoes) this.#echoes = null;
+    });
+    return (this.#echoes = echoes);
   }
 
-  #request(isUnbounded: boolean): EchoRequest {
-    const { links, announceGroups } = this.#dependencies;
-    announceGroups();
-    const request = this.#begin(links.keys(), isUnbounded);
-    this.#latest = { timestamp: request.timestamp, waiting: new Set(links.keys()) };
-    for (const link of links.values()) link.begin(Record.ask).number(request.timestamp);
-    return request;
-  }
-
-  #begin(shards: Iterable<number>, isUnbounded: boolean): EchoRequest {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timestamp = this.#dependencies.clock.tick();
-    const request = { timestamp, waiting: new Set(shards), isUnbounded, promise, resolve };
-    this.#open.push(request);
-    return request;
-  }
-
-  /** Handles a shard's echo to the request with this timestamp. */
-  echoed(shard: number, timestamp: number): void {
-    this.#confirm(shard, timestamp);
-    const request = this.#open.find((each) => each.timestamp === timestamp);
-    if (request?.waiting.delete(shard) === true) this.#endIfComplete(request);
-  }
-
-  /** Stops waiting for a shard that has ended. */
-  gone(shard: number): void {
-    for (const timestamp of [...this.#proofs.keys(), this.#latest.timestamp]) this.#confirm(shard, timestamp);
-    for (const request of this.#open) if (request.waiting.delete(shard)) this.#endIfComplete(request);
-  }
-
-  /** Call before {@link gone} for a shard that has not reported its end, and may still be running. */
+  /** Call for a shard that has not reported its end, and may still be running. */
   evicted(): void {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#eviction = promise;
-    this.#dependencies.after(evictionMilliseconds, () => {
+    this.#mesh.loop.after(evictionMilliseconds, () => {
       if (this.#eviction === promise) this.#eviction = null;
       resolve();
     });
   }
+}
 
-  #confirm(shard: number, timestamp: number): void {
-    if (timestamp === this.#latest.timestamp) this.#latest.waiting.delete(shard);
-    const proof = this.#proofs.get(timestamp);
-    proof?.waiting.delete(shard);
-    if (proof === undefined || proof.waiting.size > 0) return;
-    this.#proofs.delete(timestamp);
-    if (this.#eviction === null) proof.resolve();
-    else void this.#eviction.then(proof.resolve);
-  }
-
-  #endIfComplete(request: EchoRequest): void {
-    if (request.waiting.size === 0) this.#end(request);
-  }
-
-  #end(request: EchoRequest): void {
-    this.#open = this.#open.filter((each) => each !== request);
-    request.resolve();
-  }
+function writeGroup(link: Link, { filter, shareName, members }: CrossShardGroup): void {
+  const writer = link.begin(Record.group);
+  writer.text(filter);
+  writer.text(shareName);
+  writer.word(members.group);
+  writer.word(members.online);
+  writer.word(members.offline);
+  writer.number(members.since);
 }

@@ -1,21 +1,19 @@
 import type { TopicFilter, TopicName } from "../../../foundation/protocol/mod.ts";
-import { GroupName, type RemoteInterest, type Router, type Subscriber, type Topic } from "../../router/mod.ts";
-import { type Dispatcher, type GroupProgress, Session } from "../../session/mod.ts";
+import { type CrossShardGroup, GroupName, type Subscriber, type Topic } from "../../router/mod.ts";
+import { type GroupProgress, Session } from "../../session/mod.ts";
 import {
   type ForwardedContentKind,
   type ForwardedMessage,
   Publication,
-  type SessionOwner,
   type SharedJournal,
 } from "../../../storage/store/mod.ts";
 import { BatchReader } from "../link/batch-reader.ts";
 import { BatchWriter } from "../link/batch-writer.ts";
-import type { MessageSource } from "./message-source.ts";
 import { PublisherNames } from "./publisher-names.ts";
 import { readGroupProgress, writeGroupProgress } from "./group-progress-record.ts";
 import type { ReorderBuffer } from "./reorder-buffer.ts";
-import type { ReorderBuffers } from "./reorder-buffers.ts";
 import { SentEntries } from "./sent-entries.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** The kinds of messages that one shard sends another through the store. */
 export const ForwardedKind = {
@@ -47,21 +45,6 @@ export const ForwardedKind = {
 /** The topic of entries whose payload is not an application message. */
 const controlTopic = { name: "$handoff" as TopicName, bytes: Buffer.from("$handoff") };
 
-/** Dependencies of a {@link DurableForwarding}. */
-export interface DurableForwardingDependencies {
-  readonly journal: SharedJournal;
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
-  readonly interest: RemoteInterest;
-  readonly source: MessageSource;
-  readonly shard: number;
-  readonly buffers: ReorderBuffers;
-  /** Called for `redirect` and all later kinds. The entry stays in the inbox until it is removed. */
-  readonly onControl: (entry: ForwardedMessage) => void;
-  /** See `SessionClaims.pendingShards`. */
-  readonly pendingShards: () => Promise<void> | null;
-}
-
 /** Size of an entry's stamp: the sending shard(2), and that shard's sequence number(6); see `SentEntries`. */
 const stampBytes = 8;
 
@@ -70,15 +53,15 @@ export type InboxKey = Pick<ForwardedMessage, "shardIndex" | "number">;
 
 /** The header of {@link ForwardedKind.handOn}. */
 interface HandOn {
-  readonly group: { readonly filter: string; readonly shareName: string };
+  readonly group: GroupName;
   readonly progress: GroupProgress;
 }
 
 /** Reads the header of {@link ForwardedKind.handOn}. */
 export function readHandOn(header: Buffer, reader: BatchReader = new BatchReader(header)): HandOn {
   reader.byte();
-  const group = { filter: reader.text(), shareName: reader.text() };
-  return { group, progress: readGroupProgress(reader) };
+  const filter = reader.text() as TopicFilter;
+  return { group: new GroupName(reader.text(), filter), progress: readGroupProgress(reader) };
 }
 
 /** Reads the header of {@link ForwardedKind.held}. */
@@ -106,7 +89,8 @@ export function storeSource(shardIndex: number): number {
  */
 export class DurableForwarding {
   readonly sent: SentEntries = new SentEntries();
-  readonly #dependencies: DurableForwardingDependencies;
+  readonly #mesh: Mesh;
+  readonly #journal: SharedJournal;
   readonly #writer = new BatchWriter();
   /** Reused for each message. */
   readonly #slots: number[] = [];
@@ -119,12 +103,13 @@ export class DurableForwarding {
   #buffer: ReorderBuffer | undefined;
   #sequence = 0;
 
-  constructor(dependencies: DurableForwardingDependencies) {
-    this.#dependencies = dependencies;
-    this.#content.header.writeUInt16LE(dependencies.shard, 0);
-    dependencies.journal.onForwarded = (forwarded) => this.#takeInOrder(forwarded);
-    dependencies.journal.deliverTo({
-      topics: dependencies.router.topics,
+  constructor(mesh: Mesh, journal: SharedJournal) {
+    this.#journal = journal;
+    this.#mesh = mesh;
+    this.#content.header.writeUInt16LE(mesh.shard, 0);
+    journal.onForwarded = (forwarded) => this.#takeInOrder(forwarded);
+    journal.deliverTo({
+      topics: mesh.router.topics,
       names: new PublisherNames(),
       begin: (bytes, start, end) => this.#beginEntry(bytes, start, end),
       end: () => this.#buffer?.deliveredUpTo(this.#sequence),
@@ -134,18 +119,17 @@ export class DurableForwarding {
 
   /** Upper bound (exclusive) of the slots that share the store. */
   get indexCount(): number {
-    return this.#dependencies.journal.indexCount;
+    return this.#journal.indexCount;
   }
 
   /** Extends the slot range for a shard whose node may have just joined the cluster. */
   met(shard: number): void {
-    const { journal } = this.#dependencies;
-    journal.indexCount = Math.max(journal.indexCount, this.shardIndexOf(shard) + 1);
+    this.#journal.indexCount = Math.max(this.indexCount, this.shardIndexOf(shard) + 1);
   }
 
   /** A shard's slot. The replacement of a crashed shard has the same slot. */
   shardIndexOf(shard: number): number {
-    return shard % this.#dependencies.journal.shardCount;
+    return shard % this.#journal.shardCount;
   }
 
   /** True for a message that must not be lost in transit. */
@@ -159,7 +143,7 @@ export class DurableForwarding {
    * record them.
    */
   takesNew(publication: Publication): boolean {
-    return this.takes(publication) && this.#dependencies.journal.admit("replace") === "admitted";
+    return this.takes(publication) && this.#journal.admit("replace") === "admitted";
   }
 
   forward(publication: Publication, shards: readonly number[]): void {
@@ -167,7 +151,7 @@ export class DurableForwarding {
     const slots = this.#slotsOf(shards);
     this.#stamp(slots, publication.publisherId);
     this.#content.publication = publication;
-    this.#dependencies.journal.forward(slots, this.#content);
+    this.#journal.forward(slots, this.#content);
     this.#content.publication = null;
   }
 
@@ -178,19 +162,15 @@ export class DurableForwarding {
     return header;
   }
 
-  handOn(publication: Publication, shard: number, group: HandOn["group"], progress: GroupProgress): void {
+  handOn(publication: Publication, shard: number, group: CrossShardGroup, progress: GroupProgress): void {
     const slots = this.#slotsOf([shard]);
-    this.#writeHandOn({ group, progress });
-    this.#writer.copy(this.#stamp(slots, publication.publisherId), 0, stampBytes);
-    const content = { what: ForwardedKind.handOn, header: this.#writer.view(), publication };
-    this.#dependencies.journal.forward(slots, content);
-  }
-
-  #writeHandOn({ group, progress }: HandOn): void {
     this.#writer.byte(0);
     this.#writer.text(group.filter);
     this.#writer.text(group.shareName);
     writeGroupProgress(this.#writer, progress);
+    this.#writer.copy(this.#stamp(slots, publication.publisherId), 0, stampBytes);
+    const content = { what: ForwardedKind.handOn, header: this.#writer.view(), publication };
+    this.#journal.forward(slots, content);
   }
 
   /** Writes a request, transfer, refusal or will fence to the inboxes of these slots. */
@@ -204,27 +184,22 @@ export class DurableForwarding {
   /** Writes a {@link ForwardedKind.held} entry. */
   hold(publication: Publication, timestamp: number): void {
     this.#writer.number(timestamp);
-    this.#write([this.#ownSlot], ForwardedKind.held, publication);
+    this.#write([this.#ownSlot()], ForwardedKind.held, publication);
   }
 
   /** Makes the store copy all messages that `slot` forwards to this slot, until the entry is removed. */
   redirect(slot: number): void {
     this.#writer.short(slot);
-    this.#write([this.#ownSlot], ForwardedKind.redirect, null);
+    this.#write([this.#ownSlot()], ForwardedKind.redirect, null);
   }
 
   /** Deletes an entry from the inbox. */
   remove({ shardIndex, number }: InboxKey): void {
-    this.#dependencies.journal.delivered(shardIndex, number);
+    this.#journal.delivered(shardIndex, number);
   }
 
-  /** See `SharedJournal.ownerOf`. */
-  ownerOf(clientId: string, consistency: "current" | "local"): Promise<SessionOwner> {
-    return this.#dependencies.journal.ownerOf(clientId, consistency);
-  }
-
-  get #ownSlot(): number {
-    return this.#dependencies.journal.log.shardIndex ?? 0;
+  #ownSlot(): number {
+    return this.#journal.log.shardIndex ?? 0;
   }
 
   /**
@@ -233,10 +208,9 @@ export class DurableForwarding {
    */
   begin(left: readonly ForwardedMessage[]): void {
     for (const forwarded of left) this.#take(forwarded);
-    const { journal, pendingShards } = this.#dependencies;
-    journal.takeForwarded();
+    this.#journal.takeForwarded();
     // Until then, a message for a shared group may have to stay in the inbox.
-    void Promise.resolve(pendingShards()).then(() => journal.acceptLive());
+    void Promise.resolve(this.#mesh.pendingShards()).then(() => this.#journal.acceptLive());
   }
 
   /** Tells a successor the current sequence number, since its predecessor may have read the entries that it awaits. */
@@ -244,7 +218,7 @@ export class DurableForwarding {
     if (this.sent.lastOf(this.shardIndexOf(shard), null) === 0) return;
     const slots = this.#slotsOf([shard]);
     this.#stamp(slots, controlTopic.name);
-    this.#dependencies.journal.log.forwarded(slots, this.#content);
+    this.#journal.log.forwarded(slots, this.#content);
   }
 
   /** Returns the slots of an entry's receivers, valid until the next call. */
@@ -261,17 +235,17 @@ export class DurableForwarding {
 
   #write(slots: readonly number[], what: number, publication: Publication | null): void {
     // A view is enough, because the log copies it. A separate buffer would cost a page per message.
-    this.#dependencies.journal.log.forwarded(slots, { what, header: this.#writer.view(), publication });
+    this.#journal.log.forwarded(slots, { what, header: this.#writer.view(), publication });
   }
 
   /** Releases the mesh records that precede an entry. The range has the entry's stamp, or is empty. */
   #beginEntry(bytes: Buffer, start: number, end: number): void {
     this.#buffer = undefined;
     if (end - start !== stampBytes) return;
-    const { shard, buffers } = this.#dependencies;
+    const { shard, buffers } = this.#mesh;
     const sender = bytes.readUInt16LE(start);
     this.#sequence = bytes.readUIntLE(start + 2, 6);
-    if (sender === shard) this.sent.confirmed(this.#ownSlot, this.#sequence);
+    if (sender === shard) this.sent.confirmed(this.#ownSlot(), this.#sequence);
     this.#buffer = buffers.of(sender);
     this.#buffer?.deliveredUpTo(this.#sequence - 1);
   }
@@ -288,9 +262,10 @@ export class DurableForwarding {
 
   #take(entry: ForwardedMessage): void {
     const { from, what, publication } = entry;
-    const { source, onControl } = this.#dependencies;
-    if (what >= ForwardedKind.redirect) return onControl(entry);
-    const pending = what === ForwardedKind.handOn ? this.#dependencies.pendingShards() : null;
+    const { source, claims } = this.#mesh;
+    // These entries stay in the inbox until the handoff removes them.
+    if (what >= ForwardedKind.redirect) return claims.take(entry);
+    const pending = what === ForwardedKind.handOn ? this.#mesh.pendingShards() : null;
     // The member may have moved to a slot that has no shard yet, in which case this shard does not know the group.
     if (pending !== null && !this.#hasMember(entry)) return void pending.then(() => this.#take(entry));
     if (publication !== null && (what === ForwardedKind.forward || what === ForwardedKind.handOn)) {
@@ -303,7 +278,7 @@ export class DurableForwarding {
   }
 
   #deliverToAll(publication: Publication, from: number): void {
-    const { source, dispatcher } = this.#dependencies;
+    const { source, dispatcher } = this.#mesh;
     const topic = publication.topic as Topic;
     const own = source.shard;
     if (publication.retain) topic.wasRetained = true;
@@ -314,22 +289,17 @@ export class DurableForwarding {
 
   #hasMember({ header }: ForwardedMessage): boolean {
     const { filter, shareName } = readHandOn(header).group;
-    return this.#dependencies.router.sharedGroup(filter as TopicFilter, shareName) !== null;
+    return this.#mesh.router.sharedGroup(filter, shareName) !== null;
   }
 
   #deliver({ what, header, isRedirected }: ForwardedMessage, publication: Publication): void {
-    const { dispatcher, router, interest } = this.#dependencies;
+    const { dispatcher, router, interest } = this.#mesh;
     const topic = router.topics.findName(publication.topic.name);
     if (publication.retain) topic.wasRetained = true;
     publication.durable = true;
     if (what === ForwardedKind.handOn) {
-      const { group: name, progress } = readHandOn(header);
-      const group = interest.named(name.filter as TopicFilter, name.shareName);
-      dispatcher.deliverHandedOn(
-        publication,
-        group ?? new GroupName(name.shareName, name.filter as TopicFilter),
-        progress,
-      );
+      const { group, progress } = readHandOn(header);
+      dispatcher.deliverHandedOn(publication, interest.named(group.filter, group.shareName) ?? group, progress);
     } else if (isRedirected) {
       dispatcher.deliverTo(publication, topic, takesRedirected);
     } else {

@@ -6,7 +6,8 @@ import { AckTracker } from "../../session/mod.ts";
 import { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import { SpareBatches } from "../link/spare-batches.ts";
-import { Forwarder, type ForwarderDependencies } from "./forwarder.ts";
+import type { Mesh } from "../mesh.ts";
+import { Forwarder } from "./forwarder.ts";
 
 /** Forwards a message to the shards 1 to 3, and returns their batches without the header. */
 function forward(change: object): Buffer[] {
@@ -21,18 +22,18 @@ function forward(change: object): Buffer[] {
     backPressure: { refuses: () => false },
     pacing: { stagedAt: () => null },
     loop: { now: () => 0 },
-    sendIfLarge: () => {},
+    sender: { sendIfLarge: () => {} },
     ...change,
   };
   const route = { shards, persistent: shards, passing: [] } as unknown as RemoteRoute;
-  new Forwarder(dependencies as unknown as ForwarderDependencies).forward(publicationOf("t", "payload", 1), route);
+  new Forwarder(dependencies as unknown as Mesh).forward(publicationOf("t", "payload", 1), route);
   return Array.from(links.values(), ({ writer }) => writer.bytes.subarray(8, writer.at));
 }
 
 test("an unstored message follows its publisher's unconfirmed inbox entry", () => {
   const batches = forward({
     receipts: { unconfirmed: ({ shard }: Link) => (shard === 2 ? 7 : 0) },
-    unstored: { trackerOf: () => new AckTracker(() => {}), request: () => 1 },
+    unstored: { trackerOf: () => new AckTracker(() => {}), request: (link: Link) => link.begin(Record.unstored) },
   });
   assert.deepEqual(
     batches.map(([record]) => record),

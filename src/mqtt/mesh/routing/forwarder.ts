@@ -1,37 +1,14 @@
-import type { Loop } from "../../../foundation/base/mod.ts";
-import type { CrossShardGroup, RemoteRoute, Route, Router } from "../../router/mod.ts";
-import type { AckTracker, GroupProgress } from "../../session/mod.ts";
+import type { CrossShardGroup, RemoteRoute, Route } from "../../router/mod.ts";
+import type { AckTracker, GroupProgress, RemoteShards } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { UnstoredForwarding } from "./unstored-forwarding.ts";
-import type { BackPressure } from "../link/back-pressure.ts";
 import { FanOut } from "../link/fan-out.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import type { RetainedReplication } from "../retained/retained-replication.ts";
-import type { DurableForwarding } from "./durable-forwarding.ts";
 import { writeGroupProgress } from "./group-progress-record.ts";
 import { writeMessage } from "./message-record.ts";
-import type { Pacing, StagedPayload } from "./pacing.ts";
-import { type Receipts, writeAfter } from "./receipts.ts";
-
-/** Dependencies of a {@link Forwarder}. */
-export interface ForwarderDependencies {
-  readonly shard: number;
-  readonly links: ReadonlyMap<number, Link>;
-  /** Null if the shards share no store. */
-  readonly forwarding: DurableForwarding | null;
-  readonly receipts: Receipts;
-  readonly unstored: UnstoredForwarding;
-  readonly retained: RetainedReplication;
-  readonly backPressure: BackPressure;
-  readonly pacing: Pacing;
-  readonly router: Router;
-  readonly loop: Loop;
-  /** Sends the link's batch now if it has grown large. */
-  readonly sendIfLarge: (link: Link) => void;
-  /** Called for a shard that is stuck, and misses a change of a retained message. */
-  readonly onLagging: (shard: number) => void;
-}
+import type { StagedPayload } from "./pacing.ts";
+import { writeAfter } from "./receipts.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** After this many bytes that may have to wait at one receiver, their publishers are paused until its receipt. */
 const followingBytesMax = 8 * 1024 * 1024;
@@ -40,8 +17,9 @@ const followingBytesMax = 8 * 1024 * 1024;
  * Sends every message that leaves this shard. A message that must survive a crash goes through the receiver's inbox,
  * and any other over the mesh, where it names the inbox entry that it follows. See docs/internals/delivery.md.
  */
-export class Forwarder {
-  readonly #dependencies: ForwarderDependencies;
+export class Forwarder implements RemoteShards {
+  readonly shard: number;
+  readonly #mesh: Mesh;
   readonly #fanOut = new FanOut();
   /** The staged payload to which the latest record refers; 0 if none. */
   #stagedId = 0;
@@ -50,13 +28,13 @@ export class Forwarder {
   /** The publisher that last exceeded that limit, and the link. */
   #paused: { readonly publisherId: string; readonly link: Link } | null = null;
 
-  constructor(dependencies: ForwarderDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.shard = mesh.shard;
+    this.#mesh = mesh;
   }
 
-  /** See `RemoteShards.forward`. */
   forward(publication: Publication, { shards, persistent, passing }: RemoteRoute): void {
-    const { forwarding, unstored } = this.#dependencies;
+    const { forwarding, unstored } = this.#mesh;
     const tracker = unstored.trackerOf(publication);
     if (tracker !== null) {
       for (const shard of persistent) this.#sendUnstored(publication, shard, tracker);
@@ -71,9 +49,8 @@ export class Forwarder {
     if (passing.length > 0) this.#sendOverMesh(publication, passing);
   }
 
-  /** See `RemoteShards.forwardEvent`. */
   forwardEvent(event: Publication, { direct, remote }: Route): boolean {
-    const { forwarding, receipts, shard } = this.#dependencies;
+    const { forwarding, receipts, shard } = this.#mesh;
     const isStored = forwarding?.takesNew(event) === true;
     // This shard's own events pass through the store too. They would otherwise overtake a crashed shard's events.
     if (isStored) forwarding.forward(event, [...(remote?.persistent ?? []), ...(direct.length > 0 ? [shard] : [])]);
@@ -83,9 +60,8 @@ export class Forwarder {
     return isStored;
   }
 
-  /** See `RemoteShards.handOn`. */
   handOn(publication: Publication, shard: number, group: CrossShardGroup, progress: GroupProgress): void {
-    const { forwarding, links, backPressure, loop, sendIfLarge } = this.#dependencies;
+    const { forwarding, links, backPressure, loop, sender } = this.#mesh;
     const isTaken = progress.isNew === true ? forwarding?.takesNew(publication) : forwarding?.takes(publication);
     if (forwarding !== null && isTaken === true) {
       forwarding.handOn(publication, shard, group, progress);
@@ -99,22 +75,22 @@ export class Forwarder {
     writer.word(group.idAt(shard));
     writeGroupProgress(writer, progress);
     writeMessage(writer, publication, loop.now(), this.#stagedAt(link, publication) ?? "complete");
-    sendIfLarge(link);
+    sender.sendIfLarge(link);
   }
 
-  /**
-   * Sends a change of a retained message to all shards.
-   * @param timestamp from `RetainedReplication.changed`
-   */
-  retained(publication: Publication, timestamp: number): void {
-    const { forwarding, links, backPressure, retained, loop, sendIfLarge, onLagging } = this.#dependencies;
+  retained(publication: Publication, previous: Publication | null): void {
+    const { forwarding, links, backPressure, replication, loop, sender, sessions, wills, retained } = this.#mesh;
+    const will = sessions.wills.willOf(publication);
+    const timestamp = replication.changed(publication, previous, will);
+    if (will === null && publication.durable) wills.fence(publication.publisherId);
+    retained.undelivered.overtakenBy(publication);
     const persistent = this.#inboxReceiversOf(publication);
     // First, so that the mesh copy follows the message's own entry.
     forwarding?.forward(publication, persistent);
     this.#fanOut.reset();
     for (const link of links.values()) {
       if (backPressure.refuses(link, publication)) {
-        onLagging(link.shard);
+        replication.lagging.add(link.shard);
         continue;
       }
       link.begin(null);
@@ -126,10 +102,10 @@ export class Forwarder {
       writer.short(persistent.length);
       for (const shard of persistent) writer.short(shard);
       writeMessage(writer, publication, loop.now(), staged ?? "complete");
-      retained.writeOrder(writer, publication, timestamp);
+      replication.writeOrder(writer, publication, timestamp);
       this.#fanOut.end(link);
     }
-    for (const link of links.values()) sendIfLarge(link);
+    for (const link of links.values()) sender.sendIfLarge(link);
   }
 
   /** Resolves when a client that has just published may continue; null if it need not wait. */
@@ -138,38 +114,36 @@ export class Forwarder {
     if (paused === null || paused.publisherId !== publisherId) return null;
     const { link } = paused;
     this.#paused = null;
-    if (link.followingBytes <= followingBytesMax || this.#dependencies.links.get(link.shard) !== link) return null;
+    if (link.followingBytes <= followingBytesMax || this.#mesh.links.get(link.shard) !== link) return null;
     const receipt = this.#awaited.get(link) ?? this.#awaitReceipt(link);
     this.#awaited.set(link, receipt);
     return receipt;
   }
 
   async #awaitReceipt(link: Link): Promise<void> {
-    await this.#dependencies.receipts.ofShards([link]);
+    await this.#mesh.receipts.ofShards([link]);
     link.followingBytes = 0;
     this.#awaited.delete(link);
   }
 
   #inboxReceiversOf(publication: Publication): readonly number[] {
-    const { forwarding, router } = this.#dependencies;
+    const { forwarding, router } = this.#mesh;
     if (forwarding === null || !forwarding.takesNew(publication)) return [];
     return router.route(router.topics.findName(publication.topic.name)).remote?.persistent ?? [];
   }
 
   #sendUnstored(publication: Publication, shard: number, tracker: AckTracker): void {
-    const { links, backPressure, unstored, loop, sendIfLarge } = this.#dependencies;
+    const { links, backPressure, unstored, loop, sender } = this.#mesh;
     const link = links.get(shard);
     if (link === undefined || backPressure.refuses(link, publication)) return tracker.settle("failed");
-    const writer = link.begin(null);
+    link.begin(null);
     this.#followInbox(link, publication);
-    writer.byte(Record.unstored);
-    writer.number(unstored.request(shard, tracker, "message"));
-    writeMessage(writer, publication, loop.now());
-    return sendIfLarge(link);
+    writeMessage(unstored.request(link, tracker, "unstored"), publication, loop.now());
+    return sender.sendIfLarge(link);
   }
 
   #sendOverMesh(publication: Publication, shards: readonly number[]): void {
-    const { links, backPressure, loop, sendIfLarge } = this.#dependencies;
+    const { links, backPressure, loop, sender } = this.#mesh;
     const now = loop.now();
     const fanOut = this.#fanOut;
     fanOut.reset();
@@ -191,13 +165,13 @@ export class Forwarder {
     }
     for (let index = 0; index < shards.length; index++) {
       const link = links.get(shards[index] as number);
-      if (link !== undefined) sendIfLarge(link);
+      if (link !== undefined) sender.sendIfLarge(link);
     }
   }
 
   /** Returns the payload that the link's shard already has. Links that differ in this cannot share a record. */
   #stagedAt(link: Link, publication: Publication): StagedPayload | null {
-    const staged = this.#dependencies.pacing.stagedAt(link, publication);
+    const staged = this.#mesh.pacing.stagedAt(link, publication);
     const id = staged === null ? 0 : staged.id;
     if (id !== this.#stagedId) this.#fanOut.reset();
     this.#stagedId = id;
@@ -208,7 +182,7 @@ export class Forwarder {
   #followInbox(link: Link, publication: Publication): void {
     if (publication.qos > 0) link.acknowledgedMessages++;
     const { publisherId } = publication;
-    const sequence = this.#dependencies.receipts.unconfirmed(link, publisherId);
+    const sequence = this.#mesh.receipts.unconfirmed(link, publisherId);
     if (sequence === 0) return;
     writeAfter(link.writer, sequence);
     link.followingBytes += publication.keptBytes;

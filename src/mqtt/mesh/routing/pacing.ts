@@ -1,25 +1,12 @@
 // Keeps the queues of the links to other nodes short, so that subscriptions, handoffs and log records never wait behind
 // bulk data. Nothing is reordered: a client's message waits before it is routed. See docs/internals/delivery.md.
-import type { Loop } from "../../../foundation/base/mod.ts";
-import type { Router, Topic } from "../../router/mod.ts";
-import type { Dispatcher, PacedMessage } from "../../session/mod.ts";
+import type { Topic } from "../../router/mod.ts";
+import type { PacedMessage } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { BatchSender } from "../link/batch-sender.ts";
-import type { Carrier } from "../link/carrier.ts";
 import { FanOut } from "../link/fan-out.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import type { Reachability } from "./reachability.ts";
-
-/** Dependencies of {@link Pacing}. */
-export interface PacingDependencies {
-  readonly carrier: Carrier;
-  readonly sender: BatchSender;
-  readonly reachability: Reachability;
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
-  readonly loop: Loop;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** A larger payload is *staged* unless it fits into the window: it is sent in parts, ahead of its message. */
 const inlineBytesMax = 512 * 1024;
@@ -60,7 +47,7 @@ interface Waiter {
 
 /** Makes messages wait for room in the windows of their links, and stages large payloads meanwhile. */
 export class Pacing {
-  readonly #dependencies: PacingDependencies;
+  readonly #mesh: Mesh;
   readonly #fanOut = new FanOut();
   /** The links to other nodes. */
   #links: readonly Link[] = [];
@@ -72,8 +59,8 @@ export class Pacing {
   #lastId = 0;
   #isScheduled = false;
 
-  constructor(dependencies: PacingDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   joined(link: Link): void {
@@ -95,7 +82,7 @@ export class Pacing {
 
   /** See `SessionClaims.pace`. */
   async pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void> {
-    const { carrier, reachability, loop } = this.#dependencies;
+    const { carrier, reachability, loop } = this.#mesh;
     const { payload: bytes, qos } = publication;
     const size = bytes.length;
     const isLarge = size > inlineBytesMax;
@@ -150,7 +137,7 @@ export class Pacing {
     this.update();
     if (this.#staged.size === 0) return;
     for (const staged of this.#staged) {
-      if (staged.releaseAt > this.#dependencies.loop.now()) continue;
+      if (staged.releaseAt > this.#mesh.loop.now()) continue;
       this.#staged.delete(staged);
       for (const link of staged.links) if (this.#links.includes(link)) link.begin(Record.payloadEnd).number(staged.id);
     }
@@ -159,7 +146,7 @@ export class Pacing {
   /** The unused bytes of the link's window; negative if more is in transit. */
   #room({ shard, size, state }: Link): number {
     if (state === null) return Infinity;
-    const own = this.#dependencies.carrier.waiting(shard);
+    const own = this.#mesh.carrier.waiting(shard);
     return Math.max(reservedBytes - own, state.windowBytes - Math.max(own, state.pendingBytes)) - size;
   }
 
@@ -171,7 +158,7 @@ export class Pacing {
 
   /** A failed node must not hold up the publishers of the other nodes. */
   #isMoving({ shard }: Link, size: number): boolean {
-    const { reachability } = this.#dependencies;
+    const { reachability } = this.#mesh;
     if (!reachability.isStalled(shard)) return true;
     return size > inlineBytesMax && reachability.idleMilliseconds(shard) < idleMillisecondsMax;
   }
@@ -179,7 +166,7 @@ export class Pacing {
   /** True if routing the message now may send it over the link. */
   #carries({ shard }: Link, { qos, retain }: PacedMessage, topic: Topic): boolean {
     if (retain) return true;
-    const { router, dispatcher } = this.#dependencies;
+    const { router, dispatcher } = this.#mesh;
     const { remote } = router.route(topic);
     if (remote === null) return false;
     if (qos > 0 && dispatcher.levels.isDurable(topic)) return remote.passing.includes(shard);
@@ -188,7 +175,7 @@ export class Pacing {
   }
 
   #serveLater(milliseconds: number): void {
-    const { loop } = this.#dependencies;
+    const { loop } = this.#mesh;
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     loop.after(milliseconds, () => {
@@ -243,6 +230,6 @@ export class Pacing {
       writer.data(part);
       this.#fanOut.end(link);
     }
-    for (const link of waiter.links) if (link.begun) this.#dependencies.sender.send(link);
+    for (const link of waiter.links) if (link.begun) this.#mesh.sender.send(link);
   }
 }

@@ -1,20 +1,6 @@
-import type { Loop } from "../../../foundation/base/mod.ts";
-import type { Router, Topic } from "../../router/mod.ts";
-import type { Dispatcher, Statistics } from "../../session/mod.ts";
-import type { Journal } from "../../../storage/store/mod.ts";
-import type { Carrier } from "../link/carrier.ts";
+import type { Topic } from "../../router/mod.ts";
 import type { Link } from "../link/link.ts";
-
-/** Dependencies of {@link Reachability}. */
-export interface ReachabilityDependencies {
-  readonly carrier: Carrier;
-  readonly links: ReadonlyMap<number, Link>;
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
-  readonly journal: Journal;
-  readonly statistics: Statistics;
-  readonly loop: Loop;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** A link without progress for this long is stalled. Each tick sends a heartbeat, so no link is idle. */
 const stallMilliseconds = 300;
@@ -36,7 +22,7 @@ interface Watched {
  * A node that may have been evicted accepts no message at all, because it would not learn of new subscriptions.
  */
 export class Reachability {
-  readonly #dependencies: ReachabilityDependencies;
+  readonly #mesh: Mesh;
   readonly #watched = new Map<number, Watched>();
   readonly #stalled = new Set<number>();
   /** Resolves when a message that waits may be able to continue. */
@@ -46,16 +32,16 @@ export class Reachability {
   /** A lower bound for the time at which the first link's confirmation expires. */
   #confirmedUntil = Infinity;
 
-  constructor(dependencies: ReachabilityDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** See `SessionClaims.reachable`. */
   reachable(topic: Topic): Promise<void> | null {
     // A publisher without a connection can have several messages here, which must stay in order.
-    if (this.#tick !== null) return this.#wait(topic, this.#dependencies.loop.now());
+    if (this.#tick !== null) return this.#wait(topic, this.#mesh.loop.now());
     if (this.#confirmedUntil === Infinity && this.#stalled.size === 0) return null;
-    const now = this.#dependencies.loop.now();
+    const now = this.#mesh.loop.now();
     return this.#mustWait(topic, now) ? this.#wait(topic, now) : null;
   }
 
@@ -66,7 +52,7 @@ export class Reachability {
 
   /** Resolves when a stalled link has recovered or ended. Returns null if there is none, or this node is cut off. */
   nextRecovery(): Promise<void> | null {
-    if (this.#stalled.size === 0 || this.#dependencies.journal.state === "cut_off") return null;
+    if (this.#stalled.size === 0 || this.#mesh.journal.state === "cut_off") return null;
     return (this.#change ??= Promise.withResolvers()).promise;
   }
 
@@ -78,7 +64,7 @@ export class Reachability {
   }
 
   #arrivedBytes({ shard, sentBytes }: Link): number {
-    return sentBytes - this.#dependencies.carrier.waiting(shard);
+    return sentBytes - this.#mesh.carrier.waiting(shard);
   }
 
   isStalled(shard: number): boolean {
@@ -87,12 +73,12 @@ export class Reachability {
 
   /** The time since the link to the shard last made progress. */
   idleMilliseconds(shard: number): number {
-    const now = this.#dependencies.loop.now();
+    const now = this.#mesh.loop.now();
     return now - (this.#watched.get(shard)?.movedAt ?? now);
   }
 
   onTick(): void {
-    const { carrier, links, journal } = this.#dependencies;
+    const { carrier, links, journal } = this.#mesh;
     for (const link of links.values()) {
       if (carrier.progress !== undefined && carrier.isRemote(link.shard))
         this.#check(link, carrier.progress(link.shard));
@@ -108,7 +94,7 @@ export class Reachability {
   }
 
   #check(link: Link, progress: number): void {
-    const { statistics, loop } = this.#dependencies;
+    const { statistics, loop } = this.#mesh;
     const watched = this.#watched.get(link.shard) ?? { progress, movedAt: loop.now(), inFlight: [] };
     this.#watched.set(link.shard, watched);
     const { inFlight } = watched;
@@ -131,7 +117,7 @@ export class Reachability {
   #isConfirmedAt(time: number): boolean {
     if (time < this.#confirmedUntil) return true;
     this.#confirmedUntil = Infinity;
-    for (const { state } of this.#dependencies.links.values()) {
+    for (const { state } of this.#mesh.links.values()) {
       const left = state === null ? Infinity : confirmationMilliseconds - state.confirmationAge(time);
       this.#confirmedUntil = Math.min(this.#confirmedUntil, time + left);
     }
@@ -141,11 +127,11 @@ export class Reachability {
   #mustWait(topic: Topic, receivedAt: number): boolean {
     const isSafe = this.#isConfirmedAt(receivedAt) && (this.#stalled.size === 0 || !this.#needsStalledLink(topic));
     // A node that is cut off refuses the message.
-    return !isSafe && this.#dependencies.journal.state !== "cut_off";
+    return !isSafe && this.#mesh.journal.state !== "cut_off";
   }
 
   #needsStalledLink({ name }: Topic): boolean {
-    const { router, dispatcher } = this.#dependencies;
+    const { router, dispatcher } = this.#mesh;
     const topic = router.topics.findName(name);
     const { remote } = router.route(topic);
     if (remote === null) return false;

@@ -1,31 +1,9 @@
-import type { Loop, Timer } from "../../../foundation/base/mod.ts";
-import type { Journal } from "../../../storage/store/mod.ts";
+import type { Timer } from "../../../foundation/base/mod.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import type { MeshClock } from "../mesh-clock.ts";
 import type { DurableForwarding } from "./durable-forwarding.ts";
-import type { Reachability } from "./reachability.ts";
-
-/** Dependencies of {@link Receipts}. */
-export interface ReceiptsDependencies {
-  readonly links: ReadonlyMap<number, Link>;
-  /** Other shards that read their inboxes. */
-  readonly restored: ReadonlySet<number>;
-  readonly forwarding: DurableForwarding | null;
-  readonly journal: Journal;
-  readonly clock: MeshClock;
-  readonly reachability: Reachability;
-  readonly loop: Loop;
-}
-
-/** A request for the receipt of one shard. */
-interface Request {
-  readonly link: Link;
-  /** The inbox entry up to which the receipt confirms; 0 if it confirms only mesh messages. */
-  readonly sequence: number;
-  readonly done: () => void;
-}
+import type { Mesh } from "../mesh.ts";
 
 /** A caller waits for a silent shard for two of these intervals, one of them after the commit and the transfer. */
 const silenceMilliseconds = 500;
@@ -42,9 +20,7 @@ export function writeAfter(writer: BatchWriter, sequence: number): void {
  * receiver like a message, so it covers both the mesh and the inbox. See docs/internals/delivery.md.
  */
 export class Receipts {
-  readonly #dependencies: ReceiptsDependencies;
-  /** By timestamp. */
-  readonly #requests = new Map<number, Request>();
+  readonly #mesh: Mesh;
   /** The links with a periodic request in flight. */
   readonly #polled = new Set<Link>();
   /** Clients that have disconnected, and whose mesh messages may be in flight. */
@@ -52,18 +28,18 @@ export class Receipts {
   /** Earlier members of `#left`, whose receipts are requested; null if there are none. */
   #leftEarlier: Set<string> | null = null;
 
-  constructor(dependencies: ReceiptsDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** True if {@link onTick} has nothing to do. */
   get isIdle(): boolean {
-    return this.#left.size === 0 && this.#dependencies.forwarding?.sent.isEmpty !== false;
+    return this.#left.size === 0 && this.#mesh.forwarding?.sent.isEmpty !== false;
   }
 
   /** Returns the last inbox entry of a publisher, or of any, that the shard may not have delivered; otherwise 0. */
   unconfirmed(link: Link, publisherId: string | null): number {
-    const { forwarding } = this.#dependencies;
+    const { forwarding } = this.#mesh;
     if (forwarding === null || forwarding.sent.isEmpty) return 0;
     const sequence = forwarding.sent.lastOf(forwarding.shardIndexOf(link.shard), publisherId);
     return sequence > link.confirmedUpTo ? sequence : 0;
@@ -72,12 +48,12 @@ export class Receipts {
   /** Notes a client whose next messages may come from another shard. */
   left(clientId: string): void {
     // With one other shard, the response to the client's claim follows its mesh messages on the same link.
-    if (this.#dependencies.links.size > 1) this.#left.add(clientId);
+    if (this.#mesh.links.size > 1) this.#left.add(clientId);
   }
 
   /** Resolves when the client can publish on another shard without overtaking its messages; null if it can now. */
   ofClient(clientId: string): Promise<void> | null {
-    const { links, forwarding, journal } = this.#dependencies;
+    const { links, forwarding, journal } = this.#mesh;
     const sent = forwarding?.sent;
     const hasEntries = sent?.isEmpty === false && [...sent.slots()].some((slot) => sent.lastOf(slot, clientId) > 0);
     const hasLeft = this.#left.has(clientId) || this.#leftEarlier?.has(clientId) === true;
@@ -90,13 +66,13 @@ export class Receipts {
   }
 
   /** Resolves when the shards have delivered all messages forwarded so far, or are silent. Default: all shards. */
-  ofShards(links: Iterable<Link> = this.#dependencies.links.values()): Promise<void> {
+  ofShards(links: Iterable<Link> = this.#mesh.links.values()): Promise<void> {
     return this.#collect([...links], null);
   }
 
   #collect(links: readonly Link[], publisherId: string | null): Promise<void> {
     if (links.length === 0) return Promise.resolve();
-    const { journal, reachability, loop } = this.#dependencies;
+    const { journal, reachability, loop } = this.#mesh;
     const { promise, resolve } = Promise.withResolvers<void>();
     const ticket = links.some((link) => this.unconfirmed(link, publisherId) > 0) ? journal.pending : 0;
     const transfers = links.map((link) => reachability.transferOf(link));
@@ -108,45 +84,36 @@ export class Receipts {
       );
     };
     let timer: Timer = loop.after(silenceMilliseconds, check);
-    let missing = links.length;
-    const done = (): void => {
-      if (--missing > 0) return;
+    void Promise.all(links.map((link) => this.#request(link, publisherId))).then(() => {
       timer.cancel();
       resolve();
-    };
-    for (const link of links) this.#request(link, publisherId, done);
+    });
     return promise;
   }
 
-  #request(link: Link, publisherId: string | null, done: () => void): void {
-    const { restored, clock } = this.#dependencies;
+  async #request(link: Link, publisherId: string | null): Promise<void> {
+    const { restored, calls } = this.#mesh;
+    // Without an inbox entry to follow, the receipt confirms only mesh messages.
     const sequence = restored.has(link.shard) ? this.unconfirmed(link, publisherId) : 0;
-    const timestamp = clock.tick();
-    this.#requests.set(timestamp, { link, sequence, done });
     if (sequence > 0) writeAfter(link.begin(null), sequence);
-    link.begin(Record.ask).number(timestamp);
+    await calls.echo(link);
+    link.confirmedUpTo = Math.max(link.confirmedUpTo, sequence);
   }
 
-  /** Handles an echo. Returns false if it is not a receipt. */
-  echoed(timestamp: number): boolean {
-    const request = this.#requests.get(timestamp);
-    if (request === undefined) return false;
-    this.#requests.delete(timestamp);
-    request.link.confirmedUpTo = Math.max(request.link.confirmedUpTo, request.sequence);
-    request.done();
-    return true;
-  }
-
-  /** Stops waiting for a shard that has ended. */
-  gone(shard: number): void {
-    for (const [timestamp, { link, done }] of this.#requests) {
-      if (link.shard === shard && this.#requests.delete(timestamp)) done();
-    }
+  /** Handles a request for an echo, which is a receipt if it follows an inbox entry. */
+  asked(link: Link, id: number, after: number): void {
+    const { buffers, forwarding, restored, journal } = this.#mesh;
+    const echo = (): void => link.begin(Record.echo).number(id);
+    // A replacement shard reads the store next, so first commit the outcome of its predecessor's handoffs.
+    const run = (): void =>
+      forwarding === null || restored.has(link.shard) ? echo() : void journal.settled().then(echo);
+    if (buffers.of(link.shard)?.mustWait(after, null) !== true) run();
+    else buffers.add(link.shard, { after, publisherId: null, bytes: 0, run });
   }
 
   /** Requests receipts, and forgets what they have confirmed. Call about ten times per second. */
   onTick(): void {
-    const { forwarding } = this.#dependencies;
+    const { forwarding } = this.#mesh;
     if (forwarding?.sent.isEmpty === false) this.#poll(forwarding);
     if (this.#left.size === 0 || this.#leftEarlier !== null) return;
     this.#leftEarlier = this.#left;
@@ -155,7 +122,7 @@ export class Receipts {
   }
 
   #poll(forwarding: DurableForwarding): void {
-    const { links, restored } = this.#dependencies;
+    const { links, restored } = this.#mesh;
     // A slot can briefly have both a shard that is stopping and its successor.
     for (const [slot, ofSlot] of Map.groupBy(links.values(), ({ shard }) => forwarding.shardIndexOf(shard))) {
       forwarding.sent.confirmed(slot, Math.min(...ofSlot.map(({ confirmedUpTo }) => confirmedUpTo)));
@@ -163,7 +130,7 @@ export class Receipts {
     for (const link of links.values()) {
       if (this.#polled.has(link) || !restored.has(link.shard) || this.unconfirmed(link, null) === 0) continue;
       this.#polled.add(link);
-      this.#request(link, null, () => this.#polled.delete(link));
+      void this.#request(link, null).then(() => this.#polled.delete(link));
     }
   }
 }

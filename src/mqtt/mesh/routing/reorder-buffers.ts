@@ -1,15 +1,5 @@
-import type { Logger, Loop } from "../../../foundation/base/mod.ts";
-import type { Journal } from "../../../storage/store/mod.ts";
-import type { Link } from "../link/link.ts";
 import { ReorderBuffer, type WaitingRecord } from "./reorder-buffer.ts";
-
-/** Dependencies of {@link ReorderBuffers}. */
-export interface ReorderBuffersDependencies {
-  readonly links: ReadonlyMap<number, Link>;
-  readonly journal: Journal;
-  readonly logger: Logger;
-  readonly loop: Loop;
-}
+import type { Mesh } from "../mesh.ts";
 
 /**
  * Ticks of 100 ms for which records wait while no entry of their sender arrives. A slow disk or an election takes less
@@ -23,13 +13,13 @@ const waitingBytesMax = 128 * 1024 * 1024;
 
 /** The {@link ReorderBuffer} of each other shard, and the conditions under which a buffer stops waiting. */
 export class ReorderBuffers {
-  readonly #dependencies: ReorderBuffersDependencies;
+  readonly #mesh: Mesh;
   readonly #buffers = new Map<number, ReorderBuffer>();
   /** Nothing waits before this shard reads its inbox. It has no clients until then. */
   #isStarted = false;
 
-  constructor(dependencies: ReorderBuffersDependencies) {
-    this.#dependencies = dependencies;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   /** True if no record waits. */
@@ -62,7 +52,7 @@ export class ReorderBuffers {
     const buffer = this.#buffers.get(shard) as ReorderBuffer;
     const isFull = buffer.bytes > waitingBytesMax;
     buffer.add(record);
-    if (isFull || this.#dependencies.journal.admit("replace") !== "admitted") this.#giveUp(shard, buffer);
+    if (isFull || this.#mesh.journal.admit("replace") !== "admitted") this.#giveUp(shard, buffer);
   }
 
   /** Calls `run` after the messages of all shards that are waiting now. */
@@ -75,7 +65,7 @@ export class ReorderBuffers {
 
   /** Call about ten times per second, unless {@link isIdle} is true. */
   onTick(): void {
-    const { links, journal } = this.#dependencies;
+    const { links, journal } = this.#mesh;
     for (const [shard, buffer] of this.#buffers) {
       const sender = links.has(shard) ? "running" : "ended";
       if (!buffer.isEmpty) {
@@ -88,9 +78,9 @@ export class ReorderBuffers {
   }
 
   #giveUp(shard: number, buffer: ReorderBuffer): void {
-    const { links, logger, loop } = this.#dependencies;
+    const { links, hooks, loop } = this.#mesh;
     if (buffer.bytes > 0 && links.has(shard)) {
-      logger.warn("the store delays messages of another shard; delivering later messages first", { from: shard });
+      hooks.logger.warn("the store delays messages of another shard; delivering later messages first", { from: shard });
     }
     loop.wake();
     buffer.giveUp();

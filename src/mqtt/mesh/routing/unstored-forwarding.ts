@@ -1,26 +1,13 @@
 // Extends the tracking of unstored QoS 1 messages to other shards; see docs/internals/delivery.md.
-import type { Loop } from "../../../foundation/base/mod.ts";
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
-import type { Router, Topic } from "../../router/mod.ts";
-import { AckTracker, type Dispatcher, type UnstoredDelivery, type UnstoredPeers } from "../../session/mod.ts";
+import type { Topic } from "../../router/mod.ts";
+import { AckTracker, type UnstoredDelivery, type UnstoredPeers } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-
-interface UnstoredForwardingDependencies {
-  readonly links: ReadonlyMap<number, Link>;
-  readonly dispatcher: Dispatcher;
-  readonly router: Router;
-  readonly loop: Loop;
-}
-
-/** A probe or message that another shard has not responded to. */
-interface Request {
-  readonly shard: number;
-  readonly due: number;
-  readonly tracker: AckTracker;
-}
+import type { Mesh } from "../mesh.ts";
+import type { BatchWriter } from "../link/batch-writer.ts";
 
 /** The question whether the stored subscribers of a topic are connected. */
 interface Probe {
@@ -31,25 +18,23 @@ interface Probe {
 }
 
 /** Limits for a silent shard. A shard that runs detects its stalled subscribers earlier. */
-const timeoutMilliseconds = { probe: 1000, message: 30_000 } as const;
+const timeoutMilliseconds = { probe: 1000, unstored: 30_000 } as const;
 
 /** Both sides of the probes and acknowledgements. The `Forwarder` and the `MeshReceiver` carry the messages. */
 export class UnstoredForwarding implements UnstoredPeers {
-  readonly #dependencies: UnstoredForwardingDependencies;
+  readonly #mesh: Mesh;
   readonly #local: UnstoredDelivery;
-  readonly #requests = new Map<number, Request>();
   readonly #probes = new Map<TopicName, Probe>();
-  readonly #waiting: { readonly lastId: number; readonly run: () => void }[] = [];
-  #lastId = 0;
+  #settled = Promise.resolve();
 
-  constructor(dependencies: UnstoredForwardingDependencies) {
-    this.#dependencies = dependencies;
-    this.#local = dependencies.dispatcher.storeAdmission.unstored;
-    dependencies.dispatcher.storeAdmission.extend(this);
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
+    this.#local = mesh.dispatcher.storeAdmission.unstored;
+    mesh.dispatcher.storeAdmission.extend(this);
   }
 
   get isIdle(): boolean {
-    return this.#requests.size + this.#probes.size === 0;
+    return this.#probes.size === 0;
   }
 
   probe(topic: Topic, shards: readonly number[]): Promise<void> | null {
@@ -70,10 +55,9 @@ export class UnstoredForwarding implements UnstoredPeers {
     this.#probes.set(name, probe);
     for (const shard of shards) {
       // A tenant's prefix can make a name too long for the record.
-      const writer = size > 0xffff ? undefined : this.#dependencies.links.get(shard)?.begin(Record.probe);
-      if (writer === undefined) probe.tracker.settle("failed");
-      writer?.number(this.request(shard, probe.tracker, "probe"));
-      writer?.text(name);
+      const link = size > 0xffff ? undefined : this.#mesh.links.get(shard);
+      if (link === undefined) probe.tracker.settle("failed");
+      else this.request(link, probe.tracker, "probe").text(name);
     }
     probe.tracker.settle("confirmed");
     return probe;
@@ -84,23 +68,27 @@ export class UnstoredForwarding implements UnstoredPeers {
     return this.#local.publication === publication ? this.#local.tracker : null;
   }
 
-  /** Makes the tracker wait for a shard. Returns the number of the request. */
-  request(shard: number, tracker: AckTracker, kind: "probe" | "message"): number {
+  /** Begins a record, and makes the tracker wait for its outcome. */
+  request(link: Link, tracker: AckTracker, record: "probe" | "unstored"): BatchWriter {
+    const { calls, loop } = this.#mesh;
     tracker.expect();
-    const due = this.#dependencies.loop.now() + timeoutMilliseconds[kind];
-    this.#requests.set(++this.#lastId, { shard, due, tracker });
-    return this.#lastId;
+    const reply = calls.request(link, (id) => link.begin(Record[record]).number(id), timeoutMilliseconds[record]);
+    const settled = reply.then((outcome) => {
+      loop.wake();
+      tracker.settle(outcome === null ? "failed" : "confirmed");
+    });
+    this.#settled = this.#settled.then(() => settled);
+    return link.writer;
   }
 
-  /** Calls `run` when all requests so far have their outcomes. */
-  afterRequests(run: () => void): void {
-    if (this.#requests.size === 0) run();
-    else this.#waiting.push({ lastId: this.#lastId, run });
+  /** Resolves when all requests so far have their outcomes. */
+  settled(): Promise<void> {
+    return this.#settled;
   }
 
   /** Handles a {@link Record.probe}. */
   probed(from: number, reader: BatchReader): void {
-    const { router } = this.#dependencies;
+    const { router } = this.#mesh;
     const id = reader.number();
     const accessTopic = reader.text() as TopicName;
     const { direct } = router.route(router.topics.findName(accessTopic));
@@ -115,7 +103,7 @@ export class UnstoredForwarding implements UnstoredPeers {
     topic: Topic,
     deliver: () => void,
   ): void {
-    const { direct } = this.#dependencies.router.route(topic);
+    const { direct } = this.#mesh.router.route(topic);
     const sessions = this.#local.receiversOf(publication, { direct, shared: [] });
     if (sessions === null) return this.#respond(from, id, "failed");
     publication.durable = false;
@@ -128,19 +116,9 @@ export class UnstoredForwarding implements UnstoredPeers {
   }
 
   #respond(to: number, id: number, outcome: AckTracker["state"]): void {
-    const writer = this.#dependencies.links.get(to)?.begin(Record.outcome);
+    const writer = this.#mesh.links.get(to)?.begin(Record.outcome);
     writer?.number(id);
     writer?.byte(outcome === "confirmed" ? 1 : 0);
-  }
-
-  /** Handles a {@link Record.outcome}. */
-  responded(reader: BatchReader): void {
-    this.#settle(reader.number(), reader.byte() === 1 ? "confirmed" : "failed");
-  }
-
-  /** Handles the end of another shard. */
-  gone(shard: number): void {
-    for (const [id, request] of this.#requests) if (request.shard === shard) this.#settle(id, "failed");
   }
 
   endTurn(): void {
@@ -149,18 +127,7 @@ export class UnstoredForwarding implements UnstoredPeers {
   }
 
   onTick(): void {
-    if (this.isIdle) return;
-    const now = this.#dependencies.loop.now();
     for (const probe of this.#probes.values()) probe.isSpent = probe.tracker.state !== "open";
-    for (const [id, { due }] of this.#requests) if (due <= now) this.#settle(id, "failed");
-  }
-
-  #settle(id: number, outcome: "confirmed" | "failed"): void {
-    const request = this.#requests.get(id);
-    this.#requests.delete(id);
-    request?.tracker.settle(outcome);
-    if (this.#waiting.length === 0) return;
-    const [oldest = Infinity] = this.#requests.keys();
-    while ((this.#waiting[0]?.lastId ?? Infinity) < oldest) this.#waiting.shift()?.run();
+    if (!this.isIdle) this.#mesh.loop.wake();
   }
 }
