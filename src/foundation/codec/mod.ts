@@ -5,7 +5,7 @@
  *   checkFlags} validates the first byte of each packet.
  * - PUBLISH and its acknowledgements are decoded into reused frames and encoded without allocating. Other packets are
  *   decoded into the types of `protocol/`. To encode, call `xSize` and then `encodeX` with a buffer and an offset.
- * - {@link decodePacket} and {@link encodePacket} handle any packet in either direction, for tests and tools.
+ * - {@link decodePacket} and {@link encodePacket} handle any packet in either direction.
  *
  * Decoding throws only ProtocolError, for any input. Encoding a value that does not fit its field, such as a string
  * longer than 65,535 bytes, throws an AssertionError.

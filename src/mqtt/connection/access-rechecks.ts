@@ -12,6 +12,7 @@ import { renewIdentity } from "./identity.ts";
 import { resolveTenant } from "./join-tenant.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { principalOf } from "./principal.ts";
+import { forEachConnection } from "./admit.ts";
 
 /** Settings of {@link AccessRechecks}, for one shard. */
 export interface RecheckSettings {
@@ -23,8 +24,6 @@ export interface RecheckSettings {
   readonly cutOffSecondsMax: number;
 }
 
-/** Connections that are visited before other background work gets its turn. */
-const connectionsPerTask = 256;
 /** Sessions that one turn searches for pending wills. */
 const sessionsPerTurn = 4096;
 /** The shortest interval between two batches of disconnects. */
@@ -168,20 +167,13 @@ export class AccessRechecks {
     });
   }
 
-  /** Visits the authenticated connections, one in each step, because binding many access rules is slow. */
-  async #visitAll(visit: (connection: Connection) => void): Promise<void> {
-    const connections = [...this.#context.connections];
-    while (connections.length > 0 && !this.#isClosed) {
-      const some = connections.splice(-connectionsPerTask);
-      await new Promise<void>((resolve) => {
-        this.#context.dependencies.loop.workLater(() => {
-          const connection = some.pop();
-          if (connection === undefined) resolve();
-          else if (!connection.isOver && connection.identity !== nobody) guarded(connection, () => visit(connection));
-          return connection === undefined;
-        });
-      });
-    }
+  /** Visits the authenticated connections. */
+  #visitAll(visit: (connection: Connection) => void): Promise<void> {
+    return forEachConnection(
+      this.#context,
+      visit,
+      (each) => !this.#isClosed && !each.isOver && each.identity !== nobody,
+    );
   }
 
   async #visitWithDeparted(visit: (connection: Connection, departed?: DepartedClient) => void): Promise<void> {

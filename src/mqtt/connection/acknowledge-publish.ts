@@ -1,5 +1,4 @@
-import { ackPacketSize, encodeAckPacket, trimProperties } from "../../foundation/codec/mod.ts";
-import { type AckPacket, PacketType, ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { PacketType, ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import {
   AckTracker,
@@ -12,10 +11,10 @@ import {
 } from "../session/mod.ts";
 import { commitDelayMillisecondsMax, type Publication } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
-import { limitsOf } from "./close.ts";
-import { broadcastAck, trackedAck } from "./tracked-ack.ts";
+import { closeOnError } from "./close.ts";
 import { sendPacket } from "./send-packet.ts";
 import { pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
+import type { PendingAck } from "./pending-acks.ts";
 
 /** The fields of a received PUBLISH that its acknowledgement depends on. */
 export interface PublishOrigin {
@@ -54,7 +53,7 @@ export function publishAndAcknowledge(
     journal.admit("add") !== "admitted" &&
     !dispatcher.storeAdmission.freesFullStore(publication)
   ) {
-    refuseUnstored(connection, origin);
+    refuseForNow(connection, origin, storeRefusal(connection));
     return PublishOutcome.storeRefused;
   }
   const receivers = origin.qos === 1 ? dispatcher.storeAdmission.unstoredReceiversOf(publication, topic) : null;
@@ -76,12 +75,20 @@ export function publishAndAcknowledge(
   return outcome;
 }
 
-/** Returns true if the message has become a broadcast. Its PUBACK then follows the last delivery. */
+/** Returns true if the message has become a broadcast. Its PUBACK then follows the commit of the last delivery. */
 function awaitsBroadcast(connection: Connection, { qos, packetId }: PublishOrigin, message: Publication): boolean {
   const delivered = connection.context.dependencies.dispatcher.broadcasts.pendingOf(message.publisherId);
   if (delivered === null || qos !== 1) return false;
-  connection.armGates();
-  if (connection.leftover === null) connection.respond(broadcastAck(connection, packetId, delivered));
+  connection.input.armGates();
+  let ticket = Infinity;
+  acknowledgeWhen(connection, packetId, () => ticket, null);
+  void delivered.then(
+    () => {
+      ticket = connection.context.dependencies.journal.pending;
+      connection.context.releaseAcksOf(connection);
+    },
+    (error: unknown) => closeOnError(connection, error),
+  );
   return true;
 }
 
@@ -104,9 +111,42 @@ function publishUnstored(
     outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   });
   if (!isAccepted(outcome)) refuse(connection, origin, outcome);
-  else if (connection.leftover === null)
-    connection.respond(trackedAck(connection, origin.packetId, successCodeOf(outcome, origin), tracker));
+  else awaitSubscribers(connection, origin.packetId, successCodeOf(outcome, origin), tracker);
   return outcome;
+}
+
+/** Adds a PUBACK that waits for the subscribers of an unstored message, and becomes a refusal if they fail. */
+function awaitSubscribers(connection: Connection, packetId: number, reasonCode: ReasonCode, tracker: AckTracker): void {
+  const { dependencies } = connection.context;
+  // A retained message that replaces another is still written.
+  const { ticket, refusal } = dependencies.journal;
+  // A 3.x publisher must resend the later messages too, or the refused message would arrive after them.
+  const ticketOf = (): number =>
+    tracker.state === "open" || (tracker.state === "failed" && connection.version !== 5) ? Infinity : ticket;
+  acknowledgeWhen(connection, packetId, ticketOf, () => {
+    if (tracker.state === "failed") dropUnhandled(dependencies, connection.clientId, 1, DropReason.storeRefused);
+    connection.writeAck(PacketType.puback, packetId, tracker.state === "failed" ? refusal : reasonCode);
+  });
+}
+
+/** Adds a PUBACK whose ticket is infinite until its message has been delivered. */
+function acknowledgeWhen(
+  connection: Connection,
+  packetId: number,
+  ticketOf: () => number,
+  write: PendingAck["write"],
+): void {
+  if (connection.leftover !== null) return;
+  connection.respond({
+    get ticket() {
+      return ticketOf();
+    },
+    type: PacketType.puback,
+    packetId,
+    reasonCode: ReasonCode.success,
+    write,
+    next: null,
+  });
 }
 
 function isAccepted(outcome: PublishOutcome): boolean {
@@ -122,7 +162,7 @@ function refuse(connection: Connection, origin: PublishOrigin, outcome: PublishO
   if (outcome === PublishOutcome.retainRefused) {
     refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
   } else if (outcome === PublishOutcome.queueRefused) refuseForNow(connection, origin, queueFull);
-  else refuseUnstored(connection, origin);
+  else refuseForNow(connection, origin, storeRefusal(connection));
 }
 
 /** Returns false if {@link refusePublish} would look like success to the publisher. */
@@ -151,7 +191,7 @@ export function delayAndAcknowledge(
   connection.context.rechecks?.delayedSenders.record(connection, kept);
   const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);
   if (outcome === DelayOutcome.full) refuseForNow(connection, origin, delayedFull);
-  else if (outcome === DelayOutcome.storeRefused) refuseUnstored(connection, origin);
+  else if (outcome === DelayOutcome.storeRefused) refuseForNow(connection, origin, storeRefusal(connection));
   else acknowledgePublish(connection, session, origin, ReasonCode.success);
 }
 
@@ -180,21 +220,12 @@ export function refusePublish(
   if (!v5 && refusedPublishV3 === "disconnect") throw new ProtocolError(reasonCode, "MQTT-3.3.5-2", reason);
   if (qos === 0 || connection.leftover !== null || (!v5 && refusedPublishV3 === "ignore")) return;
   const type = qos === 1 ? "puback" : "pubrec";
-  if (!v5 || connection.acksWait) {
-    connection.acknowledge(PacketType[type], packetId, v5 ? reasonCode : ReasonCode.success);
-    return;
-  }
-  const whole: AckPacket = { type, packetId, reasonCode, properties: { reasonString: reason } };
-  const packet = trimProperties(whole, limitsOf(connection));
-  const size = ackPacketSize(packet, 5);
-  sendPacket(connection, PacketType[type], size, (target, at) => encodeAckPacket(target, at, packet, 5));
+  if (v5 && !connection.acksWait)
+    sendPacket(connection, { type, packetId, reasonCode, properties: { reasonString: reason } });
+  else connection.acknowledge(PacketType[type], packetId, v5 ? reasonCode : ReasonCode.success);
 }
 
-/** Rejects a message because the store is failing or full. */
-function refuseUnstored(connection: Connection, origin: PublishOrigin): void {
-  refuseForNow(connection, origin, storeRefusal(connection));
-}
-
+/** The refusal while the store is failing or full. */
 function storeRefusal({ context }: Connection): PublishRefusal {
   const reasonCode = context.dependencies.journal.refusal;
   return { reasonCode, reason: "the message cannot be stored now", dropReason: DropReason.storeRefused };

@@ -3,7 +3,7 @@ import type { Accepted, AuthenticationResult, Refused, Verdict } from "../../sec
 import { qualified, ReasonCode } from "../../foundation/protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
-import { closeConnection, ConnectRefused, type RefusalKind } from "./close.ts";
+import { closeConnection, ConnectRefused, guarded, type RefusalKind } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
 import type { ConnectParameters } from "./negotiate.ts";
@@ -71,34 +71,32 @@ function isUserOnBanList({ context, identity, namespace }: Connection): boolean 
   return kept.hasInTenant("user", qualified(namespace?.tenant, identity.userName));
 }
 
-/** Connections visited per step. */
-const connectionsPerStep = 256;
+/** Connections that are visited before other background work gets its turn. */
+const connectionsPerTask = 256;
 
-/** Calls `visit` for each currently connected client, spread over later turns, and then calls `done`. */
-export function forEachConnection(
+/** Visits the current connections in later turns. Each visit is one step, because binding many access rules is slow. */
+export async function forEachConnection(
   context: ConnectionContext,
   visit: (connection: Connection) => void,
-  done = (): void => {},
-): void {
-  const connections = [...context.connections];
-  const { loop } = context.dependencies;
-  let next = 0;
-  const step = (): boolean => {
-    for (const connection of connections.slice(next, next + connectionsPerStep)) {
-      if (connection.phase === "open") visit(connection);
-    }
-    next += connectionsPerStep;
-    // Yield between steps, so that 100,000 clients do not delay a new connection.
-    if (next < connections.length) loop.workLater(step);
-    else done();
-    return true;
-  };
-  loop.workLater(step);
+  includes = (connection: Connection): boolean => connection.phase === "open",
+): Promise<void> {
+  const connections = [...context.connections].toReversed();
+  while (connections.length > 0) {
+    const some = connections.splice(-connectionsPerTask);
+    await new Promise<void>((resolve) => {
+      context.dependencies.loop.workLater(() => {
+        const connection = some.pop();
+        if (connection === undefined) resolve();
+        else if (includes(connection)) guarded(connection, () => visit(connection));
+        return connection === undefined;
+      });
+    });
+  }
 }
 
 /** Disconnects all connected clients that are now banned, spread over later turns. */
 export function closeBannedClients(context: ConnectionContext): void {
-  forEachConnection(context, (connection) => {
+  void forEachConnection(context, (connection) => {
     if (!isOnBanList(connection) && !isUserOnBanList(connection)) return;
     // DISCONNECT has no code for a ban.
     closeConnection(connection, ReasonCode.administrativeAction, bannedReason);
@@ -217,23 +215,6 @@ export function reapplyLimits(connection: Connection, identity: AuthenticationRe
   applyRates(connection, identity);
 }
 
-/** Applies changed limits to all connected clients, spread over later turns. */
-export function renewClientLimits(context: ConnectionContext): void {
-  // Coalesce updates: thousands of consecutive changes cause two passes over the clients, not thousands.
-  const isRunning = context.renewal !== "none";
-  context.renewal = isRunning ? "again" : "running";
-  if (isRunning) return;
-  forEachConnection(context, renewLimits, () => {
-    const isOutdated = context.renewal === "again";
-    context.renewal = "none";
-    if (isOutdated) renewClientLimits(context);
-  });
-}
-
-function renewLimits(connection: Connection): void {
-  reapplyLimits(connection, connection.identity);
-}
-
 /** Creates or updates the rate limiters of an accepted client. A direction without limits has none. */
 export function applyRates(
   connection: Connection,
@@ -257,14 +238,15 @@ export function applyRates(
   if (connection.meter === null && shared.length === 0 && rateNames.every((name) => own[name] === 0)) return;
   const meter = (connection.meter ??= meters.acquire(clientId, context.turn.now));
   meter.set(own, shared, context.turn.now);
-  const { rateLimiter, outRates } = connection;
-  if (meter.limits(inbound.messages, inbound.bytes)) connection.rateLimiter ??= new InputLimiter(connection, meter);
-  else if (rateLimiter?.isIdle === true) connection.rateLimiter = null;
+  const { input, outRates } = connection;
+  const { limiter } = input;
+  if (meter.limits(inbound.messages, inbound.bytes)) input.limiter ??= new InputLimiter(connection, meter);
+  else if (limiter?.isIdle === true) input.limiter = null;
   if (meter.limits(outbound.messages, outbound.bytes)) {
     connection.outRates ??= new RateLimiter(connection, meter, outbound);
   } else connection.outRates = null;
   // A wait under the old limits may be over, and the client may have a debt from its previous connection.
-  if (rateLimiter?.isThrottled === true) rateLimiter.onWheel();
+  if (limiter?.isThrottled === true) limiter.onWheel();
   if (outRates === null) connection.outRates?.check();
   else if (outRates.isThrottled) outRates.onWheel();
 }

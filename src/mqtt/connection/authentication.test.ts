@@ -60,7 +60,7 @@ test("only a little input is buffered during authentication", async () => {
   for (let index = 0; index < 200; index++) client.publish("a", "x".repeat(10_000));
   await broker.settled();
   const [connection] = broker.shard.context.connections;
-  assert.ok((connection?.partial?.length ?? 0) < 30_000, `${connection?.partial?.length} bytes are kept`);
+  assert.ok((connection?.input.partial?.length ?? 0) < 30_000, `${connection?.input.partial?.length} bytes are kept`);
   authenticator.accept("u");
   await broker.settled();
   assert.equal(broker.shard.statistics.messagesPublished, 200);

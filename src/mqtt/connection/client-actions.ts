@@ -1,7 +1,7 @@
 // Operations on a connected client, on behalf of the API, hooks or an embedding application.
 import { allowed, type Principal } from "../../security/authentication/mod.ts";
 import type { Client } from "../hooks/mod.ts";
-import { localName, ReasonCode, type SubscribeEntry, type TopicName } from "../../foundation/protocol/mod.ts";
+import { ReasonCode, type SubscribeEntry, type TopicName } from "../../foundation/protocol/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import { Connection } from "./connection.ts";
@@ -9,6 +9,7 @@ import type { ConnectionContext } from "./context.ts";
 import { closeConnection } from "./close.ts";
 import { unsubscribe } from "./handle-unsubscribe.ts";
 import { subscribe } from "./subscribe.ts";
+import { principalOf } from "./principal.ts";
 
 /** A connected client's identity, limits and throttling state. */
 export interface ClientStatus {
@@ -27,20 +28,14 @@ export interface ClientStatus {
 export function clientStatusOf(context: ConnectionContext, clientId: string): ClientStatus | null {
   const connection = connectionOf(context, clientId);
   if (connection === null) return null;
-  const { identity, channel, listener, limits, rateLimiter, outRates } = connection;
+  const { limits, input, outRates } = connection;
   return {
     client: new ConnectedClient(clientId, connection),
-    principal: {
-      clientId: localName(clientId),
-      identity,
-      peer: channel.peer,
-      listener: listener.name,
-      tenant: connection.namespace?.tenant,
-    },
+    principal: { ...principalOf(connection) },
     limits,
-    isResting: rateLimiter?.isThrottled === true,
+    isResting: input.limiter?.isThrottled === true,
     isHeldBack: outRates?.isThrottled === true,
-    heldBackMilliseconds: Math.max(rateLimiter?.throttleMilliseconds ?? 0, outRates?.throttleMilliseconds ?? 0),
+    heldBackMilliseconds: Math.max(input.limiter?.throttleMilliseconds ?? 0, outRates?.throttleMilliseconds ?? 0),
   };
 }
 

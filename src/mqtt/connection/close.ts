@@ -1,18 +1,10 @@
 // Closes connections, and maps errors to CONNACK or DISCONNECT packets.
 import { errorStack } from "../../foundation/base/mod.ts";
 import {
-  connackSize,
-  disconnectSize,
-  encodeConnack,
-  encodeDisconnect,
-  trimProperties,
-} from "../../foundation/codec/mod.ts";
-import {
   type ConnackPacket,
   type DisconnectPacket,
   isFailure,
   noProperties,
-  PacketType,
   type Properties,
   ProtocolError,
   ReasonCode,
@@ -118,14 +110,8 @@ function refuseConnect(
   const isAnswered = kind === "final" || connection.context.settings.reportsTemporaryRefusals;
   const properties: Properties = connection.version === 5 ? { reasonString: clientReason } : noProperties;
   // [MQTT-3.2.2-6]
-  const whole: ConnackPacket = { type: "connack", sessionPresent: false, reasonCode, properties };
-  const packet = trimProperties(whole, limitsOf(connection));
-  const size = isAnswered && mayRespond(connection, reasonCode) ? connackSize(packet, connection.version) : 0;
-  if (size > 0 && size <= connection.clientPacketSizeMax) {
-    sendPacket(connection, PacketType.connack, size, (target, at) =>
-      encodeConnack(target, at, packet, connection.version),
-    );
-  }
+  const connack: ConnackPacket = { type: "connack", sessionPresent: false, reasonCode, properties };
+  if (isAnswered && mayRespond(connection, reasonCode)) sendPacket(connection, connack);
   closeConnection(connection, null);
 }
 
@@ -137,7 +123,7 @@ export function abortConnect(connection: Connection, reason: string): void {
 
 /** [MQTT-3.1.0-1] No response is sent before a CONNECT has been recognized. */
 function mayRespond(connection: Connection, reasonCode: ReasonCode): boolean {
-  if (connection.connectBytes === 0) return false;
+  if (connection.input.connectBytes === 0) return false;
   // [MQTT-3.1.4-1 of 3.1.1] A malformed CONNECT gets no response: none of the return codes 1 to 5 applies.
   return connection.version === 5 || reasonCode !== ReasonCode.malformedPacket;
 }
@@ -185,18 +171,6 @@ function sendDisconnect(connection: Connection, reasonCode: ReasonCode, cause: s
   const { reason, serverReference } = typeof cause === "object" ? cause : { reason: cause, serverReference: undefined };
   const explained: Properties = reason === undefined ? noProperties : { reasonString: reason };
   const properties = serverReference === undefined ? explained : { ...explained, serverReference };
-  const whole: DisconnectPacket = { type: "disconnect", reasonCode, properties };
-  const packet = trimProperties(whole, limitsOf(connection));
-  const size = disconnectSize(packet, 5);
-  // [MQTT-3.1.2-24]
-  if (size > connection.clientPacketSizeMax) {
-    if (serverReference !== undefined) sendDisconnect(connection, reasonCode, reason);
-    return;
-  }
-  sendPacket(connection, PacketType.disconnect, size, (target, at) => encodeDisconnect(target, at, packet, 5));
-}
-
-/** Returns the client's limits on response packets. */
-export function limitsOf(connection: Connection): { packetSizeMax: number; problemInformation: boolean } {
-  return { packetSizeMax: connection.clientPacketSizeMax, problemInformation: connection.problemInformation };
+  const isSent = sendPacket(connection, { type: "disconnect", reasonCode, properties });
+  if (!isSent && serverReference !== undefined) sendDisconnect(connection, reasonCode, reason);
 }

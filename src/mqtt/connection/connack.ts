@@ -1,4 +1,4 @@
-import { connackSize, encodeConnack } from "../../foundation/codec/mod.ts";
+import { connackSize } from "../../foundation/codec/mod.ts";
 import {
   type ConnackPacket,
   type ConnectPacket,
@@ -77,19 +77,11 @@ function connackProperties(
   return properties;
 }
 
-/** Sends the CONNACK that accepts a client. */
-export function sendConnack(connection: Connection, connack: ConnackPacket): void {
-  const { version } = connection;
-  sendPacket(connection, PacketType.connack, connackSize(connack, version), (target, at) =>
-    encodeConnack(target, at, connack, version),
-  );
-}
-
 /** Sends CONNACK once the session and its will are committed. All other output waits until then. */
 export function sendConnackWhenStored(connection: Connection, connack: ConnackPacket): void {
-  connection.hold(Hold.connack);
+  connection.input.hold(Hold.connack);
   connection.answer(PacketType.connack, 0, () => {
-    sendConnack(connection, connack);
-    connection.connackSent();
+    sendPacket(connection, connack);
+    connection.input.release(Hold.connack);
   });
 }

@@ -1,79 +1,42 @@
 import type { ClientMeter } from "../admission/mod.ts";
 import { type AuthenticationResult, nobody, type Permissions } from "../../security/authentication/mod.ts";
-import { assert, type ClaimedNames, type SpareBuffers, type WheelEntry } from "../../foundation/base/mod.ts";
-import {
-  ackSizeMax,
-  encodeAck,
-  parseFrames,
-  type FrameTarget,
-  hasSecondPacket,
-  keep,
-  type PartialFrame,
-  resume,
-} from "../../foundation/codec/mod.ts";
+import type { ClaimedNames } from "../../foundation/base/mod.ts";
+import { ackSizeMax, encodeAck } from "../../foundation/codec/mod.ts";
 import { PacketType, type ProtocolVersion, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
-import type { DeliveryOptions, Subscription, Topic } from "../router/mod.ts";
-import {
-  type ClientWriter,
-  dropUnhandled,
-  Limit,
-  PublishFlag,
-  SendResult,
-  type Session,
-  type Successor,
-} from "../session/mod.ts";
+import type { DeliveryOptions, Subscription } from "../router/mod.ts";
+import { type ClientWriter, PublishFlag, SendResult, type Session, type Successor } from "../session/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { type Channel, type ChannelOwner, drainReportedAbove } from "../../network/transport/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { ConnectionContext, ConnectionEnd } from "./context.ts";
 import type { EnhancedAuthentication } from "./enhanced-authentication.ts";
 import type { ListenerContext } from "./listener-context.ts";
-import { recognizeProtocol } from "./first-bytes.ts";
-import { closeConnection, closeOnError, abortConnect, guarded, lingerMilliseconds, takenOverReason } from "./close.ts";
+import { closeConnection, guarded, lingerMilliseconds, takenOverReason } from "./close.ts";
 import { recordEnd } from "./connection-record.ts";
-import { handleFrame } from "./handle-frame.ts";
-import { connectSizeMax, notePendingConnection } from "./connect-memory.ts";
 import { notifyDisconnected } from "./hooked-connect.ts";
-import type { CredentialExpiry } from "./identity.ts";
-import { type InputLimiter, limiterOf } from "./input-limiter.ts";
+import { CredentialExpiry } from "./identity.ts";
 import { LeftoverInput } from "./leftover-input.ts";
 import type { RateLimiter } from "./rate-limiter.ts";
 import type { LiveMessages } from "./live-messages.ts";
 import { type PendingAck, PendingAcks, PlainAck } from "./pending-acks.ts";
-import { retainSeen } from "./retain-seen.ts";
 import { PublisherPace } from "./publisher-pace.ts";
 import { pump } from "./pump.ts";
 import type { PendingRetained } from "./pending-retained.ts";
-import { accepting, Hold, type Input, type Phase } from "./state.ts";
-import type { ReceivedAliases } from "./received-aliases.ts";
+import { Hold, type Phase } from "./state.ts";
 import type { SentAliases } from "./sent-aliases.ts";
 import type { Consumers } from "./stream-subscriptions.ts";
 import type { Namespace } from "./namespace.ts";
-import type { PublishRefusal } from "./temporary-refusals.ts";
-import { quietMilliseconds } from "./unread-input.ts";
-import type { WaitingPings } from "./waiting-pings.ts";
-import { connectionGates } from "./publish-gates.ts";
-
-/** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
-const progressBytes = 512;
-
-/** Input that is read while a PUBLISH waits, so that the close of a client with a short burst is noticed. */
-const readAheadBytes = 32 * 1024;
-
-/** A client that has just published this much may have more messages in its socket. */
-const burst = { messages: 128, bytes: 32 * 1024 } as const;
+import { ConnectionInput } from "./connection-input.ts";
+import { permissionsOf } from "./principal.ts";
 
 /** For this long, QoS 0 is written beyond the output limit. Written messages cannot age, and delay a PINGRESP. */
 const burstMilliseconds = 500;
-
-/** The reasons for which a client's messages wait, apart from rate limits. */
-const messageHolds = Hold.publish | Hold.shards | Hold.turn;
 
 /**
  * One client's network connection. Parts are allocated lazily, and the fields that every message reads come first so
  * that they share few CPU cache lines. The `handle-*.ts` files handle the packets.
  */
-export class Connection implements ChannelOwner, FrameTarget, ClientWriter, WheelEntry {
+export class Connection implements ChannelOwner, ClientWriter {
   // Fields used for sending come first, then fields used for receiving.
   readonly channel: Channel;
   readonly context: ConnectionContext;
@@ -88,39 +51,21 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   outRates: RateLimiter | null = null;
   /** Live messages buffered during a retained message replay; null otherwise. */
   live: LiveMessages | null = null;
-  /** The reasons why reading is paused: a bit set of {@link Hold} values. */
-  #held = 0;
   sendQuota = 0;
   /** PUBLISH packets to and from the client, and their payload bytes. */
   messagesOut = 0;
   bytesOut = 0;
   messagesIn = 0;
   bytesIn = 0;
-  phase: Phase = "connecting";
-  /** The client's session while this connection serves it. */
-  session: Session | null = null;
-  partial: PartialFrame | null = null;
-  /** Null without an inbound rate limit, unless a takeover has made packets wait. */
-  rateLimiter: InputLimiter | null = null;
-  #input: Input = accepting;
+  readonly input: ConnectionInput;
+  #phase: Phase = "connecting";
+  #session: Session | null = null;
   #acks: PendingAcks | null = null;
   #pace: PublisherPace | null = null;
-  /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
-  connectBytes = 0;
-  /** Bytes buffered before the client is accepted. */
-  pendingConnectBytes = 0;
-  /** Time of the client's last activity, in monotonic milliseconds. */
-  lastReceived: number;
   limits: ClientLimits;
   /** The session key. Copied from the session, so that handling a PUBLISH need not read the session. */
   clientId = "";
-  /** The topic of the last PUBLISH. Most clients publish to few topics. */
-  lastTopic: Topic | null = null;
-  /** The client's permissions; null if unrestricted. */
-  permissions: Permissions | null = null;
-  /** The armed gates: see `publish-gates.ts`. */
-  gates: number = connectionGates;
-  receivedAliases: ReceivedAliases | null = null;
+  #permissions: Permissions | null = null;
   /** Pending retained message replays for new subscriptions; null if there are none. */
   pendingRetained: PendingRetained[] | null = null;
   /** Null until the client subscribes to a stream or queue. */
@@ -128,8 +73,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   readonly listener: ListenerContext;
   /** Null without rate limits. */
   meter: ClientMeter | null = null;
-  /** The authenticated identity; {@link nobody} until the client is accepted. */
-  identity: AuthenticationResult = nobody;
+  #identity: AuthenticationResult = nobody;
   /** The unverified names in CONNECT, until the client is accepted. */
   claimed: ClaimedNames | null = null;
   /** When the client was accepted, in milliseconds since 1970. */
@@ -137,25 +81,17 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Null if the client set no Authentication Method. */
   enhanced: EnhancedAuthentication | null = null;
   /** Null if the client's credentials do not expire. */
-  credentialExpiry: CredentialExpiry | null = null;
+  #credentialExpiry: CredentialExpiry | null = null;
   /** True for a 3.1 or 3.1.1 client that set the bridge bit. */
   isBridge = false;
   /** False if the client wants no Reason Strings and User Properties [MQTT-3.1.2-29]. */
   problemInformation = true;
   /** Keep Alive timeout in milliseconds; 0 disables it. */
   keepAliveTimeoutMilliseconds = 0;
-  /** Null unless back-pressure has recently made packets wait. */
-  waitingPings: WaitingPings | null = null;
-  wheelNext: WheelEntry | null = null;
-  wheelPrevious: WheelEntry | null = null;
-  wheelSlot = -1;
-  wheelDue = -1;
   /** Since when the output has exceeded its limit, in monotonic milliseconds; -1 after it has drained. */
   #behindSince = -1;
   /** True while scheduled to continue in the next turn. */
   #continuing = false;
-  /** The deferred close handler, if the channel closed or ended while input was waiting to be handled. */
-  #deferredClose: (() => void) | null = null;
 
   constructor(channel: Channel, context: ConnectionContext, listener: ListenerContext) {
     this.channel = channel;
@@ -165,53 +101,65 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.clientPacketSizeMax = context.settings.sentPacketSizeMax;
     this.limits = listener.limits;
     this.sendQuota = this.limits.sendQuota;
-    this.lastReceived = context.turn.now;
-    context.dependencies.loop.wheel.schedule(this, this.lastReceived + this.limits.connectTimeoutMilliseconds);
+    this.input = new ConnectionInput(this);
     context.pendingConnections.enter(this);
   }
 
-  get held(): number {
-    return this.#held;
+  get phase(): Phase {
+    return this.#phase;
   }
 
-  get input(): Input {
-    return this.#input;
+  /** The client's session while this connection serves it. */
+  get session(): Session | null {
+    return this.#session;
+  }
+
+  /** {@link nobody} until the client is authenticated. */
+  get identity(): AuthenticationResult {
+    return this.#identity;
+  }
+
+  /** Null if unrestricted. */
+  get permissions(): Permissions | null {
+    return this.#permissions;
   }
 
   get leftover(): LeftoverInput | null {
-    return this.#input.leftover;
+    return this.input.state.leftover;
   }
 
-  /** Makes the next PUBLISH meet every gate. */
-  armGates(): void {
-    this.gates = connectionGates;
+  /** Sets the client's identity and permissions after authentication or re-authentication. */
+  identify(identity: AuthenticationResult): void {
+    this.#identity = identity;
+    this.#permissions = permissionsOf(this);
+    this.input.armGates();
+    if (this.#phase === "open") this.#watchExpiry();
   }
 
-  /** Accepts no further message on this connection. */
-  refuseInput(refusal: PublishRefusal): void {
-    assert(this.version !== 5 && this.#input.refusal === null, "only the first refusal of a 3.x client ends its input");
-    const { leftover } = this;
-    this.#input =
-      leftover === null ? { state: "refusing", refusal, leftover } : { state: "leftover", refusal, leftover };
+  /** Accepts the client. */
+  open(session: Session): void {
+    this.#phase = "open";
+    this.#session = session;
+    this.clientId = session.clientId;
+    this.channel.markAdmitted();
+    this.#watchExpiry();
+    this.input.expireIn(this.keepAliveTimeoutMilliseconds);
   }
 
-  get packetSizeMax(): number {
-    const { packetSizeMax } = this.limits;
-    return this.session === null ? Math.min(packetSizeMax, connectSizeMax) : packetSizeMax;
-  }
-
-  get spare(): SpareBuffers | null {
-    return this.session === null ? null : this.context.publishWriter.spare;
+  #watchExpiry(): void {
+    const end = Math.min(this.#identity.expiresAt ?? Infinity, this.listener.tlsExpiry?.(this.channel) ?? Infinity);
+    this.#credentialExpiry?.cancel();
+    this.#credentialExpiry = end === Infinity ? null : new CredentialExpiry(this, end);
   }
 
   /** True once the connection is closing or closed. */
   get isOver(): boolean {
-    return this.phase === "closing" || this.phase === "closed";
+    return this.#phase === "closing" || this.#phase === "closed";
   }
 
   /** True while a successful CONNACK waits for a commit. No other packet may precede it [MQTT-3.2.0-1]. */
   get connackWaits(): boolean {
-    return (this.#held & Hold.connack) !== 0;
+    return (this.input.held & Hold.connack) !== 0;
   }
 
   get congested(): boolean {
@@ -239,7 +187,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** Bytes that wait to be sent. */
   get outputBytes(): number {
-    return this.channel.waitingBytes + this.channel.outBytes + (this.session?.waitingBytes ?? 0);
+    return this.channel.waitingBytes + this.channel.outBytes + (this.#session?.waitingBytes ?? 0);
   }
 
   /** Number of QoS 1 messages with a pending PUBACK, which count towards the Receive Maximum. */
@@ -253,125 +201,12 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   onBytes(bytes: Buffer, start: number, end: number): void {
-    if (this.isOver) return this.rateLimiter?.discardInput(bytes, start, end);
-    this.context.statistics.bytesReceived += end - start;
-    // [MQTT-3.1.2-22] refers to complete packets, which `onFrame` records.
-    if (end - start >= progressBytes) this.lastReceived = this.context.turn.now;
-    this.leftover?.onInput(end - start);
-    const unstoredBefore = this.context.unstoredBytes;
-    try {
-      if (this.connectBytes === 0) recognizeProtocol(this, bytes, start, end);
-      if (this.context.hookBudget.isSpent && this.#mayPublish(bytes[start] as number)) this.rest();
-      if (this.#buffersInput()) {
-        if (this.#watchesLogin() && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);
-        keep(this, bytes, start, end);
-        this.#endReadAhead();
-        if (this.session === null) notePendingConnection(this);
-        return;
-      }
-      parseFrames(this, bytes, start, end);
-      this.#endReadAhead();
-    } catch (error) {
-      closeOnError(this, error);
-    }
-    if (this.session === null || this.pendingConnectBytes > 0) notePendingConnection(this);
-    this.#pauseInput();
-    if (this.context.unstoredBytes > unstoredBefore) this.context.pauseIfStoreIsBehind(this);
-  }
-
-  onFrame(first: number, bytes: Buffer, start: number, end: number): boolean {
-    this.lastReceived = this.context.turn.now;
-    if (this.rateLimiter === null || this.rateLimiter.admits(first, bytes, start, end)) {
-      handleFrame(this, first, bytes, start, end);
-    }
-    return !this.#buffersInput() && !this.isOver;
-  }
-
-  /** True if input that starts with this byte may begin or complete a PUBLISH. */
-  #mayPublish(first: number): boolean {
-    return this.phase === "open" && (this.partial !== null || first >> 4 === PacketType.publish);
-  }
-
-  /** True while the client waits for its authentication and has sent nothing since CONNECT: see `Hold.login`. */
-  #watchesLogin(): boolean {
-    return (this.#held & Hold.login) !== 0 && this.partial === null && !this.isOver;
-  }
-
-  /** True while the channel is read although packets have to wait. */
-  get readsAhead(): boolean {
-    if (this.leftover !== null || this.#watchesLogin()) return true;
-    return (this.#held & ~(Hold.publish | Hold.shards)) === 0 && (this.partial?.length ?? 0) < readAheadBytes;
-  }
-
-  /** Pauses reading if enough input waits behind a PUBLISH, or any input behind a login. */
-  #endReadAhead(): void {
-    if ((this.#held & (Hold.login | Hold.publish | Hold.shards)) === 0) return;
-    if (!this.readsAhead && !this.isOver) this.channel.pause();
-  }
-
-  /** True while input is buffered instead of parsed. Leftover input is always parsed, into the backlog. */
-  #buffersInput(): boolean {
-    return (this.#held & ~(Hold.output | Hold.store)) !== 0 && this.leftover === null;
-  }
-
-  /** True while received messages wait, or the will has to wait for the messages of an earlier connection. */
-  get hasWaitingInput(): boolean {
-    if (this.isOver) return false;
-    if ((this.#held & messageHolds) !== 0 || this.#hasBacklog()) return true;
-    return this.rateLimiter?.followsLeftover === true && this.session !== null && this.session.will !== null;
-  }
-
-  /** Bytes that have been read but not handled. */
-  get waitingBytes(): number {
-    return (this.partial?.length ?? 0) + (this.rateLimiter?.backlogBytes ?? 0);
+    if (this.isOver) this.input.limiter?.discardInput(bytes, start, end);
+    else this.input.read(bytes, start, end);
   }
 
   get isUncounted(): boolean {
     return this.context.departed.isUncounted(this);
-  }
-
-  /** True while no further packet may be handled, not even a packet from the rate limiter's backlog. */
-  get isBusy(): boolean {
-    return (this.#held & ~(Hold.output | Hold.store | Hold.rate)) !== 0;
-  }
-
-  /** Pauses reading until {@link release} is called with the same reason. */
-  hold(reason: Hold): void {
-    if ((this.#held & reason) === reason) return;
-    this.#held |= reason;
-    if (!this.readsAhead) this.channel.pause();
-  }
-
-  /** Clears one reason for pausing. Reading resumes when no reason is left. */
-  release(reason: Hold): void {
-    if ((this.#held & reason) === 0) return;
-    this.#held &= ~reason;
-    if (reason !== Hold.output && reason !== Hold.store) this.#resumeInput();
-    else if (this.#held === 0 && !this.isOver) this.channel.resume();
-  }
-
-  /** Called after a deferred CONNACK is sent. Sends queued messages, then handles buffered input. */
-  connackSent(): void {
-    this.#held &= ~Hold.connack;
-    this.pump();
-    this.#resumeInput();
-  }
-
-  /** Handles buffered input and resumes reading. */
-  #resumeInput(): void {
-    if ((this.#hasBacklog() || this.leftover !== null) && !this.isBusy) this.pumpLater();
-    if (this.#buffersInput() || this.isOver) return;
-    // The pause does not count towards the client's Keep Alive.
-    this.lastReceived = this.context.turn.now;
-    if (this.#deferredClose !== null) this.pumpLater();
-    else if (this.#held === 0) this.channel.resume();
-    try {
-      resume(this);
-      this.#endReadAhead();
-    } catch (error) {
-      closeOnError(this, error);
-    }
-    if (this.pendingConnectBytes > 0) notePendingConnection(this);
   }
 
   onDrained(): void {
@@ -382,143 +217,55 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     });
   }
 
-  /** True while packets wait for a rate limit. */
-  #hasBacklog(): boolean {
-    return this.rateLimiter?.hasBacklog === true;
-  }
-
-  /** Handles the packets that have waited for a rate limit. */
-  #handleBacklog(limiter: InputLimiter): void {
-    const unstoredBefore = this.context.unstoredBytes;
-    limiter.proceed(handleFrame);
-    if (limiter.hasRoom) this.release(Hold.rate);
-    if (this.context.unstoredBytes > unstoredBefore) this.context.pauseIfStoreIsBehind(this);
-  }
-
   onEnded(): void {
     if (this.isOver) return this.channel.end();
-    if (this.#defersClose()) return this.#deferClose(() => this.onEnded());
-    this.#deferredClose = null;
+    if (this.input.deferClose(() => this.onEnded())) return;
     // The peer closed its side without DISCONNECT. Its packets have been handled, and its will is published.
     guarded(this, () => closeConnection(this, null));
   }
 
-  /**
-   * True while input that arrived before the channel closed waits to be handled. That includes the packets behind a
-   * CONNECT, because some devices publish and close without waiting for CONNACK.
-   */
-  #defersClose(): boolean {
-    if (this.hasWaitingInput || (this.leftover !== null && !this.isOver)) return true;
-    if (this.isOver || this.#watchesLogin() || (this.#held & (Hold.packet | Hold.connack)) === 0) return false;
-    if (this.#deferredClose !== null) return true;
-    if (this.partial === null) return false;
-    // A postponed CONNECT is still in the buffer.
-    return this.connectBytes > 0 || hasSecondPacket(this.partial);
-  }
-
-  /** Repeats `close` whenever waiting input has been handled. */
-  #deferClose(close: () => void): void {
-    this.#deferredClose = close;
-    if (this.leftover !== null) this.leftover.endInput();
-    else if (this.session !== null) this.context.departed.addClosed(this);
-  }
-
   onClosed(cause: string | null): void {
-    if (this.#defersClose()) return this.#deferClose(() => this.onClosed(cause));
-    this.#deferredClose = null;
+    if (this.input.deferClose(() => this.onClosed(cause))) return;
     if (!this.isOver && cause !== null) {
       this.context.debug("connection lost", () => ({ address: this.channel.remoteAddress, cause }));
     }
     guarded(this, () => this.leaveSession({ reasonCode: null, reason: cause ?? "" }));
-    this.phase = "closed";
+    this.#phase = "closed";
     this.#endInput();
-    this.partial = null;
-    if (this.pendingConnectBytes > 0) notePendingConnection(this);
-    this.credentialExpiry?.cancel();
-    this.context.dependencies.loop.wheel.cancel(this);
+    this.input.cancel();
     this.context.takeovers.closed(this, cause);
     this.context.forget(this);
   }
 
   /** Returns true if the rate limiter ends the channel, after counting the messages that are still in the socket. */
   #endInput(): boolean {
-    const { meter, context, leftover } = this;
+    const { meter, context } = this;
     context.departed.remove(this);
-    this.waitingPings?.stop();
+    this.#credentialExpiry?.cancel();
+    const isCounting = this.input.end();
     if (meter === null) return false;
-    if (leftover !== null) {
-      context.dependencies.loop.wheel.cancel(leftover);
-      if ((this.#held & Hold.publish) !== 0) dropUnhandled(context.dependencies, this.clientId, 1);
-    }
     this.meter = null;
     this.outRates?.cancel();
-    const isCounting = this.rateLimiter?.discard() === true;
     context.dependencies.admission.meters.release(meter, context.turn.now);
     // After the release, so that the next connection inherits the debt.
     context.dependencies.connectionOrder.leave(this);
     return isCounting;
   }
 
-  onWheel(): void {
-    if (this.phase === "closing") {
-      this.context.takeovers.closed(this, "timeout");
-      return this.channel.destroy();
-    }
-    if (this.phase === "open") return this.#checkKeepAlive();
-    // Section 3.1.4: CONNECT or authentication did not complete in time.
-    this.context.statistics.connectionsRefused++;
-    this.context.statistics.reached(Limit.connectTime);
-    abortConnect(this, "connect timeout");
+  pollInput(done: () => void): boolean {
+    return this.input.poll(done);
   }
 
-  /** [MQTT-3.1.2-22] */
-  #checkKeepAlive(): void {
-    // Release the topic, so that it and its route can be garbage collected.
-    this.lastTopic = null;
-    // Time during which the broker pauses reading does not count.
-    const isPaused =
-      this.#buffersInput() || this.#hasBacklog() || this.#isAckQueueFull() || (this.#held & Hold.store) !== 0;
-    const due = (isPaused ? this.context.turn.now : this.lastReceived) + this.keepAliveTimeoutMilliseconds;
-    if (this.context.turn.now < due) {
-      this.context.dependencies.loop.wheel.schedule(this, due);
-      return;
-    }
-    this.context.statistics.keepAliveTimeouts++;
-    closeConnection(this, ReasonCode.keepAliveTimeout, "no packet within 1.5 times the keep alive");
-  }
-
-  /** True if the client has probably sent messages that have not been handled, including messages in its socket. */
-  #mayHaveInput(): boolean {
-    if (this.hasWaitingInput || (this.#held & (Hold.store | Hold.packet)) !== 0) return true;
-    if (this.#buffersInput() && this.partial !== null) return true;
-    const isBurst = this.messagesIn >= burst.messages || this.bytesIn + this.waitingBytes >= burst.bytes;
-    return isBurst && this.context.turn.now - this.lastReceived < quietMilliseconds;
-  }
-
-  beforeTakeover({ cleanStart, isLate, isClaim }: Successor): void {
-    const { session, context } = this;
-    // A claim from another thread can arrive before this socket is polled. In a cluster, leftover input would make
-    // each takeover wait for all nodes.
-    const mayBeUnread = isClaim === true && context.dependencies.journal.isReplicated !== true;
-    const expectsInput = this.#mayHaveInput();
-    if (session === null || !(mayBeUnread || expectsInput)) return;
-    assert(this.#input.state !== "leftover", "a connection loses its session once");
-    const { sessions, connectionOrder, loop } = context.dependencies;
+  beforeTakeover({ cleanStart, isLate }: Successor): void {
+    const { session, context, input } = this;
+    if (session === null || !input.mayHaveMessages) return;
+    const { sessions, connectionOrder } = context.dependencies;
     const isResumed = !cleanStart && session.outlivesConnection;
     this.#sendPendingConnack();
     this.#acks = null;
-    loop.wheel.cancel(this);
-    limiterOf(this);
     const isKept = !isLate && context.departed.add(this);
-    const leftover = new LeftoverInput(this, { isResumed, expectsInput });
-    this.#input = { state: "leftover", refusal: this.#input.refusal, leftover };
-    this.#held &= messageHolds;
-    try {
-      resume(this);
-    } catch {
-      // A malformed packet ends the input. The messages before it are valid.
-      leftover.endInput();
-    }
+    const leftover = new LeftoverInput(this, { isResumed });
+    input.leaveOver(leftover);
     if (!isKept) return;
     leftover.standIn = sessions.standInFor(session, { isResumed });
     connectionOrder.holdLater(this);
@@ -528,25 +275,25 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   #sendPendingConnack(): void {
     if (!this.connackWaits) return;
     // The packets that followed the CONNECT must not change the new connection's session.
-    this.hold(Hold.packet);
+    this.input.hold(Hold.packet);
     for (let ack = this.#acks?.take(Infinity); ack; ack = this.#acks?.take(Infinity)) this.#write(ack);
   }
 
   takenOver(takenOverBy: { readonly cleanStart: boolean } = { cleanStart: false }): void {
     this.#sendPendingConnack();
-    if (this.session !== null) {
+    if (this.#session !== null) {
       const end = { reasonCode: ReasonCode.sessionTakenOver, takenOverBy };
       // A client that has closed its connection does not compete for the identifier.
-      if (this.#deferredClose === null) this.context.takeovers.begin(this);
+      if (!this.input.isCloseDeferred) this.context.takeovers.begin(this);
       this.context.departed.onSessionLeft(this);
-      recordEnd(this, this.session, end);
-      notifyDisconnected(this, this.session, end);
+      recordEnd(this, this.#session, end);
+      notifyDisconnected(this, this.#session, end);
       this.consumers?.leave(end);
-      this.live?.leave(this.session);
-      this.context.offlinePendingRetained.addPendingRetained(this.session, this.pendingRetained);
+      this.live?.leave(this.#session);
+      this.context.offlinePendingRetained.addPendingRetained(this.#session, this.pendingRetained);
     }
-    this.session = this.leftover?.standIn ?? null;
-    if (this.session === null) return closeConnection(this, ReasonCode.sessionTakenOver, takenOverReason);
+    this.#session = this.leftover?.standIn ?? null;
+    if (this.#session === null) return closeConnection(this, ReasonCode.sessionTakenOver, takenOverReason);
     this.consumers = null;
     this.channel.resume();
     this.pumpLater();
@@ -568,7 +315,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     target.prefixBytes = namespace === null ? 0 : namespace.prefixBytes;
     target.version = this.version;
     target.packetSizeMax = this.clientPacketSizeMax;
-    target.flags = (flags & PublishFlag.retain) === 0 ? flags : retainSeen(this, options, flags);
+    target.flags = flags;
+    // [MQTT-3.3.1-9 of 3.1.1] The session may have inherited the subscription from an MQTT 5.0 client.
+    if ((flags & PublishFlag.retain) !== 0 && options.retainAsPublished && this.version !== 5 && !this.isBridge)
+      target.flags &= ~PublishFlag.retain;
     target.packetId = packetId;
     target.identifiers = this.version === 5 ? options.identifiers : null;
     const result = this.outRates === null ? this.#send(publication) : this.#sendLimited(publication, this.outRates);
@@ -611,7 +361,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   holdLive(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     return (
-      this.live !== null && this.session !== null && this.live.add(this.session, publication, subscription, retain)
+      this.live !== null && this.#session !== null && this.live.add(this.#session, publication, subscription, retain)
     );
   }
 
@@ -643,7 +393,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** Calls `write` to send a response. For a stored session, it first waits like {@link acknowledge}. */
   answer(type: PacketType, packetId: number, write: () => void): void {
-    if (this.session === null || this.session.durable === null) return write();
+    if (this.#session === null || this.#session.durable === null) return write();
     // Use `pending` rather than `ticket`: a large packet adds records over several turns.
     const ticket = this.context.dependencies.journal.pending;
     this.respond({ ticket, type, packetId, reasonCode: 0, write, next: null });
@@ -675,9 +425,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     const { committed } = this.context.dependencies.journal;
     for (let ack = acks.take(committed); ack !== null; ack = acks.take(committed)) {
       acks.progressAt = this.context.turn.now;
-      if (this.phase === "open") this.#write(ack);
+      if (this.#phase === "open") this.#write(ack);
     }
-    if ((this.#held & Hold.output) !== 0) this.pumpLater();
+    if ((this.input.held & Hold.output) !== 0) this.pumpLater();
     if (acks.size === 0) this.#acks = null;
     return this.#acks === null;
   }
@@ -703,31 +453,21 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     return this.#acks !== null && this.#acks.subacks > 0;
   }
 
-  /** Postpones the following packets to the next turn, so that other clients are served. */
-  rest(): void {
-    this.hold(Hold.turn);
-    this.pumpLater();
-  }
-
   /** Continues the work that was postponed to this turn. */
   runPostponed(): void {
     this.#continuing = false;
-    this.release(Hold.turn);
-    if (this.rateLimiter !== null) this.#handleBacklog(this.rateLimiter);
-    if (!this.isOver) this.leftover?.proceed();
-    // The buffered input may have been postponed again.
-    this.#deferredClose?.();
+    this.input.proceed();
     if (this.channel.waitingBytes <= drainReportedAbove) this.#releaseOutputHold();
     this.pump();
   }
 
   /** Detaches the session. Its will is published unless a DISCONNECT has removed it. */
   leaveSession(end: ConnectionEnd): void {
-    const session = this.session;
+    const session = this.#session;
     if (session === null) return;
     this.context.departed.onSessionLeft(this);
     // Clear this first: an error below closes the connection, which must not detach the session again.
-    this.session = null;
+    this.#session = null;
     if (session.will !== null) this.context.rechecks?.guardWill(this, session.will);
     // The takeover has reported the end of the connection.
     if (session === this.leftover?.standIn) return this.leftover.publishWill(session);
@@ -745,37 +485,35 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   beginClosing(): void {
     this.context.pendingConnections.leave(this);
     this.context.beginClosing(this);
-    this.phase = "closing";
+    this.#phase = "closing";
     const endsLater = this.#endInput();
-    this.partial = null;
-    if (this.pendingConnectBytes > 0) notePendingConnection(this);
-    this.credentialExpiry?.cancel();
     this.context.waitingForCommit.delete(this);
-    this.context.dependencies.loop.wheel.schedule(this, this.context.turn.now + lingerMilliseconds);
+    this.input.expireIn(lingerMilliseconds);
     if (!endsLater) this.channel.end();
-    if (this.#deferredClose !== null) this.pumpLater();
+    if (this.input.isCloseDeferred) this.pumpLater();
   }
 
-  #pauseInput(): void {
+  /** Call after input has been handled. */
+  pauseIfNotReading(): void {
     const { outputBytesHard } = this.context.settings;
-    if ((this.#held & Hold.output) !== 0 || (this.outputBytes <= outputBytesHard && !this.#isAckQueueFull())) return;
+    if ((this.input.held & Hold.output) !== 0 || (this.outputBytes <= outputBytesHard && !this.isAckQueueFull)) return;
     // Messages from other publishers do not count towards pausing this client's input.
     const fanOutBytes = Math.max(this.context.reserve.lentTo(this), this.channel.large?.sharedBytes ?? 0);
-    if (this.outputBytes - fanOutBytes <= outputBytesHard && !this.#isAckQueueFull()) return;
+    if (this.outputBytes - fanOutBytes <= outputBytesHard && !this.isAckQueueFull) return;
     // Stop reading from a client that sends requests without reading the responses.
-    this.hold(Hold.output);
+    this.input.hold(Hold.output);
     // If the socket accepts all output at the end of this turn, there will be no drain event.
     this.pumpLater();
   }
 
   /** True while too many acknowledgements are waiting for the store. */
-  #isAckQueueFull(): boolean {
+  get isAckQueueFull(): boolean {
     return this.#acks?.isFull === true;
   }
 
   /** Resumes reading after the output has drained. */
   #releaseOutputHold(): void {
-    if (!this.#isAckQueueFull()) this.release(Hold.output);
+    if (!this.isAckQueueFull) this.input.release(Hold.output);
   }
 
   pumpLater(): void {

@@ -1,4 +1,4 @@
-import { type Denial, Denials, type LogFields, type Logger, type Loop } from "../../foundation/base/mod.ts";
+import { coalesced, type Denial, Denials, type LogFields, type Logger, type Loop } from "../../foundation/base/mod.ts";
 import type { Admission, ShardMemory } from "../admission/mod.ts";
 import type { Authorizer } from "../../security/authentication/mod.ts";
 import { AckFrame, PublishFrame } from "../../foundation/codec/mod.ts";
@@ -37,10 +37,10 @@ import { PendingConnections } from "./pending-connections.ts";
 import { RetainedAuthors, RetainedSourceCheck } from "./retained-source.ts";
 import type { ConnectionSettings } from "./settings.ts";
 import { Hold } from "./state.ts";
-import { keepAliveWhileWaiting } from "./waiting-pings.ts";
 import type { StreamSubscriptions } from "./stream-subscriptions.ts";
 import { Namespaces } from "./namespace.ts";
 import type { Passage } from "./passage.ts";
+import { forEachConnection, reapplyLimits } from "./admit.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
 export interface ConnectionDependencies {
@@ -93,6 +93,9 @@ const unfinishedMilliseconds = 10;
 /** Connections continued between two clock checks. */
 const connectionsPerClockCheck = 8;
 
+/** A socket counts as empty after this many turns without input. */
+const pollingTurns = 4;
+
 /** State shared by all connections of a shard: the broker's components and the scratch frames for decoding. */
 export class ConnectionContext {
   readonly dependencies: ConnectionDependencies;
@@ -133,8 +136,10 @@ export class ConnectionContext {
   streams: StreamSubscriptions | null = null;
   /** When a subscription to a missing stream or queue was last logged, in monotonic milliseconds. */
   missingDestinationWarnedAt: number = -Infinity;
-  /** The state of the pass that applies new limits; `again` if the limits changed during the pass. */
-  renewal: "none" | "running" | "again" = "none";
+  /** Applies changed limits to all clients. Thousands of consecutive changes cause two passes, not thousands. */
+  readonly renewClientLimits: () => Promise<void> = coalesced(() =>
+    forEachConnection(this, (connection) => reapplyLimits(connection, connection.identity)),
+  );
   /** The number of CONNECTs that wait for a temporary condition to end. */
   waitingConnects = 0;
   /** The connections whose CONNECT has had to wait. */
@@ -150,6 +155,7 @@ export class ConnectionContext {
   /** Callbacks to run when the last connection has closed. */
   readonly #waitingForEnd: (() => void)[] = [];
   readonly hookBudget: HookBudget = new HookBudget();
+  readonly #polling: { turns: number; readonly run: () => void }[] = [];
   #unfinished: Connection[] = [];
   /** Closing connections. The value is true if the connection limiter no longer counts the connection. */
   readonly #closing = new Map<Connection, boolean>();
@@ -224,8 +230,19 @@ export class ConnectionContext {
     this.turn.again();
   }
 
+  /** Calls `run` when the input that is in the sockets now has been read. */
+  afterPolling(run: () => void): void {
+    this.#polling.push({ turns: 0, run });
+    this.turn.again();
+  }
+
   /** Continues postponed work. Called at the end of each turn. */
   runUnfinished(): void {
+    if (this.#polling.length > 0) {
+      this.turn.again();
+      const due = this.#polling.filter((each) => ++each.turns === pollingTurns).length;
+      for (const { run } of this.#polling.splice(0, due)) run();
+    }
     this.hookBudget.renew();
     if (this.#unfinished.length === 0) return;
     const waiting = this.#continueConnections();
@@ -250,7 +267,7 @@ export class ConnectionContext {
       }
       const connection = connections[index] as Connection;
       try {
-        if (this.hookBudget.isSpent && (connection.held & Hold.turn) !== 0) waiting.push(connection);
+        if (this.hookBudget.isSpent && (connection.input.held & Hold.turn) !== 0) waiting.push(connection);
         else connection.runPostponed();
       } catch (error) {
         closeOnError(connection, error);
@@ -269,19 +286,15 @@ export class ConnectionContext {
     if (this.unstoredBytes <= this.settings.storeWaitingBytesMax || connection.isOver) return;
     // A store that fails has its own backlog limit, and its clients must still get their refusals.
     if (this.dependencies.journal.admit("replace") !== "admitted") return;
-    connection.hold(Hold.store);
-    keepAliveWhileWaiting(connection);
+    connection.input.hold(Hold.store);
+    connection.input.keepAliveWhileWaiting();
     this.#pausedForStore.add(connection);
   }
 
   /** Resumes the connections that {@link pauseIfStoreIsBehind} has paused. */
   resumePausedForStore(): void {
     if (this.#pausedForStore.size === 0) return;
-    for (const connection of this.#pausedForStore) {
-      // The pause does not count towards the client's Keep Alive.
-      connection.lastReceived = this.turn.now;
-      connection.release(Hold.store);
-    }
+    for (const { input } of this.#pausedForStore) input.release(Hold.store);
     this.#pausedForStore.clear();
   }
 

@@ -22,7 +22,7 @@ export class DepartedConnections {
   add(connection: Connection): boolean {
     if (this.#connections.has(connection)) return true;
     const willBytes = willBytesOf(connection.session?.will ?? null);
-    if (!this.reserve(connection, connectionBytes + willBytes + connection.waitingBytes)) return false;
+    if (!this.reserve(connection, connectionBytes + willBytes + connection.input.waitingBytes)) return false;
     connection.context.beginClosing(connection);
     return true;
   }

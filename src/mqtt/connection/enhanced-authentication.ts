@@ -5,8 +5,7 @@ import type {
   Refused,
   Unknown,
 } from "../../security/authentication/mod.ts";
-import { authSize, encodeAuth } from "../../foundation/codec/mod.ts";
-import { type AuthPacket, PacketType, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { type AuthPacket, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Connection } from "./connection.ts";
 import { sendPacket } from "./send-packet.ts";
 import { Hold } from "./state.ts";
@@ -65,7 +64,7 @@ export class EnhancedAuthentication {
   readonly #nextMessage: Continuation<Message> = (resume) => {
     this.#resume = resume;
     // Reading from a connecting client was paused while its last message was verified.
-    if (this.#connection.phase === "connecting") this.#connection.release(Hold.packet);
+    if (this.#connection.phase === "connecting") this.#connection.input.release(Hold.packet);
   };
 
   /**
@@ -82,16 +81,11 @@ export class EnhancedAuthentication {
 
   /** Sends an AUTH packet. */
   send(reasonCode: ReasonCode, data: Buffer | null): void {
-    const connection = this.#connection;
     const more = data === null ? {} : { authenticationData: data };
     // [MQTT-4.12.0-5] The method is always the one from the CONNECT.
     const packet: AuthPacket = { type: "auth", reasonCode, properties: { authenticationMethod: this.method, ...more } };
-    const size = authSize(packet);
-    // [MQTT-3.1.2-24]
-    if (size > connection.clientPacketSizeMax) {
-      throw new ProtocolError(ReasonCode.packetTooLarge, "MQTT-3.1.2-24", "AUTH exceeds the Maximum Packet Size");
-    }
-    sendPacket(connection, PacketType.auth, size, (target, at) => encodeAuth(target, at, packet));
+    if (sendPacket(this.#connection, packet)) return;
+    throw new ProtocolError(ReasonCode.packetTooLarge, "MQTT-3.1.2-24", "AUTH exceeds the Maximum Packet Size");
   }
 }
 

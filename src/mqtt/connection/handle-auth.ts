@@ -1,4 +1,3 @@
-import type { Peer } from "../../foundation/base/mod.ts";
 import type { Accepted, Refused } from "../../security/authentication/mod.ts";
 import { checkFlags, decodeAuth, decodeDisconnect } from "../../foundation/codec/mod.ts";
 import { type AuthPacket, localName, PacketType, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
@@ -10,6 +9,7 @@ import { closeConnection } from "./close.ts";
 import { renewIdentity } from "./identity.ts";
 import { handleConcurrently, type PacketSteps } from "./packet-steps.ts";
 import { resolveTenant } from "./join-tenant.ts";
+import { withPeer } from "./principal.ts";
 
 /**
  * Handles a packet between CONNECT and CONNACK during enhanced authentication.
@@ -63,16 +63,8 @@ function* reauthenticate(
   authentication: EnhancedAuthentication,
   first: Uint8Array | undefined,
 ): PacketSteps {
-  const request = {
-    clientId: localName(clientId),
-    userName: null,
-    password: null,
-    get peer(): Peer {
-      return connection.channel.peer;
-    },
-    listener: connection.listener.name,
-  };
-  const { verdict, data } = yield* authentication.prove(request, first);
+  const fields = { clientId: localName(clientId), userName: null, password: null, listener: connection.listener.name };
+  const { verdict, data } = yield* authentication.prove(withPeer(connection, fields), first);
   const refusal = verdict.kind === "accepted" ? identityProblem(connection, verdict) : verdict;
   if (refusal !== null) {
     noteFailedLogin(connection, refusal);

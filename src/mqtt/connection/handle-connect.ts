@@ -32,13 +32,12 @@ import {
   refuseForeignSession,
 } from "./admit.ts";
 import { ConnectRefused } from "./close.ts";
-import { makeConnack, sendConnack, sendConnackWhenStored } from "./connack.ts";
+import { makeConnack, sendConnackWhenStored } from "./connack.ts";
 import { connectBytesOf } from "./connect-memory.ts";
 import type { Connection } from "./connection.ts";
 import { describeConnection } from "./connection-record.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
 import { authenticateByHooks, authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
-import { setIdentity } from "./identity.ts";
 import { limiterOf } from "./input-limiter.ts";
 import {
   type ConnectParameters,
@@ -47,12 +46,13 @@ import {
   claimedClientId,
   withUserNameAsClientId,
 } from "./negotiate.ts";
-import { permissionsOf, withPeer } from "./principal.ts";
+import { withPeer } from "./principal.ts";
 import { awaitLogin, awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 import { checkTenantLock } from "./locked-tenants.ts";
 import { isOvertaken, withRetries } from "./temporary-refusals.ts";
 import { checkTenantWill } from "./tenant-quotas.ts";
+import { sendPacket } from "./send-packet.ts";
 
 /** The result of a session claim. */
 interface Claimed {
@@ -68,7 +68,7 @@ const noClaim: Claimed = { isOnOtherShard: false, claimedAt: 0 };
 /** Handles CONNECT (MQTT 5.0 section 3.1), up to and including CONNACK. */
 export function handleConnect(connection: Connection, first: number, bytes: Buffer, start: number, end: number): void {
   const version = sniffVersion(bytes, start, end);
-  connection.connectBytes = version === null ? 0 : end - start;
+  connection.input.connectBytes = version === null ? 0 : end - start;
   connection.version = version ?? connection.version;
   // Copy the bytes, because a hook may keep the packet after the receive buffer is reused.
   const isKept = connection.context.dependencies.hooks.beforeConnect !== null;
@@ -77,7 +77,7 @@ export function handleConnect(connection: Connection, first: number, bytes: Buff
   checkFlags(first, packet.version);
   connection.version = packet.version;
   connection.claimed = { clientId: packet.clientId, userName: packet.userName };
-  connection.connectBytes = connectBytesOf(packet, end - start);
+  connection.input.connectBytes = connectBytesOf(packet, end - start);
   applyClientLimits(connection, packet);
   handleInSteps(connection, connect(connection, packet));
 }
@@ -132,8 +132,7 @@ function* admit(
   checkTenantLock(connection);
 
   // 4. Access rules, and hooks that authorize the will.
-  connection.permissions = permissionsOf(connection, terms.clientId, identity);
-  connection.identity = identity;
+  connection.identify(identity);
   connection.context.rechecks?.checkLogin(connection);
   if (terms.will !== null) {
     // After a restart, only the user name and the TLS credential show whether the will's client still has access.
@@ -319,19 +318,13 @@ function openSession(
     keepAliveSeconds: terms.keepAlive,
     lastConnection: isStored ? encodeLastConnection(describeConnection(connection)) : "",
   });
-  connection.phase = "open";
-  connection.channel.markAdmitted();
-  setIdentity(connection, connection.identity);
-  connection.session = session;
+  connection.open(session);
   connection.isBridge = packet.bridge;
-  connection.clientId = session.clientId;
   if (connectionOrder.join(connection)) limiterOf(connection);
-  if (terms.keepAlive === 0) loop.wheel.cancel(connection);
-  else loop.wheel.schedule(connection, connection.context.turn.now + connection.keepAliveTimeoutMilliseconds);
   const accepted = { ...connack, sessionPresent: present || connack.sessionPresent };
   // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.
   if (promises && (!present || journal.admit("replace") === "admitted")) sendConnackWhenStored(connection, accepted);
-  else sendConnack(connection, accepted);
+  else sendPacket(connection, accepted);
   connection.context.events?.connected(connection, session, {
     cleanStart: terms.cleanStart,
     sessionPresent: accepted.sessionPresent,

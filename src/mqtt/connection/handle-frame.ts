@@ -1,4 +1,11 @@
-import { checkFlags, decodeAck, decodeAuth, decodeDisconnect } from "../../foundation/codec/mod.ts";
+import {
+  checkFlags,
+  decodeAck,
+  decodeAuth,
+  decodeDisconnect,
+  decodeSubscribe,
+  decodeUnsubscribe,
+} from "../../foundation/codec/mod.ts";
 import { PacketType, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import { Limit, type Session, type SessionClaims } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
@@ -8,10 +15,13 @@ import { handleDisconnect } from "./handle-disconnect.ts";
 import { handlePublish } from "./handle-publish.ts";
 import { handleSubscribe } from "./handle-subscribe.ts";
 import { handleUnsubscribe } from "./handle-unsubscribe.ts";
-import { sendPingresp } from "./send-packet.ts";
+import { sendPacket } from "./send-packet.ts";
 import { Hold } from "./state.ts";
-import { keepAliveWhileWaiting } from "./waiting-pings.ts";
-import { awaitResult, handleInSteps } from "./packet-steps.ts";
+import { awaitResult, handleInSteps, type PacketSteps, yieldToOthers } from "./packet-steps.ts";
+import { handleInOrder } from "./waiting-subscribes.ts";
+
+/** Size of the largest SUBSCRIBE or UNSUBSCRIBE that is handled without yielding first: a few hundred filters. */
+const immediateBytesMax = 8 * 1024;
 
 /** `Router.effort` after which the clock is checked; takes less than a millisecond. */
 const effortPerClockCheck = 1024;
@@ -49,7 +59,7 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
     handlePublish(connection, session, first, bytes, start, end);
     if (claims !== null) waitForShards(connection, claims);
     if (router.effort >= effortPerClockCheck) yieldIfTurnIsLong(connection);
-    if (connection.context.hookBudget.isSpent && connection.phase === "open") connection.rest();
+    if (connection.context.hookBudget.isSpent && connection.phase === "open") connection.input.rest();
     return;
   }
   // The other packets concern the session, which now belongs to the new connection.
@@ -61,9 +71,9 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
 /** Stops reading from the publisher while too much data is in transit to another shard. */
 function waitForShards(connection: Connection, claims: SessionClaims): void {
   const drained = claims.drained(connection.clientId);
-  if (drained === null || connection.phase !== "open" || (connection.held & Hold.publish) !== 0) return;
+  if (drained === null || connection.phase !== "open" || (connection.input.held & Hold.publish) !== 0) return;
   connection.context.statistics.reached(Limit.shardWaiting);
-  keepAliveWhileWaiting(connection);
+  connection.input.keepAliveWhileWaiting();
   handleInSteps(connection, awaitResult(drained), Hold.shards);
 }
 
@@ -71,7 +81,7 @@ function waitForShards(connection: Connection, claims: SessionClaims): void {
 function yieldIfTurnIsLong(connection: Connection): void {
   const { dependencies, turn } = connection.context;
   dependencies.router.effort = 0;
-  if (turn.elapsed >= costlyMilliseconds && connection.phase === "open") connection.rest();
+  if (turn.elapsed >= costlyMilliseconds && connection.phase === "open") connection.input.rest();
 }
 
 function handleOther(
@@ -90,15 +100,13 @@ function handleOther(
       handleAck(connection, session, type, bytes, start, end);
       return;
     case PacketType.subscribe:
-      handleSubscribe(connection, session, bytes, start, end);
-      return;
     case PacketType.unsubscribe:
-      handleUnsubscribe(connection, session, bytes, start, end);
+      handleFilters(connection, session, type, bytes.subarray(start, end));
       return;
     case PacketType.pingreq:
       // [MQTT-3.12.4-1]
       if (start !== end) throw new ProtocolError(ReasonCode.malformedPacket, "3.12.1", "PINGREQ with a body");
-      sendPingresp(connection);
+      sendPacket(connection, { type: "pingresp" });
       return;
     case PacketType.disconnect:
       handleDisconnect(connection, session, decodeDisconnect(bytes, start, end, connection.version));
@@ -109,6 +117,22 @@ function handleOther(
     default:
       handleAuth(connection, session, decodeAuth(bytes, start, end));
   }
+}
+
+/** Handles SUBSCRIBE or UNSUBSCRIBE. */
+function handleFilters(connection: Connection, session: Session, type: PacketType, body: Buffer): void {
+  const stepsOf = (bytes: Buffer): PacketSteps =>
+    type === PacketType.subscribe
+      ? handleSubscribe(connection, session, decodeSubscribe(bytes, 0, bytes.length, connection.version))
+      : handleUnsubscribe(connection, session, decodeUnsubscribe(bytes, 0, bytes.length, connection.version));
+  // A burst of subscribing clients must not delay other clients more than one large packet does.
+  const isLate = body.length > immediateBytesMax || (type === PacketType.subscribe && connection.context.turn.isLong);
+  handleInOrder(connection, isLate ? afterOthers(stepsOf, Buffer.from(body)) : stepsOf(body), body.length);
+}
+
+function* afterOthers(stepsOf: (body: Buffer) => PacketSteps, body: Buffer): PacketSteps {
+  yield yieldToOthers;
+  yield* stepsOf(body);
 }
 
 function handleAck(

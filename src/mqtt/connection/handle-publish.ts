@@ -27,7 +27,7 @@ export function handlePublish(
   // An alias mapping takes effect even if the message is rejected below.
   const topic = topicOf(connection, frame);
   checkOffered(connection, frame);
-  if (connection.input.state !== "accepting" && isSkipped(connection, first)) return;
+  if (connection.input.state.name !== "accepting" && isSkipped(connection, first)) return;
   const { qos, packetId } = frame;
   // [MQTT-4.3.3-10] The packet identifier alone identifies a duplicate, regardless of DUP.
   if (qos === 2 && session.hasReceived(packetId)) {

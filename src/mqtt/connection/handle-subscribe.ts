@@ -1,5 +1,4 @@
 import { allowed, type Decision, type Permissions } from "../../security/authentication/mod.ts";
-import { decodeSubscribe, encodeSuback, subackSize, trimProperties } from "../../foundation/codec/mod.ts";
 import {
   isFailure,
   noProperties,
@@ -8,49 +7,24 @@ import {
   ProtocolError,
   qualified,
   ReasonCode,
-  type SubackPacket,
   type SubscribeEntry,
   type SubscribePacket,
 } from "../../foundation/protocol/mod.ts";
 import { DeniedAction, type Session } from "../session/mod.ts";
 import { checkResponseSize } from "./check-response-size.ts";
-import { limitsOf } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import { nothingDecided, subscribeThroughHooks, notifySubscribed } from "./hooked-subscribe.ts";
 import { sendPacket } from "./send-packet.ts";
 import { awaitResult, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
 import { reasonOf, subscribe } from "./subscribe.ts";
 import { reportDenied } from "./report-denial.ts";
-import { handleInOrder, retryWhenAdmitted } from "./waiting-subscribes.ts";
+import { retryWhenAdmitted } from "./waiting-subscribes.ts";
 
 /** Filters processed before yielding to other clients. */
 export const filtersPerStep = 512;
 
-/** Size of the largest packet that is handled without yielding first: a few hundred filters. */
-export const immediateBytesMax: number = 8 * 1024;
-
 /** Handles SUBSCRIBE (MQTT 5.0 section 3.8). Each filter is checked separately, and one SUBACK covers all. */
-export function handleSubscribe(
-  connection: Connection,
-  session: Session,
-  bytes: Buffer,
-  start: number,
-  end: number,
-): void {
-  // A burst of subscribing clients must not delay other clients more than one large packet does.
-  const isLate = end - start > immediateBytesMax || connection.context.turn.isLong;
-  const steps = isLate
-    ? subscribeLater(connection, session, Buffer.from(bytes.subarray(start, end)))
-    : subscribeToAll(connection, session, decodeSubscribe(bytes, start, end, connection.version));
-  handleInOrder(connection, steps, end - start);
-}
-
-function* subscribeLater(connection: Connection, session: Session, body: Buffer): PacketSteps {
-  yield yieldToOthers;
-  yield* subscribeToAll(connection, session, decodeSubscribe(body, 0, body.length, connection.version));
-}
-
-function* subscribeToAll(connection: Connection, session: Session, received: SubscribePacket): PacketSteps {
+export function* handleSubscribe(connection: Connection, session: Session, received: SubscribePacket): PacketSteps {
   const { namespace } = connection;
   const sent =
     namespace === null
@@ -91,7 +65,7 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
     } else if (decision.allowed) {
       const result = subscribe(connection, session, entry, identifier, consumer ?? null);
       if (result === "unstored" && !connection.context.settings.reportsTemporaryRefusals) {
-        return retryWhenAdmitted(connection, subscribeToAll(connection, session, received));
+        return retryWhenAdmitted(connection, handleSubscribe(connection, session, received));
       }
       code = result === "unstored" ? journal.refusal : result;
       if (isFailure(code)) reason ??= reasonOf(code);
@@ -108,12 +82,8 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
   if (propagated !== null) yield propagated;
   const ofReason = reason === null ? noProperties : { reasonString: reason };
   const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };
-  const whole: SubackPacket = { type: "suback", packetId, reasonCodes, properties };
-  const suback = connection.version === 5 ? trimProperties(whole, limitsOf(connection)) : whole;
   connection.answer(PacketType.suback, packetId, () => {
-    sendPacket(connection, PacketType.suback, subackSize(suback, connection.version), (target, at) =>
-      encodeSuback(target, at, suback, connection.version),
-    );
+    sendPacket(connection, { type: "suback", packetId, reasonCodes, properties });
     notifySubscribed(connection, session, entries, reasonCodes);
     connection.consumers?.start();
     if (connection.pendingRetained !== null) connection.pump();

@@ -1,4 +1,3 @@
-import { decodeUnsubscribe, encodeUnsuback, unsubackSize } from "../../foundation/codec/mod.ts";
 import {
   noProperties,
   PacketType,
@@ -6,40 +5,19 @@ import {
   ProtocolError,
   qualified,
   ReasonCode,
-  type UnsubackPacket,
   type UnsubscribePacket,
 } from "../../foundation/protocol/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { checkResponseSize } from "./check-response-size.ts";
 import type { Connection } from "./connection.ts";
-import { immediateBytesMax, filtersPerStep } from "./handle-subscribe.ts";
+import { filtersPerStep } from "./handle-subscribe.ts";
 import { nothingDecided, notifyUnsubscribed, unsubscribeThroughHooks } from "./hooked-subscribe.ts";
 import { cancelPendingRetained } from "./pending-retained.ts";
 import { sendPacket } from "./send-packet.ts";
 import { yieldToOthers, type PacketSteps } from "./packet-steps.ts";
-import { handleInOrder } from "./waiting-subscribes.ts";
 
 /** Handles UNSUBSCRIBE (MQTT 5.0 section 3.10). Messages in flight are still delivered [MQTT-3.10.4-3]. */
-export function handleUnsubscribe(
-  connection: Connection,
-  session: Session,
-  bytes: Buffer,
-  start: number,
-  end: number,
-): void {
-  const steps =
-    end - start > immediateBytesMax
-      ? unsubscribeLater(connection, session, Buffer.from(bytes.subarray(start, end)))
-      : unsubscribeFromAll(connection, session, decodeUnsubscribe(bytes, start, end, connection.version));
-  handleInOrder(connection, steps, end - start);
-}
-
-function* unsubscribeLater(connection: Connection, session: Session, body: Buffer): PacketSteps {
-  yield yieldToOthers;
-  yield* unsubscribeFromAll(connection, session, decodeUnsubscribe(body, 0, body.length, connection.version));
-}
-
-function* unsubscribeFromAll(connection: Connection, session: Session, received: UnsubscribePacket): PacketSteps {
+export function* handleUnsubscribe(connection: Connection, session: Session, received: UnsubscribePacket): PacketSteps {
   const { namespace } = connection;
   const sent =
     namespace === null ? received : { ...received, filters: received.filters.map((filter) => namespace.mount(filter)) };
@@ -57,16 +35,8 @@ function* unsubscribeFromAll(connection: Connection, session: Session, received:
     reasonCodes.push(decided[index] ?? unsubscribe(connection, session, filter));
   }
   // [MQTT-3.10.4-4] [MQTT-3.10.4-5]
-  const unsuback: UnsubackPacket = {
-    type: "unsuback",
-    packetId: packet.packetId,
-    reasonCodes,
-    properties: noProperties,
-  };
   connection.answer(PacketType.unsuback, packet.packetId, () => {
-    sendPacket(connection, PacketType.unsuback, unsubackSize(unsuback, connection.version), (target, at) =>
-      encodeUnsuback(target, at, unsuback, connection.version),
-    );
+    sendPacket(connection, { type: "unsuback", packetId: packet.packetId, reasonCodes, properties: noProperties });
     notifyUnsubscribed(connection, session, packet.filters, reasonCodes);
   });
 }

@@ -9,6 +9,7 @@ import type { Connection } from "./connection.ts";
 import type { ConnectionEnd } from "./context.ts";
 import { ConnectRefused } from "./close.ts";
 import { awaitResult, type PacketSteps } from "./packet-steps.ts";
+import { withPeer } from "./principal.ts";
 
 /**
  * Runs the `beforeConnect` hooks and returns the modified CONNECT. `packet` must own its bytes.
@@ -37,17 +38,7 @@ export function authenticateByHooks(
   const { hooks } = connection.context.dependencies;
   const { authenticator } = connection.listener;
   const { clientId, userName, listener, tenant, isWaiting = (): boolean => true } = request;
-  const own = {
-    isWaiting,
-    clientId,
-    userName,
-    password: attempt.password,
-    listener,
-    tenant,
-    get peer(): Peer {
-      return connection.channel.peer;
-    },
-  };
+  const own = withPeer(connection, { isWaiting, clientId, userName, password: attempt.password, listener, tenant });
   const resolveVerdict = (verdict: Accepted | Refused | null): Verdict | Promise<Verdict> => {
     if (verdict === null) return authenticator.authenticate(own);
     if (verdict.kind === "accepted")

@@ -49,7 +49,7 @@ export const hooksGate: Gate = (connection, passage) => {
 function lateVerdictGate(verdict: PublishVerdict): Gate {
   return (connection, passage) => {
     const { lookaheads } = connection.context;
-    if (connection.partial !== null && !lookaheads.has(connection))
+    if (connection.input.partial !== null && !lookaheads.has(connection))
       lookaheads.set(connection, new RuleLookahead(connection));
     return applyVerdict(connection, passage, verdict);
   };

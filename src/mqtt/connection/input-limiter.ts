@@ -6,21 +6,15 @@ import { dropUnhandled, Limit, type Session } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 import { InputBacklog } from "./input-backlog.ts";
 import { inbound, RateLimiter } from "./rate-limiter.ts";
-import { sendPingresp } from "./send-packet.ts";
 import { Hold } from "./state.ts";
 import { UnreadInput } from "./unread-input.ts";
-
-/** Handles one packet: `first` is its first byte, and the body is `bytes[start..end)`. */
-type FrameHandler = (connection: Connection, first: number, bytes: Buffer, start: number, end: number) => void;
+import type { handleFrame } from "./handle-frame.ts";
 
 /** PINGREQs and unexpected acknowledgements per second that are free. Further ones count like any other packet. */
 const freePacketsPerSecond = 100;
 
 /** A larger acknowledgement or DISCONNECT is charged, so that its properties cannot bypass a byte limit. */
 const freeBodyBytesMax = 256;
-
-/** Maximum interval between PINGRESPs to a client that is not being read. Some clients wait only 10 s for one. */
-export const pingrespMillisecondsMax = 5000;
 
 /** Packets from the backlog that are handled before other clients get their turn. */
 const packetsPerTurnMax = 2048;
@@ -29,7 +23,7 @@ const packetsPerTurnMax = 2048;
 export function limiterOf(connection: Connection): InputLimiter {
   const { dependencies, turn } = connection.context;
   connection.meter ??= dependencies.admission.meters.acquire(connection.clientId, turn.now);
-  return (connection.rateLimiter ??= new InputLimiter(connection, connection.meter));
+  return (connection.input.limiter ??= new InputLimiter(connection, connection.meter));
 }
 
 /**
@@ -40,14 +34,14 @@ export function limiterOf(connection: Connection): InputLimiter {
 export class InputLimiter extends RateLimiter {
   /** True once a DISCONNECT has arrived behind waiting packets. */
   hasDisconnect = false;
+  /** True from a full backlog until an empty backlog. Meanwhile the socket may have unread input. */
+  hasOverflowed = false;
   /** Null while no packet waits. */
   #backlog: InputBacklog | null = null;
   /** The state of the oldest packet in the backlog. `refused`: `rate_exceeded` demands a disconnect. */
   #oldest: "new" | "charged" | "refused" = "new";
   #freeAcknowledgements = 0;
   #freePackets: TokenBucket | null = null;
-  /** When the next PINGRESP is due, in monotonic milliseconds; Infinity unless the backlog has been full. */
-  #pingrespAt = Infinity;
   #unread: UnreadInput | null = null;
 
   constructor(connection: Connection, meter: ClientMeter) {
@@ -97,22 +91,11 @@ export class InputLimiter extends RateLimiter {
     (this.#backlog ??= new InputBacklog()).add(first, bytes, start, end);
     if (leftover !== null) connection.pumpLater();
     else if (this.#backlog.size > context.settings.outputBytesMax) {
-      connection.hold(Hold.rate);
-      this.#pingrespAt = Math.min(this.#pingrespAt, context.turn.now + this.#halfKeepAlive);
-      this.#schedulePingresp();
+      connection.input.hold(Hold.rate);
+      this.hasOverflowed = true;
+      connection.input.keepAliveWhileWaiting();
     }
     return false;
-  }
-
-  /** A throttled client already has a timer. */
-  #schedulePingresp(): void {
-    if (this.isThrottled || this.#pingrespAt === Infinity) return;
-    this.connection.context.dependencies.loop.wheel.schedule(this, this.#pingrespAt);
-  }
-
-  /** Half of the client's Keep Alive, in milliseconds; Infinity if it has none. */
-  get #halfKeepAlive(): number {
-    return this.connection.keepAliveTimeoutMilliseconds / 3 || Infinity;
   }
 
   /** Returns true for a packet that is free and does not depend on the packets before it. */
@@ -163,22 +146,22 @@ export class InputLimiter extends RateLimiter {
    * Handles the packets in the backlog as far as the limits allow.
    * @throws ProtocolError from a packet, or 0x96 if the client is to be disconnected for exceeding its limit
    */
-  proceed(handle: FrameHandler): void {
+  proceed(handle: typeof handleFrame): void {
     const { connection } = this;
     const backlog = this.#backlog;
     if (backlog === null) return;
     if (this.#oldest === "refused") {
       throw new ProtocolError(ReasonCode.messageRateTooHigh, "4.13", "message or byte rate limit exceeded");
     }
-    for (let count = 1; this.#backlog === backlog && !connection.isBusy; count++) {
-      if (count === packetsPerTurnMax) connection.rest();
+    for (let count = 1; this.#backlog === backlog && !connection.input.isBusy; count++) {
+      if (count === packetsPerTurnMax) connection.input.rest();
       const { first, bytes, start, end } = backlog;
       if (connection.leftover?.postpones(first) === true) break;
       const isFree = this.#oldest === "new" && connection.leftover?.skips(first) === true;
       if (!isFree && !this.#pays(first >> 4, end - start)) break;
       backlog.shift();
       if (backlog.size === 0) this.#endBacklog();
-      connection.lastReceived = connection.context.turn.now;
+      connection.input.lastReceived = connection.context.turn.now;
       handle(connection, first, bytes, start, end);
     }
   }
@@ -190,21 +173,9 @@ export class InputLimiter extends RateLimiter {
 
   #endBacklog(): void {
     this.#backlog = null;
-    this.#pingrespAt = Infinity;
+    this.hasOverflowed = false;
     // The peer may have closed the connection in the meantime.
     this.connection.pumpLater();
-  }
-
-  override onWheel(): void {
-    const { connection } = this;
-    const { now } = connection.context.turn;
-    if (now >= this.#pingrespAt) {
-      // The client's PINGREQ may be anywhere in the unread input. Without a response, the client would reconnect.
-      this.#pingrespAt = now + Math.min(this.#halfKeepAlive, pingrespMillisecondsMax);
-      if (connection.leftover === null) sendPingresp(connection);
-    }
-    super.onWheel();
-    this.#schedulePingresp();
   }
 
   /**
@@ -221,10 +192,7 @@ export class InputLimiter extends RateLimiter {
     if (this.#oldest === "charged") {
       this.charge(backlog.first >> 4 === PacketType.publish ? -1 : 0, -packetBytes(backlog.end - backlog.start));
     }
-    if (connection.channel.ending) return false;
-    if (this.#pingrespAt === Infinity && (connection.held & Hold.rate) === 0 && connection.partial === null) {
-      return false;
-    }
+    if (connection.channel.ending || (!this.hasOverflowed && connection.input.partial === null)) return false;
     this.#unread = new UnreadInput(connection);
     return true;
   }

@@ -1,6 +1,5 @@
 // Publishes the messages that still wait when their connection is taken over. The session moves on at once. The old
 // connection stays open for the broker, so that rate limits, hooks, bans and revocations keep applying to it.
-import type { WheelEntry } from "../../foundation/base/mod.ts";
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import { PublishFlag, type Session } from "../session/mod.ts";
 import { closeConnection, guarded, sendTakenOver } from "./close.ts";
@@ -8,9 +7,7 @@ import type { Connection } from "./connection.ts";
 import { leftoverMillisecondsMax } from "./connection-order.ts";
 import { Hold } from "./state.ts";
 import { quietMilliseconds, readingMillisecondsMax } from "./unread-input.ts";
-
-/** The socket counts as empty after this many turns without input. */
-const probeTurns = 4;
+import { ConnectionTimer } from "./connection-timer.ts";
 
 /** Large reads show that the socket has a backlog, which may be read for longer than the input of a live client. */
 const backlog = { readBytes: 16_000, millisecondsMax: 5000 } as const;
@@ -23,43 +20,33 @@ const backlog = { readBytes: 16_000, millisecondsMax: 5000 } as const;
  * * `reading`: moves input to the backlog, until DISCONNECT, the end of the stream or a pause.
  * * `publishing`: the channel has ended, and only the backlog is left.
  */
-type State = { readonly name: "probing"; turns: number } | { readonly name: "reading" | "publishing" };
+type State = { readonly name: "probing" | "reading" | "publishing" };
 
 /** The state of a connection between its takeover and its last message. */
-export class LeftoverInput implements WheelEntry {
-  wheelNext: WheelEntry | null = null;
-  wheelPrevious: WheelEntry | null = null;
-  wheelSlot = -1;
-  wheelDue = -1;
+export class LeftoverInput extends ConnectionTimer {
   /** Holds the will until the last message is published. Null if the input is only counted as dropped. */
   standIn: Session | null = null;
-  readonly #connection: Connection;
   readonly #takenOverAt: number;
   readonly #isResumed: boolean;
   readonly #wasStored: boolean;
-  #expectsInput: boolean;
-  #state: State = { name: "probing", turns: 0 };
+  #state: State = this.#probe();
   /** After one dropped message, all later messages are dropped, because they may use its topic alias. */
   #isFull = false;
 
-  /**
-   * @param takeover `isResumed`: the new connection continues the session. `expectsInput`: the connection shows signs
-   *   of unread messages
-   */
-  constructor(connection: Connection, takeover: { readonly isResumed: boolean; readonly expectsInput: boolean }) {
-    this.#expectsInput = takeover.expectsInput;
-    this.#connection = connection;
+  /** @param takeover `isResumed`: the new connection continues the session */
+  constructor(connection: Connection, takeover: { readonly isResumed: boolean }) {
+    super(connection);
     this.#takenOverAt = connection.context.turn.now;
     this.#wasStored = connection.session?.persistent === true;
     this.#isResumed = takeover.isResumed;
-    if ((connection.held & (Hold.rate | Hold.store)) !== 0) this.onInput(0);
+    if ((connection.input.held & (Hold.rate | Hold.store)) !== 0) this.onInput(0);
   }
 
   /** Publishes the will of {@link standIn}. */
   publishWill(standIn: Session): void {
-    const { turn, dependencies, willChecks } = this.#connection.context;
+    const { turn, dependencies, willChecks } = this.connection.context;
     const { sessions } = dependencies;
-    willChecks.recordSender(this.#connection, standIn);
+    willChecks.recordSender(this.connection, standIn);
     sessions.wills.publish(standIn);
     // No other shard can object while the next connection is known to wait for this connection.
     const isAwaited = this.#wasStored || sessions.get(standIn.clientId)?.online === true;
@@ -80,7 +67,7 @@ export class LeftoverInput implements WheelEntry {
     if (!this.#isResumed) return marks === (PublishFlag.qos2 | PublishFlag.dup);
     return (
       marks !== 0 ||
-      ((first & PublishFlag.qos1) !== 0 && this.hasEnded && this.#connection.rateLimiter?.hasDisconnect !== true)
+      ((first & PublishFlag.qos1) !== 0 && this.hasEnded && this.connection.input.limiter?.hasDisconnect !== true)
     );
   }
 
@@ -92,20 +79,17 @@ export class LeftoverInput implements WheelEntry {
   /** Returns true if a packet that was read after the takeover joins the backlog. */
   keeps(type: number, bytes: number): boolean {
     if (type !== PacketType.publish) return false;
-    this.#isFull ||= !this.#connection.context.departed.reserve(this.#connection, bytes);
+    this.#isFull ||= !this.connection.context.departed.reserve(this.connection, bytes);
     return !this.#isFull;
   }
 
   /** Call for each read from the socket. */
   onInput(bytes: number): void {
-    // A small read has emptied the socket. Waiting for a pause would delay the takeover of every active client.
-    this.#expectsInput ||= bytes >= backlog.readBytes;
-    if (!this.#expectsInput) return;
-    const { turn, dependencies } = this.#connection.context;
+    const { turn } = this.connection.context;
     const latest = this.#takenOverAt + (bytes < backlog.readBytes ? readingMillisecondsMax : backlog.millisecondsMax);
     if (this.#state.name === "publishing" || turn.now >= latest) return;
     this.#state = { name: "reading" };
-    dependencies.loop.wheel.schedule(this, turn.now + quietMilliseconds);
+    this.wakeIn(quietMilliseconds);
   }
 
   /** Call after the client's DISCONNECT, which no valid packet follows. */
@@ -117,29 +101,26 @@ export class LeftoverInput implements WheelEntry {
   /** Reports the takeover to the client, and ends the channel. */
   endInput(): void {
     if (this.#state.name === "publishing") return;
-    const connection = this.#connection;
+    const { connection } = this;
     this.#state = { name: "publishing" };
     sendTakenOver(connection);
     connection.channel.end();
-    connection.context.dependencies.loop.wheel.schedule(this, this.#takenOverAt + leftoverMillisecondsMax);
+    this.wakeIn(this.#takenOverAt + leftoverMillisecondsMax - connection.context.turn.now);
     connection.pumpLater();
   }
 
-  /** Closes the connection once nothing waits. Call in each turn in which the connection continues. */
-  proceed(): void {
-    const connection = this.#connection;
-    const state = this.#state;
-    if (state.name === "publishing" && !connection.hasWaitingInput) closeConnection(connection, null);
-    if (state.name !== "probing") return;
-    if (++state.turns < probeTurns) connection.pumpLater();
-    else this.endInput();
+  #probe(): State {
+    const state: State = { name: "probing" };
+    this.connection.context.afterPolling(() => {
+      if (this.#state === state && !this.connection.isOver) guarded(this.connection, () => this.endInput());
+    });
+    return state;
   }
 
   onWheel(): void {
-    const connection = this.#connection;
+    const { connection } = this;
     if (this.#state.name === "publishing") return guarded(connection, () => closeConnection(connection, null));
     // After a pause of this thread, timers run before sockets are read.
-    this.#state = { name: "probing", turns: 0 };
-    connection.pumpLater();
+    this.#state = this.#probe();
   }
 }

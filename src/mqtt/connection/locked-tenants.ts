@@ -18,10 +18,7 @@ export function checkTenantLock(connection: Connection): void {
 
 /** Disconnects the clients of all locked tenants, spread over later turns. Resolves when that is done. */
 export function closeLockedTenants(context: ConnectionContext): Promise<void> {
-  const close = (connection: Connection): void => {
+  return forEachConnection(context, (connection) => {
     if (isLocked(connection)) closeConnection(connection, ReasonCode.administrativeAction, reason);
-  };
-  return new Promise((resolve) => {
-    forEachConnection(context, close, resolve);
   });
 }

@@ -1,6 +1,6 @@
 /** Client connections: handshake, Keep Alive, topic aliases, limits and protocol error handling. */
 export { AccessRechecks, type RecheckSettings } from "./access-rechecks.ts";
-export { closeBannedClients, forEachConnection, renewClientLimits } from "./admit.ts";
+export { closeBannedClients, forEachConnection } from "./admit.ts";
 export { checkClientId, checkListenerRules } from "./negotiate.ts";
 export {
   disconnectClient,

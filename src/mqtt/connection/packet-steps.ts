@@ -26,12 +26,12 @@ export function* awaitResult<Value>(result: Promise<Value> | Continuation<Value>
 
 /** Like {@link awaitResult} before CONNACK, but notices if the client disconnects: see `Hold.login`. */
 export function* awaitLogin<Value>(connection: Connection, pending: Promise<Value>): PacketSteps<Value> {
-  connection.hold(Hold.login);
+  connection.input.hold(Hold.login);
   // An earlier wait of this CONNECT has paused the channel.
-  if (connection.readsAhead) connection.channel.resume();
+  if (connection.input.readsAhead) connection.channel.resume();
   const result = yield* awaitResult(pending);
   connection.channel.pause();
-  connection.release(Hold.login);
+  connection.input.release(Hold.login);
   return result;
 }
 
@@ -52,7 +52,7 @@ export function handleConcurrently(connection: Connection, steps: PacketSteps): 
 function advance(connection: Connection, steps: PacketSteps, hold: Hold, result: unknown): boolean {
   const { done, value: awaited } = steps.next(result);
   if (done === true) return true;
-  connection.hold(hold);
+  connection.input.hold(hold);
   if (awaited === yieldToOthers) resumeLater(connection, steps, hold, undefined);
   else if (typeof awaited === "function") awaited((later) => resume(connection, steps, hold, later));
   else {
@@ -91,5 +91,5 @@ function resume(connection: Connection, steps: PacketSteps, hold: Hold, result: 
   } catch (error) {
     closeOnError(connection, error);
   }
-  connection.release(hold);
+  connection.input.release(hold);
 }

@@ -5,30 +5,18 @@ import type { Topic } from "../router/mod.ts";
 import type { Connection } from "./connection.ts";
 
 /** A PUBLISH between its gates; see `publish-gates.ts`. A shard reuses one object, and copies it for a wait. */
-export class Passage {
-  qos: Qos = 0;
-  packetId = 0;
+export interface Passage {
+  qos: Qos;
+  packetId: number;
   /** The index of the current gate. */
-  gate = 0;
+  gate: number;
   /** The message as it was received. Invalid once there is a {@link message}. */
   publication: Publication;
   /** The topic to publish to, which hooks may change. */
   topic: Topic;
   /** Null unless hooks have seen the message. */
-  message: HookMessage | null = null;
-  delay: Delayed | null = null;
-
-  constructor(publication: Publication, topic: Topic) {
-    this.publication = publication;
-    this.topic = topic;
-  }
-
-  /** Returns a copy that owns its bytes. */
-  keep(): Passage {
-    if (this.message === null) this.publication = this.publication.keep();
-    else this.message.keep();
-    return Object.assign(new Passage(this.publication, this.topic), this);
-  }
+  message: HookMessage | null;
+  delay: Delayed | null;
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { AuthenticationResult, Permissions, Principal } from "../../security/authentication/mod.ts";
+import type { Permissions, Principal } from "../../security/authentication/mod.ts";
 import type { Peer } from "../../foundation/base/mod.ts";
 import { localName } from "../../foundation/protocol/mod.ts";
 import type { Connection } from "./connection.ts";
@@ -33,28 +33,20 @@ export function withPeer<Fields extends object>(
   return Object.assign(new LazyPeer(connection), fields);
 }
 
-/** Describes an authenticated client. Only code that runs before or during a login passes the other arguments. */
-export function principalOf(
-  connection: Connection,
-  clientId: string = connection.clientId,
-  identity: AuthenticationResult = connection.identity,
-): Principal {
+/** Describes an authenticated client. */
+export function principalOf(connection: Connection): Principal {
   return withPeer(connection, {
-    clientId: localName(clientId),
-    identity,
+    clientId: localName(connection.clientId),
+    identity: connection.identity,
     listener: connection.listener.name,
     tenant: connection.namespace?.tenant,
   });
 }
 
-/** Returns the permissions of a client with this identity; null if unrestricted. */
-export function permissionsOf(
-  connection: Connection,
-  clientId: string,
-  identity: AuthenticationResult,
-): Permissions | null {
+/** Returns the permissions of an authenticated client; null if unrestricted. */
+export function permissionsOf(connection: Connection): Permissions | null {
   const { namespace, context } = connection;
-  const permissions = context.dependencies.authorizer.permissionsOf(principalOf(connection, clientId, identity));
+  const permissions = context.dependencies.authorizer.permissionsOf(principalOf(connection));
   if (permissions === null || namespace?.tenant === undefined) return permissions;
   return new TenantPermissions(permissions, context.namespaces);
 }

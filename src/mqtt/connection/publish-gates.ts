@@ -1,5 +1,6 @@
 // Everything that a PUBLISH may wait for. Meanwhile its client's later packets wait too, and other clients are served.
 import type { Decision } from "../../security/authentication/mod.ts";
+import { assert } from "../../foundation/base/mod.ts";
 import { localName, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import { DeniedAction, dropUnhandled } from "../session/mod.ts";
@@ -9,8 +10,7 @@ import { hooksGate, publishHooked } from "./hooked-publish.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
 import { Hold } from "./state.ts";
-import { keepAliveWhileWaiting } from "./waiting-pings.ts";
-import { type Gate, type GateResult, Passage } from "./passage.ts";
+import { type Gate, type GateResult, type Passage } from "./passage.ts";
 
 /** The subscriptions that other nodes accepted during a pause, and the wills of the client's earlier connections. */
 const earlierEvents: Gate = ({ context, session }) => {
@@ -53,7 +53,7 @@ const links: Gate = (connection, { qos, publication, topic, message, delay }) =>
     message?.keep();
     wait = claims.pace(message?.result() ?? publication.keep(), topic);
   } else if (qos > 0) wait = claims.reachable(topic);
-  if (wait !== null) keepAliveWhileWaiting(connection);
+  if (wait !== null) connection.input.keepAliveWhileWaiting();
   return wait ?? "pass";
 };
 
@@ -67,21 +67,33 @@ export const connectionGates: number = (1 << gates.length) - 1 - hooksBit;
 
 /** Returns the set of gates that may stop the connection's next message. The shard's hooks arm their own gate. */
 export function armedGates(connection: Connection): number {
-  return connection.gates | (Number(connection.context.dependencies.hooks.publishes) * hooksBit);
+  return connection.input.gates | (Number(connection.context.dependencies.hooks.publishes) * hooksBit);
 }
 
 /** Takes the shard's current PUBLISH, whose first byte is `first`, through the armed gates, and publishes it. */
 export function passGates(connection: Connection, first: number, topic: Topic): void {
   const { context } = connection;
-  const passage = (context.passage ??= new Passage(context.live, topic));
-  passage.qos = context.publishFrame.qos;
-  passage.packetId = context.publishFrame.packetId;
-  passage.publication = context.live;
+  const { live: publication, publishFrame } = context;
+  const passage = (context.passage ??= {
+    qos: 0,
+    packetId: 0,
+    gate: 0,
+    publication,
+    topic,
+    message: null,
+    delay: null,
+  });
+  passage.qos = publishFrame.qos;
+  passage.packetId = publishFrame.packetId;
   passage.topic = topic;
-  passage.message = null;
-  passage.delay = null;
-  const result = passFrom(connection, passage, 0);
-  if (result !== "end") handleInSteps(connection, waitAtGates(connection, first, passage.keep(), result), Hold.publish);
+  try {
+    const result = passFrom(connection, passage, 0);
+    if (result !== "end")
+      handleInSteps(connection, waitAtGates(connection, first, { ...passage }, result), Hold.publish);
+  } finally {
+    passage.message = null;
+    passage.delay = null;
+  }
 }
 
 function passFrom(connection: Connection, passage: Passage, start: number): GateResult {
@@ -90,7 +102,7 @@ function passFrom(connection: Connection, passage: Passage, start: number): Gate
     if ((armed & (1 << index)) === 0) continue;
     passage.gate = index;
     const result = (gates[index] as Gate)(connection, passage);
-    if (result === "disarm") connection.gates &= ~(1 << index);
+    if (result === "disarm") connection.input.gates &= ~(1 << index);
     else if (result !== "pass") return result;
   }
   // A hook may have disconnected the publisher.
@@ -102,19 +114,21 @@ function passFrom(connection: Connection, passage: Passage, start: number): Gate
 }
 
 function* waitAtGates(connection: Connection, first: number, passage: Passage, wait: GateResult): PacketSteps {
+  assert((connection.input.held & Hold.publish) === 0, "one PUBLISH of a connection waits at a time");
   for (let result = wait; result instanceof Promise;) {
+    if (passage.message === null) passage.publication = passage.publication.keep();
+    else passage.message.keep();
     const gate = yield* awaitResult(result);
     if (passage.qos > 0 && isSkipped(connection, first)) return;
     passage.topic = connection.context.dependencies.router.topics.findName(passage.topic.name);
     result = gate?.(connection, passage) ?? "pass";
     if (result === "pass" || result === "disarm") result = passFrom(connection, passage, passage.gate + 1);
-    // A module reuses the memory of its output.
-    if (result !== "end") passage.message?.keep();
   }
 }
 
 /** Returns true if a takeover or a refusal has left the message to the client's retransmission. */
-export function isSkipped({ input: { leftover, refusal }, context, clientId }: Connection, first: number): boolean {
+export function isSkipped({ input, context, clientId }: Connection, first: number): boolean {
+  const { leftover, refusal } = input.state;
   if (refusal === null) return leftover?.skips(first) === true;
   dropUnhandled(context.dependencies, clientId, 1, refusal.dropReason);
   return true;

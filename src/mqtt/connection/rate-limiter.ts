@@ -1,7 +1,7 @@
 import { type ClientMeter, Rate } from "../admission/mod.ts";
-import type { WheelEntry } from "../../foundation/base/mod.ts";
 import { Limit } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
+import { ConnectionTimer } from "./connection-timer.ts";
 
 /** Parameters that differ between inbound and outbound traffic. */
 export interface Direction {
@@ -37,21 +37,16 @@ const recheckMilliseconds = 500;
  * Tracks whether one direction of a connection is throttled, and continues the connection when the wait is over.
  * Connections without rate limits have no limiter.
  */
-export class RateLimiter implements WheelEntry {
-  wheelNext: WheelEntry | null = null;
-  wheelPrevious: WheelEntry | null = null;
-  wheelSlot = -1;
-  wheelDue = -1;
+export class RateLimiter extends ConnectionTimer {
   /** True while throttled. */
   isThrottled = false;
-  protected readonly connection: Connection;
   protected readonly meter: ClientMeter;
   readonly #direction: Direction;
   /** Estimated end of the current wait, in monotonic milliseconds. */
   #until = 0;
 
   constructor(connection: Connection, meter: ClientMeter, direction: Direction) {
-    this.connection = connection;
+    super(connection);
     this.meter = meter;
     this.#direction = direction;
   }
@@ -70,7 +65,7 @@ export class RateLimiter implements WheelEntry {
 
   /** Starts, continues or ends the throttling, according to what has been charged. Returns true while it lasts. */
   check(): boolean {
-    const { statistics, turn, dependencies } = this.connection.context;
+    const { statistics, turn } = this.connection.context;
     const { messages, bytes, messageLimit, byteLimit, held } = this.#direction;
     const forMessages = this.meter.waitMilliseconds(messages, turn.now);
     const wait = Math.max(forMessages, this.meter.waitMilliseconds(bytes, turn.now));
@@ -84,7 +79,7 @@ export class RateLimiter implements WheelEntry {
       this.isThrottled = true;
     }
     this.#until = turn.now + wait;
-    dependencies.loop.wheel.schedule(this, turn.now + Math.min(wait, recheckMilliseconds));
+    this.wakeIn(Math.min(wait, recheckMilliseconds));
     return true;
   }
 
@@ -94,10 +89,9 @@ export class RateLimiter implements WheelEntry {
   }
 
   /** Ends the throttling. */
-  cancel(): void {
-    const { dependencies, statistics } = this.connection.context;
-    dependencies.loop.wheel.cancel(this);
-    if (this.isThrottled) statistics[this.#direction.held]--;
+  override cancel(): void {
+    super.cancel();
+    if (this.isThrottled) this.connection.context.statistics[this.#direction.held]--;
     this.isThrottled = false;
   }
 }

@@ -53,12 +53,12 @@ export function topicOf(connection: Connection, frame: PublishFrame): Topic {
       // [MQTT-4.7.3-1]
       throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.7.3-1", "PUBLISH with neither topic nor alias");
     }
-    const last = connection.lastTopic;
+    const last = connection.input.lastTopic;
     // A connection keeps its namespace, so equal names from the client have equal prefixes.
     if (last !== null && last.isNamedAfter(prefixBytes, frame.bytes, topicStart, topicEnd)) return last;
     const topic = findTopic(connection, frame.bytes, topicStart, topicEnd);
     // A refused topic may be the placeholder for a name that is too long, and lack the prefix.
-    if (topic.localRefusal === null) connection.lastTopic = topic;
+    if (topic.localRefusal === null) connection.input.lastTopic = topic;
     return topic;
   }
   // [MQTT-3.3.2-9] [MQTT-3.2.2-17] [MQTT-3.2.2-18]
@@ -69,7 +69,7 @@ export function topicOf(connection: Connection, frame: PublishFrame): Topic {
       `topic alias ${alias}, the maximum is ${limits.topicAliasMaximum}`,
     );
   }
-  const aliases = (connection.receivedAliases ??= new ReceivedAliases(limits.topicAliasMaximum));
+  const aliases = (connection.input.receivedAliases ??= new ReceivedAliases(limits.topicAliasMaximum));
   if (topicStart === topicEnd) {
     const topic = aliases.get(alias);
     // [MQTT-3.3.2-7]

@@ -75,13 +75,14 @@ export class RuleLookahead {
   /** Copies the following messages, up to the first packet that the rules might not get to see. */
   #peek({ client }: HookMessage): void {
     const connection = this.#connection;
-    const { partial, context } = connection;
+    const { context } = connection;
+    const { partial } = connection.input;
     // Packets must pass the rate limits first. A connection that was taken over has a limiter too.
-    if (partial === null || connection.rateLimiter !== null) return;
+    if (partial === null || connection.input.limiter !== null) return;
     const changedAliases = new Set<number>();
     let milliseconds = 0;
     let ordinal = connection.messagesIn;
-    peekFrames(partial, connection.packetSizeMax, (first, bytes, start, end) => {
+    peekFrames(partial, connection.input.packetSizeMax, (first, bytes, start, end) => {
       const type = first >> 4;
       if (type !== PacketType.publish) return type >= PacketType.puback && type <= PacketType.pubcomp;
       if (++ordinal - connection.messagesIn >= shareMax.messages) return false;

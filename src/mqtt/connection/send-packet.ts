@@ -1,35 +1,28 @@
+import { type Answer, encodePacket, packetSize, trimProperties, writePacket } from "../../foundation/codec/mod.ts";
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import { chunkBytes } from "../../network/transport/mod.ts";
 import type { Connection } from "./connection.ts";
 
-/** Sends a packet of `size` bytes, which `encode` writes. PUBLISH and plain acknowledgements have faster paths. */
-export function sendPacket(
-  connection: Connection,
-  type: PacketType,
-  size: number,
-  encode: (target: Buffer, at: number) => number,
-): void {
+/**
+ * Sends a packet, without the explanations that its client does not accept. PUBLISH and plain acknowledgements have
+ * faster paths.
+ * @returns false if the client's protocol version lacks the reason code, or the packet is too large [MQTT-3.1.2-24]
+ */
+export function sendPacket(connection: Connection, whole: Answer | { readonly type: "pingresp" }): boolean {
+  const { version, clientPacketSizeMax: packetSizeMax, problemInformation, channel } = connection;
+  const hasProperties = version === 5 && whole.type !== "pingresp";
+  const packet = hasProperties ? trimProperties(whole, { packetSizeMax, problemInformation }) : whole;
+  const size = packetSize(packet, version);
+  if (size === 0 || (version === 5 && size > packetSizeMax)) return false;
   const { turn, statistics } = connection.context;
+  const type = PacketType[packet.type];
   statistics.packetsSent[type] = (statistics.packetsSent[type] as number) + 1;
   statistics.bytesSent += size;
-  if (size > chunkBytes) {
-    const owned = Buffer.allocUnsafeSlow(size);
-    encode(owned, 0);
-    turn.appendOwned(connection.channel, owned);
-    return;
+  if (size > chunkBytes) turn.appendOwned(channel, encodePacket(packet, version));
+  else {
+    const offset = turn.reserve(size);
+    writePacket(turn.bytes, turn.at, packet, version);
+    turn.append(channel, offset, size);
   }
-  const offset = turn.reserve(size);
-  encode(turn.bytes, turn.at);
-  turn.append(connection.channel, offset, size);
-}
-
-/** Sends PINGRESP. */
-export function sendPingresp(connection: Connection): void {
-  sendPacket(connection, PacketType.pingresp, 2, writePingresp);
-}
-
-function writePingresp(target: Buffer, at: number): number {
-  target[at] = PacketType.pingresp << 4;
-  target[at + 1] = 0;
-  return at + 2;
+  return true;
 }

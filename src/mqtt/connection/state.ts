@@ -20,13 +20,13 @@ export type Phase = "connecting" | "open" | "closing" | "closed";
  * * `refusing`: a 3.x client must resend a message, so none of its later messages is accepted.
  * * `leftover`: the connection was taken over, and its session holds only the will.
  */
-export type Input =
-  | { readonly state: "accepting"; readonly refusal: null; readonly leftover: null }
-  | { readonly state: "refusing"; readonly refusal: PublishRefusal; readonly leftover: null }
-  | { readonly state: "leftover"; readonly refusal: PublishRefusal | null; readonly leftover: LeftoverInput };
+export type InputState =
+  | { readonly name: "accepting"; readonly refusal: null; readonly leftover: null }
+  | { readonly name: "refusing"; readonly refusal: PublishRefusal; readonly leftover: null }
+  | { readonly name: "leftover"; readonly refusal: PublishRefusal | null; readonly leftover: LeftoverInput };
 
 /** The input of a new connection. */
-export const accepting: Input = { state: "accepting", refusal: null, leftover: null };
+export const accepting: InputState = { name: "accepting", refusal: null, leftover: null };
 
 /**
  * Reasons for pausing reads from a client. Several can apply together, and the code that sets a reason also clears it.

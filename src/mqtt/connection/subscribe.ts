@@ -21,7 +21,6 @@ import type { RetainedStore } from "../../storage/store/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
 import { addPendingRetained, PendingRetained } from "./pending-retained.ts";
-import { hasRetainAsPublished } from "./retain-seen.ts";
 import type { PreparedStart } from "./stream-subscriptions.ts";
 import { admitsSubscription } from "./tenant-quotas.ts";
 
@@ -85,7 +84,7 @@ export function subscribe(
   // would loop back and lose RETAIN. MQTT 5.0 section 3.8.3.1: shared subscriptions cannot have No Local.
   const options = connection.isBridge
     ? { ...entry, qos, noLocal: !shared, retainAsPublished: true }
-    : { ...entry, qos, retainAsPublished: entry.retainAsPublished && hasRetainAsPublished(connection) };
+    : { ...entry, qos, retainAsPublished: entry.retainAsPublished && connection.version === 5 };
   const wanted = { target, options, identifier };
   // Repeating a subscription stores nothing, and most clients do that before they fetch their queue.
   if (

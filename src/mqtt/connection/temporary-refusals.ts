@@ -38,7 +38,8 @@ export function* withRetries<Result>(
   connection: Connection,
   attempt: (isRetry: boolean) => PacketSteps<Result>,
 ): PacketSteps<Result> {
-  const { context, enhanced, limits, lastReceived } = connection;
+  const { context, enhanced, limits } = connection;
+  const { lastReceived } = connection.input;
   const lastRetry = Math.min(retryMillisecondsMax, limits.connectTimeoutMilliseconds - 2 * pauseMilliseconds);
   for (let isRetry = false; ; isRetry = true) {
     try {
@@ -50,7 +51,7 @@ export function* withRetries<Result>(
       if (connection.enhanced !== enhanced || context.turn.now - lastReceived > lastRetry) throw error;
       yield* awaitLogin(connection, pauseConnect(connection, error));
       // A client that has not waited for CONNACK may have left, and must not take over its own next connection.
-      if (connection.partial !== null) throw error;
+      if (connection.input.partial !== null) throw error;
     }
   }
 }
@@ -87,8 +88,8 @@ export interface PublishRefusal {
  * Its other packets are still handled, because its own acknowledgements may be what a full queue is waiting for.
  */
 export function pausePublisher(connection: Connection, refusal: PublishRefusal): void {
-  if (connection.input.refusal !== null) return;
-  connection.refuseInput(refusal);
+  if (connection.input.state.refusal !== null) return;
+  connection.input.refuse(refusal);
   const { loop } = connection.context.dependencies;
   loop.after(pauseMilliseconds, () => {
     loop.wake();

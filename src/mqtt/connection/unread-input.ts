@@ -1,7 +1,7 @@
-import type { WheelEntry } from "../../foundation/base/mod.ts";
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import { dropUnhandled } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
+import { ConnectionTimer } from "./connection-timer.ts";
 
 /** The socket counts as empty after this time without input. */
 export const quietMilliseconds = 200;
@@ -13,12 +13,7 @@ export const readingMillisecondsMax = 1000;
  * Counts the messages that a rate limit has kept in the socket of a connection that the broker closes. It skips from
  * one packet header to the next without buffering, and ends the channel when no more input arrives.
  */
-export class UnreadInput implements WheelEntry {
-  wheelNext: WheelEntry | null = null;
-  wheelPrevious: WheelEntry | null = null;
-  wheelSlot = -1;
-  wheelDue = -1;
-  readonly #connection: Connection;
+export class UnreadInput extends ConnectionTimer {
   readonly #deadline: number;
   #expects: "type" | "length" | "body" = "type";
   /** The remaining length of the current packet, and the position of its next seven bits. */
@@ -26,9 +21,9 @@ export class UnreadInput implements WheelEntry {
   #shift = 0;
 
   constructor(connection: Connection) {
-    this.#connection = connection;
+    super(connection);
     this.#deadline = connection.context.turn.now + readingMillisecondsMax;
-    const { partial } = connection;
+    const { partial } = connection.input;
     this.count(partial?.bytes ?? Buffer.alloc(0), 0, partial?.length ?? 0);
     connection.channel.resume();
   }
@@ -53,12 +48,12 @@ export class UnreadInput implements WheelEntry {
       }
       if (this.#expects === "body" && this.#remaining === 0) this.#expects = "type";
     }
-    const { dependencies, turn } = this.#connection.context;
-    dropUnhandled(dependencies, this.#connection.clientId, messages);
-    dependencies.loop.wheel.schedule(this, Math.min(this.#deadline, turn.now + quietMilliseconds));
+    const { dependencies, turn } = this.connection.context;
+    dropUnhandled(dependencies, this.connection.clientId, messages);
+    this.wakeIn(Math.min(this.#deadline - turn.now, quietMilliseconds));
   }
 
   onWheel(): void {
-    if (this.#connection.phase === "closing") this.#connection.channel.end();
+    if (this.connection.phase === "closing") this.connection.channel.end();
   }
 }

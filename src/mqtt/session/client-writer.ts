@@ -20,8 +20,6 @@ export interface Successor {
   readonly cleanStart: boolean;
   /** True if the connection may have published by now, so that the old connection's messages count as dropped. */
   readonly isLate: boolean;
-  /** True if the connection is on another shard. */
-  readonly isClaim?: boolean;
 }
 
 /** A session's interface to the connection that currently serves its client. */
@@ -64,6 +62,8 @@ export interface ClientWriter {
   readonly isUncounted?: boolean;
   /** When the client was accepted, in milliseconds since 1970. */
   readonly connectedAt?: number;
+  /** Reads what is in the socket now, and then calls `done`. Returns false instead if a takeover would read it. */
+  pollInput?(done: () => void): boolean;
   /** Call directly before a takeover, so that the messages that the client has already sent are still published. */
   beforeTakeover?(by: Successor): void;
   /** After {@link beforeTakeover}, holds the will that follows those messages. */

@@ -308,7 +308,7 @@ export class Streams {
       pump.stop();
       this.pumps.delete(id);
     }
-    forEachConnection(context, (connection) => {
+    void forEachConnection(context, (connection) => {
       if (connection.session !== null) this.#subscriptions.resumed(connection, connection.session);
     });
     for (const observer of this.#observers) observer();

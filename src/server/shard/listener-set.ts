@@ -9,12 +9,7 @@ import {
   protocolExplainer,
   tlsConfigOf,
 } from "../../foundation/config/mod.ts";
-import {
-  type ClientIdRules,
-  type ListenerContext,
-  renewClientLimits,
-  reserveConnectBytes,
-} from "../../mqtt/connection/mod.ts";
+import { type ClientIdRules, type ListenerContext, reserveConnectBytes } from "../../mqtt/connection/mod.ts";
 import { MemoryListener, servePort, type Transport } from "../../network/transport/mod.ts";
 import { openFileMarks, tlsExpiry } from "../../network/listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
@@ -151,7 +146,7 @@ export class ListenerSet {
     }
     const { shard } = this.#dependencies;
     for (const { name, settings } of wanted) this.#gates.get(name)?.renew(config, settings.limits, shard.turn.now);
-    renewClientLimits(shard.context);
+    void shard.context.renewClientLimits();
     for (const client of configured) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
     if (this.#suspended !== null) await this.#closeSockets(this.#suspended);
     const faults = clientListeners(config.listeners)

@@ -29,7 +29,6 @@ import {
   ConnectionContext,
   ConnectionOrder,
   type ListenerContext,
-  renewClientLimits,
 } from "../../mqtt/connection/mod.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
 import { HookRunner } from "../../mqtt/hooks/mod.ts";
@@ -216,7 +215,7 @@ export class Shard {
         departed: (clientId, debts) => this.sharedLimits?.departed(clientId, debts),
       },
     );
-    admission.rates.onChanged = () => renewClientLimits(this.context);
+    admission.rates.onChanged = () => void this.context.renewClientLimits();
 
     // The other shards.
     const { carrier, createMesh } = services;

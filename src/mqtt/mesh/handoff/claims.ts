@@ -19,6 +19,8 @@ import type { Mesh } from "../mesh.ts";
 interface RemoteClaim extends ClaimName {
   readonly cleanStart: boolean;
   readonly claimant: Claimant;
+  /** True once the socket of the old connection has been read for this claim. */
+  readonly hasPolled?: boolean;
 }
 
 /**
@@ -227,14 +229,14 @@ export class Claims {
       else this.#after(active, retry);
       return active instanceof OwnClaim ? active.supersede() : undefined;
     }
+    // The new connection of a stored session waits for this shard, however late the claim is.
+    const isLate = pauses.isLate(from) && session?.persistent !== true;
+    // The claim may have overtaken the old connection's last messages and its DISCONNECT.
+    const afterPolling = (): void => this.#claimed(from, { ...claim, hasPolled: true });
+    if (!isLate && claim.hasPolled !== true && session?.writer?.pollInput?.(afterPolling) === true) return undefined;
     if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
     if (claimant !== null && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
-    // The new connection of a stored session waits for this shard, however late the claim is.
-    session?.writer?.beforeTakeover?.({
-      cleanStart,
-      isLate: pauses.isLate(from) && !session.persistent,
-      isClaim: true,
-    });
+    session?.writer?.beforeTakeover?.({ cleanStart, isLate });
     const surrendered = sessions.surrender(clientId, cleanStart);
     if (surrendered === null) return this.#answerNone(from, claim);
     const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#mesh, () =>
