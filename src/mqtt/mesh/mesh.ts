@@ -33,7 +33,7 @@ import { MeshClock } from "./mesh-clock.ts";
 import { MessageReader } from "./routing/message-record.ts";
 import { MessageSource } from "./routing/message-source.ts";
 import { LimitUpdates } from "./limit-updates.ts";
-import { Record } from "./link/record.ts";
+import { EntryState, Record } from "./link/record.ts";
 import { RetainedReplication } from "./retained/retained-replication.ts";
 import { DurableForwarding } from "./routing/durable-forwarding.ts";
 import { Forwarder } from "./routing/forwarder.ts";
@@ -363,7 +363,7 @@ export class Mesh implements SessionClaims {
       let record = reader.byte() as Record;
       let after = 0;
       if (record === Record.after) {
-        reader.skip(2);
+        if (reader.short() === EntryState.committed) this.buffers.of(from)?.waitAgain();
         after = reader.number();
         record = reader.byte() as Record;
       }

@@ -179,6 +179,42 @@ for (const shard of [0, 1]) {
   });
 }
 
+for (const milliseconds of [300, 1500]) {
+  test(`a will precedes the new status on a node that reads it late after an outage of ${milliseconds} ms`, async (t) => {
+    using folder = testFolder();
+    await using cluster = await start(folder.path);
+    const older = connect(cluster, 0, { will: willOf(1) });
+    const [watcher] = await watch(cluster, [2], persistent);
+    const [commit, read] = [stall(cluster, 0), stall(cluster, 2)];
+    const outage = t.mock.method(cluster.journals[2] ?? assert.fail(), "admit", () => "cut_off");
+    older.peer.destroy();
+    await elapse(cluster, milliseconds, [0, 2]);
+    outage.mock.restore();
+    reconnect(cluster, 2, {}, 1);
+    commit();
+    await elapse(cluster, 300, [2]);
+    read();
+    await elapse(cluster, 100);
+    assert.deepEqual(payloads(watcher ?? assert.fail()), ["offline", "online"]);
+  });
+}
+
+for (const [session, before, after] of sessions) {
+  test(`a takeover from another node reads the message and the DISCONNECT in the socket of ${session}`, async () => {
+    using folder = testFolder();
+    await using cluster = await start(folder.path);
+    const older = connect(cluster, 0, { ...before, will: willOf(0) });
+    const watchers = await watch(cluster, [1, 2]);
+    // The node gets to this socket only after the claim.
+    for (const { channel } of cluster.shards[0]?.context.connections ?? []) channel.pause();
+    older.publish("status", "last");
+    older.disconnect();
+    reconnect(cluster, 1, after);
+    await elapse(cluster, 100);
+    for (const watcher of watchers) assert.deepEqual(payloads(watcher), ["last", "online"]);
+  });
+}
+
 test("without a store, a third shard gets the will before the new status", async () => {
   await using cluster = new MemoryCluster({ shards: 3, seed: 7 });
   connect(cluster, 0, { will: willOf(0) });

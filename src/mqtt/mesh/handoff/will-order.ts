@@ -9,9 +9,6 @@ import type { ClaimName } from "./peers.ts";
 import { UnansweredClaims } from "./unanswered-claims.ts";
 import type { Mesh } from "../mesh.ts";
 
-/** Wills that take this long to settle may have outlasted the wait for their receipts. */
-const outageMilliseconds = 1000;
-
 /** The unsettled wills that one other shard has announced for one client. */
 interface RemoteWills {
   count: number;
@@ -142,14 +139,9 @@ export class WillOrder implements WillPeers {
   }
 
   async #settle(callbacks: readonly (() => void)[]): Promise<void> {
-    const { receipts, journal, loop } = this.#mesh;
-    const startedAt = loop.now();
-    await receipts.ofShards();
-    // No timeout: retained messages are ordered by their commits.
-    await journal.settled();
-    // The receipts do not outwait a store outage, after which the wills may still be in the inboxes.
-    if (loop.now() - startedAt >= outageMilliseconds) await receipts.ofShards();
-    loop.wake();
+    // The commit has no timeout: retained messages are ordered by their commits.
+    await this.#mesh.receipts.afterCommit();
+    this.#mesh.loop.wake();
     for (const callback of callbacks) callback();
   }
 

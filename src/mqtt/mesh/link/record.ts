@@ -76,7 +76,7 @@ export const Record = {
   published: 42,
   /** `Claimant`, timestamp(8): the user of the {@link Record.claim} that follows directly. */
   claimant: 43,
-  /** empty text, sequence number(8): the next record, a message or an `ask`, follows that inbox entry of the sender. */
+  /** {@link EntryState}(2), sequence number(8): the next record, a message or an `ask`, follows that inbox entry. */
   after: 44,
   /** U+0000, 0(8): the first record on a link. Akasa 0.4.0 sends the next seven records only after it. */
   backlogSupport: 60,
@@ -98,6 +98,12 @@ export const Record = {
 
 /** One of {@link Record}'s values. */
 export type Record = (typeof Record)[keyof typeof Record];
+
+/** What the sender of a {@link Record.after} knows about its entry. Akasa 0.4.0 writes 0, and skips the field. */
+export const EntryState = { written: 0, committed: 1 } as const;
+
+/** One of {@link EntryState}'s values. */
+export type EntryState = (typeof EntryState)[keyof typeof EntryState];
 
 /** A shard's response to a claim. */
 export const ClaimAnswer = {

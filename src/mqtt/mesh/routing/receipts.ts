@@ -1,17 +1,20 @@
 import type { Timer } from "../../../foundation/base/mod.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 import type { Link } from "../link/link.ts";
-import { Record } from "../link/record.ts";
+import { EntryState, Record } from "../link/record.ts";
 import type { DurableForwarding } from "./durable-forwarding.ts";
 import type { Mesh } from "../mesh.ts";
+
+/** The inbox entry that a receipt has to cover; `sequence` is 0 if there is none. */
+type LastEntry = Readonly<{ link: Link; sequence: number }>;
 
 /** A caller waits for a silent shard for two of these intervals, one of them after the commit and the transfer. */
 const silenceMilliseconds = 500;
 
 /** Writes a {@link Record.after}. */
-export function writeAfter(writer: BatchWriter, sequence: number): void {
+export function writeAfter(writer: BatchWriter, sequence: number, entry: EntryState = EntryState.written): void {
   writer.byte(Record.after);
-  writer.short(0);
+  writer.short(entry);
   writer.number(sequence);
 }
 
@@ -59,7 +62,7 @@ export class Receipts {
     const hasLeft = this.#left.has(clientId) || this.#leftEarlier?.has(clientId) === true;
     if (!hasEntries && !hasLeft) return null;
     const asked = [...links.values()].filter((link) => hasLeft || this.unconfirmed(link, clientId) > 0);
-    const receipts = this.#collect(asked, clientId);
+    const receipts = this.#collect(this.#entriesAt(asked, clientId));
     // The commit orders the inboxes that no receipt covers: in this slot and on crashed shards.
     const mustCommit = hasEntries && journal.pending > journal.committed && journal.admit("replace") === "admitted";
     return mustCommit ? journal.attempted().then(() => receipts) : receipts;
@@ -67,15 +70,30 @@ export class Receipts {
 
   /** Resolves when the shards have delivered all messages forwarded so far, or are silent. Default: all shards. */
   ofShards(links: Iterable<Link> = this.#mesh.links.values()): Promise<void> {
-    return this.#collect([...links], null);
+    return this.#collect(this.#entriesAt(links, null));
   }
 
-  #collect(links: readonly Link[], publisherId: string | null): Promise<void> {
-    if (links.length === 0) return Promise.resolve();
+  /** Like {@link ofShards}, but asks after the commit, when a shard can deliver the entries even after an outage. */
+  async afterCommit(): Promise<void> {
+    const { links, journal } = this.#mesh;
+    const entries = this.#entriesAt(links.values(), null);
+    await journal.settled();
+    await this.#collect(
+      entries.filter(({ link }) => links.get(link.shard) === link),
+      EntryState.committed,
+    );
+  }
+
+  #entriesAt(links: Iterable<Link>, publisherId: string | null): LastEntry[] {
+    return Array.from(links, (link) => ({ link, sequence: this.unconfirmed(link, publisherId) }));
+  }
+
+  #collect(entries: readonly LastEntry[], state: EntryState = EntryState.written): Promise<void> {
+    if (entries.length === 0) return Promise.resolve();
     const { journal, reachability, loop } = this.#mesh;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const ticket = links.some((link) => this.unconfirmed(link, publisherId) > 0) ? journal.pending : 0;
-    const transfers = links.map((link) => reachability.transferOf(link));
+    const ticket = entries.some(({ sequence }) => sequence > 0) ? journal.pending : 0;
+    const transfers = entries.map(({ link }) => reachability.transferOf(link));
     const check = (): void => {
       const isCommitting = journal.committed < ticket && journal.admit("replace") === "admitted";
       timer = loop.after(
@@ -84,18 +102,18 @@ export class Receipts {
       );
     };
     let timer: Timer = loop.after(silenceMilliseconds, check);
-    void Promise.all(links.map((link) => this.#request(link, publisherId))).then(() => {
+    void Promise.all(entries.map((entry) => this.#request(entry, state))).then(() => {
       timer.cancel();
       resolve();
     });
     return promise;
   }
 
-  async #request(link: Link, publisherId: string | null): Promise<void> {
+  async #request({ link, sequence: last }: LastEntry, state: EntryState): Promise<void> {
     const { restored, calls } = this.#mesh;
     // Without an inbox entry to follow, the receipt confirms only mesh messages.
-    const sequence = restored.has(link.shard) ? this.unconfirmed(link, publisherId) : 0;
-    if (sequence > 0) writeAfter(link.begin(null), sequence);
+    const sequence = restored.has(link.shard) ? last : 0;
+    if (sequence > 0) writeAfter(link.begin(null), sequence, state);
     await calls.echo(link);
     link.confirmedUpTo = Math.max(link.confirmedUpTo, sequence);
   }
@@ -127,10 +145,10 @@ export class Receipts {
     for (const [slot, ofSlot] of Map.groupBy(links.values(), ({ shard }) => forwarding.shardIndexOf(shard))) {
       forwarding.sent.confirmed(slot, Math.min(...ofSlot.map(({ confirmedUpTo }) => confirmedUpTo)));
     }
-    for (const link of links.values()) {
-      if (this.#polled.has(link) || !restored.has(link.shard) || this.unconfirmed(link, null) === 0) continue;
+    for (const { link, sequence } of this.#entriesAt(links.values(), null)) {
+      if (this.#polled.has(link) || !restored.has(link.shard) || sequence === 0) continue;
       this.#polled.add(link);
-      void this.#request(link, null).then(() => this.#polled.delete(link));
+      void this.#request({ link, sequence }, EntryState.written).then(() => this.#polled.delete(link));
     }
   }
 }

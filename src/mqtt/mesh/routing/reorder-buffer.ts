@@ -23,6 +23,8 @@ export class ReorderBuffer {
   idleTicks = 0;
   /** The last entry delivered. Infinity from {@link giveUp} until the next entry. */
   #delivered = 0;
+  /** The last entry that has really arrived. */
+  #arrived = 0;
   /** The waiting records by entry, each list in the order of arrival. */
   readonly #records = new Map<number, WaitingRecord[]>();
   /** The keys of `#records` from the index `#head` on, ascending. */
@@ -68,12 +70,18 @@ export class ReorderBuffer {
   /** Releases the records that wait for the entries up to a number. The numbers of one inbox have gaps. */
   deliveredUpTo(sequence: number): void {
     this.#delivered = sequence;
+    if (sequence !== Infinity) this.#arrived = sequence;
     if (!this.isEmpty) this.#release();
   }
 
   /** Releases all records, and lets none wait until the next entry arrives. */
   giveUp(): void {
     this.deliveredUpTo(Infinity);
+  }
+
+  /** Reverts {@link giveUp}, because the sender's commits work again. */
+  waitAgain(): void {
+    this.#delivered = this.#arrived;
   }
 
   #release(): void {
