@@ -1,15 +1,8 @@
 import { PacketType, ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { Delayed } from "../hooks/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import {
-  AckTracker,
-  type DelayLimits,
-  DelayOutcome,
-  DropReason,
-  dropUnhandled,
-  PublishOutcome,
-  type Session,
-} from "../session/mod.ts";
-import { commitDelayMillisecondsMax, type Publication } from "../../storage/store/mod.ts";
+import { AckTracker, DelayOutcome, DropReason, dropUnhandled, PublishOutcome, type Session } from "../session/mod.ts";
+import { commitDelayMillisecondsMax, type Journal, type Publication } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { closeOnError } from "./close.ts";
 import { sendPacket } from "./send-packet.ts";
@@ -47,12 +40,7 @@ export function publishAndAcknowledge(
 ): PublishOutcome {
   const { dispatcher, journal } = connection.context.dependencies;
   journal.begin();
-  if (
-    origin.qos === 2 &&
-    session.durable !== null &&
-    journal.admit("add") !== "admitted" &&
-    !dispatcher.storeAdmission.freesFullStore(publication)
-  ) {
+  if (cannotRecordId(journal, session, origin) && !dispatcher.storeAdmission.freesFullStore(publication)) {
     refuseForNow(connection, origin, storeRefusal(connection));
     return PublishOutcome.storeRefused;
   }
@@ -149,6 +137,10 @@ function acknowledgeWhen(
   });
 }
 
+function cannotRecordId(journal: Journal, session: Session, { qos }: PublishOrigin): boolean {
+  return qos === 2 && session.durable !== null && journal.admit("add") !== "admitted";
+}
+
 function isAccepted(outcome: PublishOutcome): boolean {
   return outcome === PublishOutcome.matched || outcome === PublishOutcome.unmatched;
 }
@@ -172,21 +164,16 @@ function learnsOfRefusal(connection: Connection, { qos }: PublishOrigin): boolea
   return refusedPublishV3 === "disconnect" || (refusedPublishV3 === "ignore" && qos > 0);
 }
 
-/** The delay that a hook has requested for a message. */
-interface Delay extends DelayLimits {
-  readonly seconds: number;
-}
-
 /** Schedules a delayed publication and acknowledges or rejects its PUBLISH. */
 export function delayAndAcknowledge(
   connection: Connection,
   session: Session,
   origin: PublishOrigin,
-  { publication, topic, delay }: { publication: Publication; topic: Topic; delay: Delay },
+  { publication, topic, delay }: { publication: Publication; topic: Topic; delay: Delayed },
 ): void {
   const { delayed, journal } = connection.context.dependencies;
   journal.begin();
-  const cannotStore = origin.qos === 2 && session.durable !== null && journal.admit("add") !== "admitted";
+  const cannotStore = cannotRecordId(journal, session, origin);
   const kept = publication.keep();
   connection.context.rechecks?.delayedSenders.record(connection, kept);
   const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);

@@ -30,7 +30,7 @@ export function clientStatusOf(context: ConnectionContext, clientId: string): Cl
   if (connection === null) return null;
   const { limits, input, outRates } = connection;
   return {
-    client: new ConnectedClient(clientId, connection),
+    client: new ConnectedClient(connection),
     principal: { ...principalOf(connection) },
     limits,
     isResting: input.limiter?.isThrottled === true,

@@ -8,8 +8,8 @@ export class ConnectedClient implements Client {
   readonly id: string;
   readonly #connection: Connection;
 
-  constructor(id: string, connection: Connection) {
-    this.id = localName(id);
+  constructor(connection: Connection) {
+    this.id = localName(connection.clientId);
     this.#connection = connection;
   }
 

@@ -292,7 +292,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
     this.#deferredClose?.();
   }
 
-  /** Returns true if input precedes the end of the channel. `close` is then repeated whenever input has been handled. */
+  /** Returns true if input precedes the end of the channel. `close` is then repeated whenever input is handled. */
   deferClose(close: () => void): boolean {
     this.#deferredClose = this.#precedesClose() ? close : null;
     if (this.#deferredClose === null) return false;

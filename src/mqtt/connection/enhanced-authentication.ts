@@ -1,15 +1,9 @@
-import type {
-  Accepted,
-  AuthenticationRequest,
-  ExchangeStep,
-  Refused,
-  Unknown,
-} from "../../security/authentication/mod.ts";
+import type { Accepted, AuthenticationRequest, Refused, Unknown } from "../../security/authentication/mod.ts";
 import { type AuthPacket, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Connection } from "./connection.ts";
 import { sendPacket } from "./send-packet.ts";
 import { Hold } from "./state.ts";
-import { awaitResult, type Continuation, type PacketSteps } from "./packet-steps.ts";
+import { awaitResult, type Continuation, type PacketSteps, resultOf } from "./packet-steps.ts";
 
 /** The outcome of an authentication. */
 export interface AuthenticationOutcome<Verdict = Accepted | Refused | Unknown> {
@@ -50,8 +44,7 @@ export class EnhancedAuthentication {
     }
     this.#isInProgress = true;
     for (let message = first; ; message = yield* awaitResult(this.#nextMessage)) {
-      const answer = exchange.take(message ?? null);
-      const step: ExchangeStep = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+      const step = yield* resultOf(exchange.take(message ?? null));
       if (step.kind === "finished") {
         this.#isInProgress = false;
         return step;

@@ -7,25 +7,20 @@ import type { Connection } from "./connection.ts";
 import type { EnhancedAuthentication } from "./enhanced-authentication.ts";
 import { closeConnection } from "./close.ts";
 import { renewIdentity } from "./identity.ts";
-import { handleConcurrently, type PacketSteps } from "./packet-steps.ts";
+import { type PacketSteps, handleInSteps } from "./packet-steps.ts";
 import { resolveTenant } from "./join-tenant.ts";
 import { withPeer } from "./principal.ts";
+import { Hold } from "./state.ts";
 
 /**
  * Handles a packet between CONNECT and CONNACK during enhanced authentication.
  * @throws ProtocolError if the packet is invalid or unexpected
  */
-export function handleHandshake(
-  connection: Connection,
-  first: number,
-  bytes: Buffer,
-  start: number,
-  end: number,
-): void {
+export function handleHandshake(connection: Connection, first: number, body: Buffer): void {
   checkFlags(first, connection.version);
   switch (first >> 4) {
     case PacketType.auth: {
-      const packet = decodeAuth(bytes, start, end);
+      const packet = decodeAuth(body, 0, body.length);
       const authentication = authenticationOf(connection, packet);
       if (packet.reasonCode === ReasonCode.continueAuthentication) {
         authentication.take(packet.properties.authenticationData);
@@ -34,7 +29,7 @@ export function handleHandshake(
       throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.12.0-3", "AUTH with a reason code other than 0x18");
     }
     case PacketType.disconnect:
-      decodeDisconnect(bytes, start, end, connection.version);
+      decodeDisconnect(body, 0, body.length, connection.version);
       closeConnection(connection, null);
       return;
     default:
@@ -54,7 +49,7 @@ export function handleAuth(connection: Connection, session: Session, packet: Aut
     authentication.take(data);
     return;
   }
-  handleConcurrently(connection, reauthenticate(connection, session, authentication, data));
+  handleInSteps(connection, reauthenticate(connection, session, authentication, data), Hold.nothing);
 }
 
 function* reauthenticate(

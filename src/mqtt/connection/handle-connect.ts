@@ -146,9 +146,7 @@ function* admit(
   }
   const will =
     connection.permissions === null ? terms.will : yield* authorize(connection, connection.permissions, terms.will);
-  if (will !== null && hooks.authorizePublish !== null) {
-    yield* authorizeWill(connection, terms.clientId, will, hooks.authorizePublish);
-  }
+  if (will !== null && hooks.authorizePublish !== null) yield* authorizeWill(connection, will);
 
   // 5. Limits for authenticated clients. These checks run before the session is changed.
   const keyed = qualifiedTerms(connection, { ...terms, will });

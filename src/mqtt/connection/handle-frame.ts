@@ -44,7 +44,7 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   const session = connection.session;
   if (session === null) {
     if (connection.enhanced !== null) {
-      handleHandshake(connection, first, bytes, start, end);
+      handleHandshake(connection, first, bytes.subarray(start, end));
       return;
     }
     // [MQTT-3.1.0-1]
@@ -65,7 +65,8 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   // The other packets concern the session, which now belongs to the new connection.
   if (connection.leftover !== null && type !== PacketType.disconnect) return;
   checkFlags(first, connection.version);
-  handleOther(connection, session, type, bytes, start, end);
+  if (type >= PacketType.puback && type <= PacketType.pubcomp) handleAck(connection, session, type, bytes, start, end);
+  else handleOther(connection, session, type, bytes.subarray(start, end));
 }
 
 /** Stops reading from the publisher while too much data is in transit to another shard. */
@@ -84,38 +85,25 @@ function yieldIfTurnIsLong(connection: Connection): void {
   if (turn.elapsed >= costlyMilliseconds && connection.phase === "open") connection.input.rest();
 }
 
-function handleOther(
-  connection: Connection,
-  session: Session,
-  type: PacketType,
-  bytes: Buffer,
-  start: number,
-  end: number,
-): void {
+function handleOther(connection: Connection, session: Session, type: PacketType, body: Buffer): void {
   switch (type) {
-    case PacketType.puback:
-    case PacketType.pubrec:
-    case PacketType.pubrel:
-    case PacketType.pubcomp:
-      handleAck(connection, session, type, bytes, start, end);
-      return;
     case PacketType.subscribe:
     case PacketType.unsubscribe:
-      handleFilters(connection, session, type, bytes.subarray(start, end));
+      handleFilters(connection, session, type, body);
       return;
     case PacketType.pingreq:
       // [MQTT-3.12.4-1]
-      if (start !== end) throw new ProtocolError(ReasonCode.malformedPacket, "3.12.1", "PINGREQ with a body");
+      if (body.length > 0) throw new ProtocolError(ReasonCode.malformedPacket, "3.12.1", "PINGREQ with a body");
       sendPacket(connection, { type: "pingresp" });
       return;
     case PacketType.disconnect:
-      handleDisconnect(connection, session, decodeDisconnect(bytes, start, end, connection.version));
+      handleDisconnect(connection, session, decodeDisconnect(body, 0, body.length, connection.version));
       return;
     case PacketType.connect:
       // [MQTT-3.1.0-2]
       throw new ProtocolError(ReasonCode.protocolError, "MQTT-3.1.0-2", "a second CONNECT");
     default:
-      handleAuth(connection, session, decodeAuth(bytes, start, end));
+      handleAuth(connection, session, decodeAuth(body, 0, body.length));
   }
 }
 

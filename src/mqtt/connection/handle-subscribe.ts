@@ -36,7 +36,7 @@ export function* handleSubscribe(connection: Connection, session: Session, recei
   const { hooks, claims, journal } = connection.context.dependencies;
   const hasHooks = hooks.beforeSubscribe !== null || hooks.authorizeSubscribe !== null;
   const { packet, decided } = hasHooks
-    ? yield* subscribeThroughHooks(connection, session, sent)
+    ? yield* subscribeThroughHooks(connection, sent)
     : { packet: sent, decided: nothingDecided };
   // A hook may have disconnected the client.
   if (connection.isOver) return;
@@ -84,7 +84,7 @@ export function* handleSubscribe(connection: Connection, session: Session, recei
   const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };
   connection.answer(PacketType.suback, packetId, () => {
     sendPacket(connection, { type: "suback", packetId, reasonCodes, properties });
-    notifySubscribed(connection, session, entries, reasonCodes);
+    notifySubscribed(connection, entries, reasonCodes);
     connection.consumers?.start();
     if (connection.pendingRetained !== null) connection.pump();
   });

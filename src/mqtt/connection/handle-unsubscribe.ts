@@ -25,7 +25,7 @@ export function* handleUnsubscribe(connection: Connection, session: Session, rec
   const { packet, decided } =
     beforeUnsubscribe === null
       ? { packet: sent, decided: nothingDecided }
-      : yield* unsubscribeThroughHooks(connection, session, sent, beforeUnsubscribe);
+      : yield* unsubscribeThroughHooks(connection, sent, beforeUnsubscribe);
   // A hook may have disconnected the client.
   if (connection.isOver) return;
   checkResponseSize(connection, packet.filters.length);
@@ -37,7 +37,7 @@ export function* handleUnsubscribe(connection: Connection, session: Session, rec
   // [MQTT-3.10.4-4] [MQTT-3.10.4-5]
   connection.answer(PacketType.unsuback, packet.packetId, () => {
     sendPacket(connection, { type: "unsuback", packetId: packet.packetId, reasonCodes, properties: noProperties });
-    notifyUnsubscribed(connection, session, packet.filters, reasonCodes);
+    notifyUnsubscribed(connection, packet.filters, reasonCodes);
   });
 }
 

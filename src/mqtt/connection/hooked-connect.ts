@@ -8,8 +8,9 @@ import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionEnd } from "./context.ts";
 import { ConnectRefused } from "./close.ts";
-import { awaitResult, type PacketSteps } from "./packet-steps.ts";
+import { type PacketSteps, resultOf } from "./packet-steps.ts";
 import { withPeer } from "./principal.ts";
+import { authorizeByHooks } from "./authorize-target.ts";
 
 /**
  * Runs the `beforeConnect` hooks and returns the modified CONNECT. `packet` must own its bytes.
@@ -21,8 +22,7 @@ export function* changedByHooks(
   point: HookPoint<"beforeConnect">,
 ): PacketSteps<ConnectPacket> {
   const attempt = attemptOf(connection, packet);
-  const answer = connection.context.dependencies.hooks.decide(point, attempt);
-  const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+  const verdict = yield* resultOf(connection.context.dependencies.hooks.decide(point, attempt));
   if (verdict !== null) throw refusedByHook(verdict, refusedText);
   return changed(packet, attempt);
 }
@@ -56,18 +56,12 @@ export function authenticateByHooks(
  * Runs the `authorizePublish` hooks for the client's will.
  * @throws ConnectRefused if a hook rejects the will
  */
-export function* authorizeWill(
-  connection: Connection,
-  clientId: string,
-  will: ArmedWill,
-  point: HookPoint<"authorizePublish">,
-): PacketSteps {
+export function* authorizeWill(connection: Connection, will: ArmedWill): PacketSteps {
   const { topic, qos, retain } = will.publication;
-  const client = new ConnectedClient(clientId, connection);
+  const client = new ConnectedClient(connection);
   const right = { client, topic: topic.name, qos, retain, will: true };
-  const answer = connection.context.dependencies.hooks.decide(point, right);
-  const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
-  if (verdict?.kind === "refused") throw refusedByHook(verdict, "a hook refused the will");
+  const verdict = yield* resultOf(authorizeByHooks(connection.context.dependencies.hooks, right));
+  if (verdict !== null) throw refusedByHook(verdict, "a hook refused the will");
 }
 
 function refusedByHook(verdict: Refused, otherwise: string): ConnectRefused {
@@ -81,7 +75,7 @@ export function notifyConnected(connection: Connection, session: Session, sessio
   const { hooks } = connection.context.dependencies;
   connection.context.willChecks.recordSender(connection, session);
   if (hooks.afterConnect === null) return;
-  hooks.observe(hooks.afterConnect, { client: new ConnectedClient(session.clientId, connection), sessionPresent });
+  hooks.observe(hooks.afterConnect, { client: new ConnectedClient(connection), sessionPresent });
 }
 
 /** Reports the end of an accepted connection to flows and to the `disconnected` hooks. */
@@ -92,7 +86,7 @@ export function notifyDisconnected(connection: Connection, session: Session, end
   if (hooks.disconnected === null) return;
   const { reasonCode, reason = "" } = end;
   const takenOver = end.takenOverBy !== undefined;
-  const client = new ConnectedClient(session.clientId, connection);
+  const client = new ConnectedClient(connection);
   hooks.observe(hooks.disconnected, { client, reasonCode, reason, takenOver });
 }
 

@@ -18,7 +18,7 @@ import {
   refusePublish,
   countForTenant,
 } from "./acknowledge-publish.ts";
-import { authorizeTarget, targetDenied, targetUnchecked } from "./authorize-target.ts";
+import { authorizeByHooks, authorizeTarget, targetDenied, targetUnchecked } from "./authorize-target.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import { reportDenied } from "./report-denial.ts";
@@ -39,7 +39,7 @@ export const hooksGate: Gate = (connection, passage) => {
     passage.message = early.message.show(passage.publication);
     return applyVerdict(connection, passage, early.verdict);
   }
-  passage.message = new HookMessage(passage.publication, new ConnectedClient(connection.clientId, connection));
+  passage.message = new HookMessage(passage.publication, new ConnectedClient(connection));
   const begin = turn.elapsed;
   const verdict = lookahead?.decide(passage.message) ?? runHooks(dependencies.hooks, passage.message);
   hookBudget.use(turn.elapsed - begin);
@@ -56,12 +56,9 @@ function lateVerdictGate(verdict: PublishVerdict): Gate {
 }
 
 function runHooks(hooks: HookRunner, message: HookMessage): PublishVerdict | Promise<PublishVerdict> {
-  if (hooks.authorizePublish === null) return runBeforePublish(hooks, message);
-  const answer = hooks.decide(hooks.authorizePublish, rightOf(message));
-  if (answer instanceof Promise) {
-    return answer.then((later) => (later?.kind === "refused" ? later : runBeforePublish(hooks, message)));
-  }
-  return answer?.kind === "refused" ? answer : runBeforePublish(hooks, message);
+  const refusal = hooks.authorizePublish === null ? null : authorizeByHooks(hooks, rightOf(message));
+  if (refusal instanceof Promise) return refusal.then((later) => later ?? runBeforePublish(hooks, message));
+  return refusal ?? runBeforePublish(hooks, message);
 }
 
 function runBeforePublish(hooks: HookRunner, message: HookMessage): PublishVerdict | Promise<PublishVerdict> {

@@ -7,11 +7,10 @@ import {
   type SubscribePacket,
   type UnsubscribePacket,
 } from "../../foundation/protocol/mod.ts";
-import type { Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
-import { awaitResult, type PacketSteps } from "./packet-steps.ts";
+import { type PacketSteps, resultOf } from "./packet-steps.ts";
 
 /** The reason codes that hooks set for a packet's entries, by index; undefined if no hook decided. */
 export type Decided = readonly (ReasonCode | undefined)[];
@@ -26,13 +25,8 @@ class Request<Entry> {
   readonly decided: (ReasonCode | undefined)[];
   readonly #responseType: PacketType;
 
-  constructor(
-    client: ConnectedClient,
-    entries: readonly Entry[],
-    properties: Readonly<Properties>,
-    answer: PacketType,
-  ) {
-    this.client = client;
+  constructor(connection: Connection, entries: readonly Entry[], properties: Readonly<Properties>, answer: PacketType) {
+    this.client = new ConnectedClient(connection);
     this.entries = [...entries];
     this.properties = properties;
     this.decided = entries.map(() => undefined);
@@ -59,15 +53,12 @@ class Request<Entry> {
 /** Runs the subscribe hooks. Returns the modified packet and the hooks' decisions. */
 export function* subscribeThroughHooks(
   connection: Connection,
-  session: Session,
   packet: SubscribePacket,
 ): PacketSteps<{ packet: SubscribePacket; decided: Decided }> {
   const { hooks } = connection.context.dependencies;
-  const client = new ConnectedClient(session.clientId, connection);
-  const request = new Request(client, packet.entries, packet.properties, PacketType.suback);
+  const request = new Request(connection, packet.entries, packet.properties, PacketType.suback);
   const event: SubscribeRequest = request;
-  const answer = hooks.beforeSubscribe === null ? null : hooks.decide(hooks.beforeSubscribe, event);
-  const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+  const verdict = yield* resultOf(hooks.beforeSubscribe === null ? null : hooks.decide(hooks.beforeSubscribe, event));
   if (verdict !== null) request.refuseAll(verdict);
   if (hooks.authorizeSubscribe !== null) yield* authorizeEach(connection, request, hooks.authorizeSubscribe);
   return { packet: { ...packet, entries: entriesOf(packet, request) }, decided: request.decided };
@@ -81,8 +72,9 @@ function* authorizeEach(
   const { hooks } = connection.context.dependencies;
   for (const [index, entry] of request.entries.entries()) {
     if (request.decided[index] !== undefined) continue;
-    const answer = hooks.decide(point, { client: request.client, filter: entry.filter, qos: entry.qos });
-    const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+    const verdict = yield* resultOf(
+      hooks.decide(point, { client: request.client, filter: entry.filter, qos: entry.qos }),
+    );
     if (verdict?.kind === "refused") request.refuse(index, verdict.reasonCode);
   }
 }
@@ -99,15 +91,12 @@ function entriesOf(packet: SubscribePacket, request: Request<SubscribeEntry>): S
 /** Runs the unsubscribe hooks. Returns the modified packet and the hooks' decisions. */
 export function* unsubscribeThroughHooks(
   connection: Connection,
-  session: Session,
   packet: UnsubscribePacket,
   point: HookPoint<"beforeUnsubscribe">,
 ): PacketSteps<{ packet: UnsubscribePacket; decided: Decided }> {
-  const client = new ConnectedClient(session.clientId, connection);
-  const request = new Request(client, packet.filters, packet.properties, PacketType.unsuback);
+  const request = new Request(connection, packet.filters, packet.properties, PacketType.unsuback);
   const event: UnsubscribeRequest = request;
-  const answer = connection.context.dependencies.hooks.decide(point, event);
-  const verdict = answer instanceof Promise ? yield* awaitResult(answer) : answer;
+  const verdict = yield* resultOf(connection.context.dependencies.hooks.decide(point, event));
   if (verdict !== null) request.refuseAll(verdict);
   const filters = packet.filters.map((sent, index) => {
     const filter: unknown = request.entries[index];
@@ -119,25 +108,21 @@ export function* unsubscribeThroughHooks(
 /** Calls the `afterSubscribe` hooks. */
 export function notifySubscribed(
   connection: Connection,
-  session: Session,
   entries: readonly SubscribeEntry[],
   reasonCodes: readonly ReasonCode[],
 ): void {
   const { hooks } = connection.context.dependencies;
   if (hooks.afterSubscribe === null) return;
-  const client = new ConnectedClient(session.clientId, connection);
-  hooks.observe(hooks.afterSubscribe, { client, entries, reasonCodes });
+  hooks.observe(hooks.afterSubscribe, { client: new ConnectedClient(connection), entries, reasonCodes });
 }
 
 /** Calls the `afterUnsubscribe` hooks. */
 export function notifyUnsubscribed(
   connection: Connection,
-  session: Session,
   filters: readonly string[],
   reasonCodes: readonly ReasonCode[],
 ): void {
   const { hooks } = connection.context.dependencies;
   if (hooks.afterUnsubscribe === null) return;
-  const client = new ConnectedClient(session.clientId, connection);
-  hooks.observe(hooks.afterUnsubscribe, { client, filters, reasonCodes });
+  hooks.observe(hooks.afterUnsubscribe, { client: new ConnectedClient(connection), filters, reasonCodes });
 }

@@ -24,6 +24,11 @@ export function* awaitResult<Value>(result: Promise<Value> | Continuation<Value>
   return (yield result) as Value;
 }
 
+/** Returns the result of a hook or a check, and waits only if it is a promise. */
+export function* resultOf<Value>(result: Value | Promise<Value>): PacketSteps<Value> {
+  return result instanceof Promise ? ((yield result) as Value) : result;
+}
+
 /** Like {@link awaitResult} before CONNACK, but notices if the client disconnects: see `Hold.login`. */
 export function* awaitLogin<Value>(connection: Connection, pending: Promise<Value>): PacketSteps<Value> {
   connection.input.hold(Hold.login);
@@ -37,15 +42,11 @@ export function* awaitLogin<Value>(connection: Connection, pending: Promise<Valu
 
 /**
  * Runs a handler for the current packet, pausing input until it completes.
+ * @param hold with `Hold.nothing`, the client's other packets are handled concurrently
  * @throws errors from before the first wait; later errors close the connection
  */
 export function handleInSteps(connection: Connection, steps: PacketSteps, hold: Hold = Hold.packet): void {
   advance(connection, steps, hold, undefined);
-}
-
-/** Like {@link handleInSteps}, but keeps handling the client's other packets concurrently. */
-export function handleConcurrently(connection: Connection, steps: PacketSteps): void {
-  advance(connection, steps, Hold.nothing, undefined);
 }
 
 /** Runs the handler until it completes (returns true) or waits (returns false). */

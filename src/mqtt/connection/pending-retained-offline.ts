@@ -1,26 +1,21 @@
-import type { Loop } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
-import type { Session, SessionRegistry } from "../session/mod.ts";
+import type { Session } from "../session/mod.ts";
 import type { PendingRetained } from "./pending-retained.ts";
+import type { ConnectionDependencies } from "./context.ts";
 
 /** Messages queued per step: about 1 ms of work. */
 const messagesPerStep = 256;
-
-interface OfflinePendingRetainedDependencies {
-  readonly loop: Loop;
-  readonly sessions: SessionRegistry;
-}
 
 /**
  * Continues the retained message replays of disconnected clients into their session queues, up to the queue limits.
  * Large replays are spread over many turns.
  */
 export class OfflinePendingRetained {
-  readonly #dependencies: OfflinePendingRetainedDependencies;
+  readonly #dependencies: ConnectionDependencies;
   /** One replay per subscription, so that a client that reconnects repeatedly gets no duplicates. */
   readonly #waiting = new Map<Session, Map<Subscription, PendingRetained>>();
 
-  constructor(dependencies: OfflinePendingRetainedDependencies) {
+  constructor(dependencies: ConnectionDependencies) {
     this.#dependencies = dependencies;
   }
 
@@ -45,12 +40,8 @@ export class OfflinePendingRetained {
    * by the remaining queue capacity, even if the scan finds few matches.
    */
   finish(session: Session): void {
-    const waiting = this.#waiting.get(session);
-    if (waiting === undefined) return;
+    this.#step(session, Infinity);
     this.#waiting.delete(session);
-    let left = this.#capacityOf(session);
-    for (const pending of waiting.values())
-      left = pending.run(session, left, this.#dependencies.loop.now(), () => true);
   }
 
   /** Finishes all replays before shutdown. */
@@ -67,11 +58,11 @@ export class OfflinePendingRetained {
   }
 
   /** Returns true when the session's replays are finished. */
-  #step(session: Session): boolean {
+  #step(session: Session, messagesMax: number = messagesPerStep): boolean {
     const waiting = this.#waiting.get(session);
     if (waiting === undefined) return true;
     const now = this.#dependencies.loop.now();
-    let left = Math.min(messagesPerStep, this.#capacityOf(session));
+    let left = Math.min(messagesMax, this.#capacityOf(session));
     const isOver = left === 0;
     for (const [subscription, pending] of waiting) {
       left = pending.run(session, left, now, () => true);

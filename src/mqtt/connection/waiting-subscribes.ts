@@ -3,7 +3,8 @@
 // handled, because its own queue may be what fills the store.
 import { clientFields, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Connection } from "./connection.ts";
-import { handleConcurrently, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { Hold } from "./state.ts";
 
 /** The handlers of a client's SUBSCRIBE and UNSUBSCRIBE packets that wait, in order. */
 export interface WaitingSubscribes {
@@ -33,7 +34,7 @@ export function retryWhenAdmitted(connection: Connection, retry: PacketSteps): v
   dependencies.logger.info("subscription waits for the store", clientFields(connection.clientId));
   const handlers = [retry];
   waitingSubscribes.set(connection, { handlers, bytes: 0 });
-  return handleConcurrently(connection, handleWaiting(connection, handlers));
+  return handleInSteps(connection, handleWaiting(connection, handlers), Hold.nothing);
 }
 
 function* handleWaiting(connection: Connection, handlers: PacketSteps[]): PacketSteps {

@@ -75,8 +75,7 @@ export class WillChecks implements WillCheck {
   #applyRules(will: Publication, sender: Connection | undefined, lastConnection: string): Checked {
     const { hooks } = this.#context.dependencies;
     if (hooks.messageChecks === null) return will;
-    const client =
-      sender === undefined ? restoredClient(will, lastConnection) : new ConnectedClient(will.publisherId, sender);
+    const client = sender === undefined ? restoredClient(will, lastConnection) : new ConnectedClient(sender);
     const message = new HookMessage(will, client);
     // A module reuses the memory of its output, and the result may have to wait.
     message.keep();

@@ -41,19 +41,13 @@ import { MeshReceiver } from "./routing/mesh-receiver.ts";
 import { Receipts } from "./routing/receipts.ts";
 import { ReorderBuffers } from "./routing/reorder-buffers.ts";
 
+/** The shard's components that the mesh uses. */
+type Components = "carrier" | "router" | "dispatcher" | "retained" | "sessions" | "journal" | "statistics" | "hooks";
+
 /** Dependencies of a {@link Mesh}. */
-export interface MeshDependencies {
-  readonly carrier: Carrier;
-  readonly router: Router;
-  readonly dispatcher: Dispatcher;
-  readonly retained: RetainedStore;
-  readonly sessions: SessionRegistry;
-  readonly journal: Journal;
+export interface MeshDependencies extends Pick<Mesh, Components | "loop"> {
   /** Bytes that may be in transit to one other shard. */
   readonly waitingBytesMax: number;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
-  readonly loop: Loop;
   readonly clock: Clock;
 }
 

@@ -76,8 +76,8 @@ const throttledMax = 1000;
 /** Finds the throttled clients that have a limit of their own, from the configuration or from their login. */
 function* throttledClients({ connections }: OperationShard["context"]): Steps<string[]> {
   const found: string[] = [];
-  for (const { clientId, limits, rateLimiter, outRates } of connections) {
-    const isThrottled = rateLimiter?.isThrottled === true || outRates?.isThrottled === true;
+  for (const { clientId, limits, input, outRates } of connections) {
+    const isThrottled = input.limiter?.isThrottled === true || outRates?.isThrottled === true;
     if (isThrottled && Object.values(limits.rates).some((rate) => rate > 0)) found.push(clientId);
     if (found.length === throttledMax) break;
     yield;

@@ -151,17 +151,17 @@ export class EventJournal implements Journal {
     const { roomBytes } = this.#sink.condition;
     if (bytes === 0) return "admitted";
     this.#lacksRoom =
-      (roomBytes < roomBytesMax && this.#unwrittenBytes + bytes > roomBytes) || !this.#isReserved(bytes);
+      (roomBytes < roomBytesMax && this.#unwrittenBytes() + bytes > roomBytes) || !this.#isReserved(bytes);
     return this.#lacksRoom ? "no_space" : "admitted";
   }
 
-  get #unwrittenBytes(): number {
+  #unwrittenBytes(): number {
     return this.log.bytes + this.log.awaited * entryOverheadBytes + (this.#writing?.bytes.length ?? 0);
   }
 
   /** A message can be written twice, for example as a retained and as a queued message. */
   #isReserved(bytes: number): boolean {
-    return this.claim === null || this.claim.covers(this.#unwrittenBytes + bytes * 2);
+    return this.claim === null || this.claim.covers(this.#unwrittenBytes() + bytes * 2);
   }
 
   isSafe(handle: number): boolean {
@@ -296,7 +296,7 @@ export class EventJournal implements Journal {
     this.#writing = null;
     this.advance(events.ticket);
     this.#handlesEnd = events.handlesEnd;
-    this.claim?.reduceTo(this.#unwrittenBytes);
+    this.claim?.reduceTo(this.#unwrittenBytes());
     this.log.recycle();
     this.#settle();
     this.onCommitted();

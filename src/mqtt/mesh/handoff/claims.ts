@@ -146,7 +146,7 @@ export class Claims {
 
   /** Handles a mesh record that concerns a claim. @param claimant from the preceding record */
   receive(record: Record, from: number, reader: BatchReader, claimant: Claimant = null): void {
-    const { claimClock, unswitched, buffers, messages, loop, peers, wills } = this.#mesh;
+    const { claimClock, unswitched, buffers, messages, loop, peers, wills, sessions } = this.#mesh;
     const claim = { clientId: reader.text(), timestamp: reader.number() };
     claimClock.saw(claim.timestamp);
     switch (record) {
@@ -178,15 +178,6 @@ export class Claims {
         return this.#departure(claim)?.cancel();
       case Record.withdrawn:
         return this.#own(claim)?.withdrawn(from);
-      default:
-        return this.#receiveAboutWill(record, from, claim);
-    }
-  }
-
-  #receiveAboutWill(record: Record, from: number, claim: ClaimName): void {
-    const { sessions, peers, wills } = this.#mesh;
-    const { clientId, timestamp } = claim;
-    switch (record) {
       case Record.willDue:
         return wills.due(from, claim);
       case Record.willSettled:
@@ -194,12 +185,12 @@ export class Claims {
       case Record.published:
         return wills.published(from, claim);
       case Record.awaited: {
-        const hasReturned = sessions.get(clientId)?.online === true || wills.hasPublishedSince(claim);
+        const hasReturned = sessions.get(claim.clientId)?.online === true || wills.hasPublishedSince(claim);
         return hasReturned ? void peers.send(from, Record.online, claim) : undefined;
       }
       default:
-        sessions.awaited.returned(clientId);
-        return sessions.wills.discard(clientId, ({ claimedAt }) => claimedAt <= timestamp);
+        sessions.awaited.returned(claim.clientId);
+        return sessions.wills.discard(claim.clientId, ({ claimedAt }) => claimedAt <= claim.timestamp);
     }
   }
 

@@ -50,8 +50,8 @@ export class BatchSender {
     const { links, loop } = this.#mesh;
     for (const link of links.values()) {
       if (!link.begun) continue;
-      if (link.waits(loop.now())) this.#coalescing ??= loop.after(1, this.#endCoalescing);
-      else this.send(link);
+      if (!link.waits(loop.now())) this.send(link);
+      else if (this.#coalescing === null) this.#coalescing = loop.after(1, this.#endCoalescing);
     }
   }
 

@@ -4,7 +4,7 @@ import type { Bundle } from "./bundle.ts";
 import { type BundlePart, insertionBytes } from "./bundle-format.ts";
 import { Coalescing } from "./coalescing.ts";
 import type { LinkState } from "./link-state.ts";
-import { Record } from "./record.ts";
+import type { Record } from "./record.ts";
 import type { SpareBatches } from "./spare-batches.ts";
 import { StagedPayloads } from "./staged-payloads.ts";
 

@@ -113,7 +113,7 @@ export class DurableForwarding {
       names: new PublisherNames(),
       begin: (bytes, start, end) => this.#beginEntry(bytes, start, end),
       end: () => this.#buffer?.deliveredUpTo(this.#sequence),
-      deliver: (publication, from) => this.#deliverToAll(publication, from),
+      deliver: (publication, from) => this.#deliver(publication, publication.topic as Topic, from, null),
     });
   }
 
@@ -262,29 +262,17 @@ export class DurableForwarding {
 
   #take(entry: ForwardedMessage): void {
     const { from, what, publication } = entry;
-    const { source, claims } = this.#mesh;
+    const { router, claims } = this.#mesh;
     // These entries stay in the inbox until the handoff removes them.
     if (what >= ForwardedKind.redirect) return claims.take(entry);
     const pending = what === ForwardedKind.handOn ? this.#mesh.pendingShards() : null;
     // The member may have moved to a slot that has no shard yet, in which case this shard does not know the group.
     if (pending !== null && !this.#hasMember(entry)) return void pending.then(() => this.#take(entry));
     if (publication !== null && (what === ForwardedKind.forward || what === ForwardedKind.handOn)) {
-      const own = source.shard;
-      source.shard = storeSource(from);
-      this.#deliver(entry, publication);
-      source.shard = own;
+      publication.durable = true;
+      this.#deliver(publication, router.topics.findName(publication.topic.name), from, entry);
     }
     return this.remove(entry);
-  }
-
-  #deliverToAll(publication: Publication, from: number): void {
-    const { source, dispatcher } = this.#mesh;
-    const topic = publication.topic as Topic;
-    const own = source.shard;
-    if (publication.retain) topic.wasRetained = true;
-    source.shard = storeSource(from);
-    dispatcher.deliverForwarded(publication, topic);
-    source.shard = own;
   }
 
   #hasMember({ header }: ForwardedMessage): boolean {
@@ -292,18 +280,20 @@ export class DurableForwarding {
     return this.#mesh.router.sharedGroup(filter, shareName) !== null;
   }
 
-  #deliver({ what, header, isRedirected }: ForwardedMessage, publication: Publication): void {
-    const { dispatcher, router, interest } = this.#mesh;
-    const topic = router.topics.findName(publication.topic.name);
+  /** @param entry null for a plain `forward` entry that the journal has not decoded into an object */
+  #deliver(publication: Publication, topic: Topic, from: number, entry: ForwardedMessage | null): void {
+    const { dispatcher, source, interest } = this.#mesh;
+    const own = source.shard;
+    source.shard = storeSource(from);
     if (publication.retain) topic.wasRetained = true;
-    publication.durable = true;
-    if (what === ForwardedKind.handOn) {
-      const { group, progress } = readHandOn(header);
+    if (entry?.what === ForwardedKind.handOn) {
+      const { group, progress } = readHandOn(entry.header);
       dispatcher.deliverHandedOn(publication, interest.named(group.filter, group.shareName) ?? group, progress);
-    } else if (isRedirected) {
+    } else if (entry?.isRedirected === true) {
       dispatcher.deliverTo(publication, topic, takesRedirected);
     } else {
       dispatcher.deliverForwarded(publication, topic);
     }
+    source.shard = own;
   }
 }
