@@ -52,6 +52,14 @@ function mayPass({ trace, sessions }: ReferenceBroker, session: Session, early: 
   if (trace.shardsMax > 1 && returns.length > 0 && !moveTogether) return true;
   // A retained replay holds back live messages that a stored queue does not hold.
   if (session.deliveries.some(({ retain, at }) => retain && at > period.from && at < period.to)) return true;
+  // A queue that is half full passes jobs instead of losing messages.
+  const { max_in_mem_pending_messages: inMemory = Infinity, max_in_db_pending_messages: stored = 0 } =
+    trace.setup.settings;
+  const limit = inMemory + (trace.setup.durable && early.connection.options.expirySeconds > 0 ? stored : 0);
+  const waited = [...session.deliveries, ...trace.drops.filter(({ client }) => client === session.client)].filter(
+    (each) => each.at > period.from && (each.message?.sentAt ?? 0) < early.at && !("group" in each && each.group),
+  );
+  if (early.group === null && 2 * waited.length >= limit) return true;
   const jobs = session.deliveries.filter(
     ({ group, qos, at, acknowledgedAt }) => group !== null && qos > 0 && at < early.at && acknowledgedAt > period.from,
   );

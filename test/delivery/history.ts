@@ -27,6 +27,8 @@ export interface ConnectStep {
   readonly smallPackets?: boolean;
   /** True if the client acknowledges only in `acknowledge` steps, until a `resume` step. */
   readonly slow?: boolean;
+  /** The client has at most this many unacknowledged messages, and resends QoS 1 messages too. */
+  readonly window?: number;
   readonly will?: Content & { readonly delaySeconds?: number };
 }
 

@@ -23,6 +23,7 @@ const featurePercent = {
   restarts: 35,
   fullStore: 20,
   failingStore: 10,
+  windows: 30,
 };
 
 type Feature = keyof typeof featurePercent;
@@ -154,6 +155,7 @@ class HistoryGenerator {
       ...(isModern && this.#uses("slow", 60) && { receiveMaximum: this.#pick([1, 1, 2, 5, 65_535]) }),
       ...(isModern && this.#uses("packetLimit", 35) && { smallPackets: true }),
       ...(this.#uses("slow", 30) && { slow: true }),
+      ...(this.#uses("windows", 70) && { window: this.#pick([1, 2, 5]) }),
       ...(this.#uses("wills", 60) && { will: { ...this.#content(client), ...delay } }),
     });
     this.#online.add(client);

@@ -31,6 +31,8 @@ export class ScriptedClient {
   readonly #changes = new Map<number, SubscriptionChange>();
   readonly #unacknowledged: { delivery: Delivery; packetId: number }[] = [];
   readonly #inflight = new Set<number>();
+  /** The messages that wait for room in the client's window. */
+  readonly unsent: Content[] = [];
   #session: SessionState;
   #output: Buffer[] = [];
 
@@ -53,6 +55,7 @@ export class ScriptedClient {
         rules.check(packet);
         this.#receive(packet);
       }
+      this.#fillWindow();
       this.flush();
     };
     peer.onClosed = () => {
@@ -93,7 +96,8 @@ export class ScriptedClient {
     const slow = this.connection.slow.find(({ to }) => to === Infinity);
     switch (step.do) {
       case "publish":
-        return this.#publish(step);
+        this.unsent.push(step);
+        return this.#fillWindow();
       case "subscribe":
       case "unsubscribe":
         return this.#change(step.filter, step.do === "subscribe" ? step : null);
@@ -134,6 +138,12 @@ export class ScriptedClient {
     };
     this.#trace.messages.push(message);
     return message;
+  }
+
+  #fillWindow(): void {
+    const { window = Infinity } = this.connection.options;
+    while (this.state === "connected" && this.unsent.length > 0 && this.#session.sent.size < window)
+      this.#publish(this.unsent.shift() as Content);
   }
 
   #publish(content: Content): void {
@@ -196,10 +206,11 @@ export class ScriptedClient {
     this.connection.acceptedAt = at;
     this.connection.sessionPresent = sessionPresent;
     if (!sessionPresent) this.#session = newSession();
-    // QoS 1 messages are not repeated, so that every duplicate is the broker's.
+    // Without a window, QoS 1 messages are not repeated, so that every duplicate is the broker's.
     for (const [packetId, message] of this.#session.sent) {
       if (message.acknowledgedAt < Infinity) this.#output.push(packets.pubrel(packetId));
-      else if (message.qos === 2) {
+      else if (message.qos === 1 && this.connection.options.window === undefined) this.#session.sent.delete(packetId);
+      else {
         message.resentAt = this.#record(`> m${message.id} dup`);
         this.#output.push(packets.publish({ version: this.#version, ...fieldsOf(message), packetId, dup: true }));
       }

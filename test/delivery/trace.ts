@@ -32,7 +32,7 @@ export interface Message extends Content {
   readonly isWill: boolean;
   /** For a will, the end of its connection. */
   sentAt: number;
-  /** When a QoS 2 message was last repeated on a later connection; null if never. */
+  /** When the message was last repeated on a later connection; null if never. */
   resentAt: number | null;
   acknowledgedAt: number;
   refusedAt: number;

@@ -48,6 +48,32 @@ describe("a queue", () => {
     assert.deepEqual(await payloads(client, 300), numbers(0, 300));
   });
 
+  for (const isStored of [false, true])
+    it(`serves a worker whose ${isStored ? "stored" : "in-memory"} session queue is never empty`, async () => {
+      await using broker = await durableBrokers({ queues })();
+      const client = await subscribed(broker, "$queue/jobs", {
+        clientId: "busy",
+        properties: [
+          [prop.receiveMaximum, 2],
+          [prop.sessionExpiryInterval, isStored ? 60 : 0],
+        ],
+      });
+      await client.subscribe("readings", { qos: 1 });
+      await submit(broker, numbers(0, 20), "readings");
+      const publisher = await submit(broker, ["job", "job", "job"]);
+      const texts: string[] = [];
+      while (texts.filter((text) => text === "job").length < 3) {
+        assert.ok(texts.length < 500, "the jobs starve");
+        await publishAll(publisher, [["readings", String(20 + texts.length)]]);
+        texts.push(...(await payloads(client, 1)));
+      }
+      texts.push(...(await payloads(client, 23)));
+      assert.deepEqual(
+        texts.filter((text) => text !== "job"),
+        numbers(0, texts.length - 3),
+      );
+    });
+
   it("gives each message to one worker, within its Receive Maximum", async () => {
     await using broker = await durableBrokers({ queues })();
     const workers = [await worker(broker, 2), await worker(broker, 2), await worker(broker, 2)];

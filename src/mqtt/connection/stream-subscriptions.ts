@@ -48,6 +48,7 @@ export interface StreamSubscriptions {
 
 /** The stream readers and queue workers of one connection. */
 export interface Consumers {
+  readonly inflight: number;
   start(): void;
   /** Continues, because the client can take more messages. */
   pump(): void;

@@ -137,7 +137,9 @@ export function limitFor(
   const { subscriptions } = session;
   const { subscriptionsMax } = limits;
   const bytes = subscriptions.bytes + filterBytes(filter);
-  if (subscriptions.size >= subscriptionsMax || bytes > filterBytesMax(subscriptionsMax)) return Limit.subscriptions;
+  // Reservations of jobs have an allowance of the same size.
+  const count = subscriptions.size - Math.min(subscriptions.reservations, subscriptionsMax);
+  if (count >= subscriptionsMax || bytes > filterBytesMax(subscriptionsMax)) return Limit.subscriptions;
   const { settings, statistics, dependencies } = context;
   const totalBytes = dependencies.router.subscriptionBytes + statistics.otherShards.subscriptionBytes;
   const fits = totalBytes < settings.subscriptionBytesMax && dependencies.memory.admitsSubscription(session, bytes);

@@ -1,8 +1,7 @@
 // Delivers a message with very many subscribers over several turns and commits. See docs/internals/delivery.md.
-import type { Loop } from "../../foundation/base/mod.ts";
 import type { Subscription, Topic } from "../router/mod.ts";
-import type { Journal, Publication } from "../../storage/store/mod.ts";
-import type { SessionSettings } from "./settings.ts";
+import type { Publication } from "../../storage/store/mod.ts";
+import type { DispatcherDependencies } from "./dispatcher.ts";
 
 /**
  * Each commit stores the body again, but the store has admitted only one copy. Up to this size, a copy is smaller than
@@ -22,10 +21,7 @@ interface Broadcast {
   readonly delivered: PromiseWithResolvers<void>;
 }
 
-interface BroadcastDependencies {
-  readonly settings: Pick<SessionSettings, "broadcastAbove">;
-  readonly journal: Journal;
-  readonly workLater: Loop["workLater"];
+interface BroadcastDependencies extends DispatcherDependencies {
   readonly deliver: (publication: Publication, subscription: Subscription) => void;
 }
 

@@ -24,8 +24,7 @@ import { type ExpiryRule, limitExpiry } from "./message-expiry.ts";
 import type { MessageTap } from "./message-tap.ts";
 import type { Receiver } from "./receiver.ts";
 import { Session } from "./session.ts";
-import { hasQueueRoom } from "./session-context.ts";
-import type { SessionSettings } from "./settings.ts";
+import { hasQueueRoom, type ShardServices } from "./session-context.ts";
 import type { GroupDelivery } from "./groups/group-delivery.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
 import { StoreAdmission, type WhenFull } from "./store-admission.ts";
@@ -58,14 +57,9 @@ export interface Appender {
 }
 
 /** Dependencies of {@link Dispatcher}. */
-export interface DispatcherDependencies {
-  readonly router: Router;
+export interface DispatcherDependencies extends Omit<ShardServices, "dispatcher" | "loop"> {
   readonly retained: RetainedStore;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
-  readonly settings: SessionSettings;
   readonly random: Random;
-  readonly journal: Journal;
   readonly levels: DurabilityLevels;
   /** Monotonic milliseconds. */
   readonly now: () => number;
@@ -87,7 +81,6 @@ export class Dispatcher {
   readonly #journal: Journal;
   /** Determines which topics are durable. */
   readonly levels: DurabilityLevels;
-  readonly #now: () => number;
   readonly #expiryRules: readonly ExpiryRule[] | null;
   readonly storeAdmission: StoreAdmission;
   readonly overflow: OverflowPolicy;
@@ -115,7 +108,6 @@ export class Dispatcher {
     });
     this.overflow = new OverflowPolicy(dependencies.settings.whenQueueFull, dependencies.settings.overflowRules);
     this.levels = dependencies.levels;
-    this.#now = dependencies.now;
     this.#expiryRules = dependencies.settings.expiryRules ?? null;
     this.#dependencies = dependencies;
     const { sharedStrategy: strategy, queuesQos0 = false } = dependencies.settings;
@@ -150,7 +142,7 @@ export class Dispatcher {
     this.#statistics.messagesPublished++;
     this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
     publication.durable = this.levels.isDurable(topic);
-    if (this.#expiryRules !== null) limitExpiry(this.#expiryRules, publication, topic, this.#now());
+    if (this.#expiryRules !== null) limitExpiry(this.#expiryRules, publication, topic, this.#dependencies.now());
     const mode = publication.retain && this.storeAdmission.freesFullStore(publication) ? "take" : whenFull;
     const { appender } = this;
     if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, mode, appender);
@@ -161,7 +153,7 @@ export class Dispatcher {
     const refusal = publication.qos > 0 && whenFull !== "take" ? appender.refusalOf(publication, topic) : null;
     if (refusal !== null) {
       const reason = refusal === PublishOutcome.storeRefused ? DropReason.storeRefused : DropReason.queueFull;
-      this.#drop(reason, null, publication);
+      this.#drop(reason, publication);
       return refusal;
     }
     const outcome = this.#route(publication, topic, whenFull);
@@ -173,7 +165,7 @@ export class Dispatcher {
   #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
     let retains = publication.retain;
     if ((publication.qos > 0 || retains) && this.storeAdmission.refuses(publication, topic, whenFull)) {
-      this.#drop(DropReason.storeRefused, null, publication);
+      this.#drop(DropReason.storeRefused, publication);
       // Every publisher learns that a QoS 1 or 2 message was not stored, if only by the missing acknowledgement.
       if (publication.qos > 0 || whenFull === "refuse") return PublishOutcome.storeRefused;
       retains = false;
@@ -183,7 +175,7 @@ export class Dispatcher {
       mayRefuse &&
       (this.#exceedsBudget(topic) || (this.#mayBeFull(publication) && this.#isFullFor(topic, publication)))
     ) {
-      this.#drop(DropReason.queueFull, null, publication);
+      this.#drop(DropReason.queueFull, publication);
       return PublishOutcome.queueRefused;
     }
     if (retains && !this.#retain(publication, topic)) {
@@ -228,7 +220,7 @@ export class Dispatcher {
   /** Queues a client event for the flows that want it. The event does not count as a published message. */
   publishEvent(event: Publication, topic: Topic): void {
     const route = this.#router.route(topic);
-    if (this.storeAdmission.refuses(event, topic, "take")) this.#drop(DropReason.storeRefused, null, event);
+    if (this.storeAdmission.refuses(event, topic, "take")) this.#drop(DropReason.storeRefused, event);
     else if (this.#otherShards?.forwardEvent(event, route) !== true) this.#deliver(event, route.direct);
   }
 
@@ -245,24 +237,20 @@ export class Dispatcher {
 
   /** Like {@link deliverForwarded}, for some of the local subscribers. */
   deliverTo(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
-    const { direct } = this.#router.route(topic);
-    this.#deliver(
-      publication,
-      direct.filter(({ subscriber }) => isReceiver(subscriber)),
-    );
+    const receivers = this.#router.route(topic).direct.filter(({ subscriber }) => isReceiver(subscriber));
+    this.#deliver(publication, receivers);
   }
 
   /** After a restart, delivers a message that was in transit to a shared group to one member on this shard. */
   deliverLateShared(publication: Publication, name: GroupName): void {
     const group = this.#router.sharedGroup(name.filter, name.shareName);
     if (group === null) this.#deliverToDeserted(publication, name);
-    else if (this.groups?.publishLocal(group, publication) !== true)
-      this.#drop(DropReason.sessionEnded, null, publication);
+    else if (this.groups?.publishLocal(group, publication) !== true) this.#drop(DropReason.sessionEnded, publication);
   }
 
   /** Keeps a job whose group has lost its members while the job was in transit, if the group has a reservation. */
   #deliverToDeserted(publication: Publication, name: GroupName | null): void {
-    if (name === null || publication.qos === 0) this.#drop(DropReason.sessionEnded, null, publication);
+    if (name === null || publication.qos === 0) this.#drop(DropReason.sessionEnded, publication);
     else this.groups?.takeBack(name, publication, null);
   }
 
@@ -381,7 +369,7 @@ export class Dispatcher {
       const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
       if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
     } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication, topic) !== null) {
-      this.#drop(DropReason.retainedLimit, null, publication);
+      this.#drop(DropReason.retainedLimit, publication);
       return false;
     } else if (publication.durable) {
       this.#journal.log?.retained(publication);
@@ -408,7 +396,7 @@ export class Dispatcher {
     return more <= 0 || (used?.bytes ?? 0) + more <= retainedBytesMax;
   }
 
-  #drop(reason: DropReason, clientId: string | null, publication: Publication): void {
-    dropMessage(this.#dependencies, reason, clientId, publication);
+  #drop(reason: DropReason, publication: Publication): void {
+    dropMessage(this.#dependencies, reason, null, publication);
   }
 }

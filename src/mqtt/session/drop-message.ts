@@ -3,6 +3,7 @@ import { HookMessage, type HookRunner } from "../hooks/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { clientFields } from "../../foundation/protocol/mod.ts";
 import { DropReason, dropReasonNames, type Statistics } from "./statistics.ts";
+import type { Tenant } from "./tenants.ts";
 
 /** Where dropped messages are counted and reported. */
 export interface DropReports {
@@ -21,11 +22,9 @@ export function dropMessage(
   clientId: string | null,
   publication: Publication,
 ): void {
-  statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + 1;
   // The queue of a flow has no tenant, but its messages do.
   const tenant = statistics.tenants.of(clientId ?? "") ?? statistics.tenants.of(publication.topic.name);
-  if (tenant !== null) tenant.messagesDropped++;
-  if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost++;
+  countDropped(statistics, reason, tenant, 1);
   if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
   if (clientId !== null) hooks.dropLog.note(dropReasonNames[reason] as string, clientId, publication.topic.name);
   const { logger, dropped } = hooks;
@@ -39,12 +38,12 @@ export function dropMessage(
 }
 
 /** Reports the queued messages of a session that has ended as dropped. */
-export function dropQueued({ statistics, hooks }: DropReports, clientId: string, count: number): void {
+export function dropQueued(reports: DropReports, clientId: string, count: number): void {
   if (count === 0) return;
-  const { logger } = hooks;
+  const { logger } = reports.hooks;
   const reason = dropReasonNames[DropReason.sessionEnded] as string;
   if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, clientId, count });
-  countUnread({ statistics, hooks }, DropReason.sessionEnded, clientId, count);
+  countUnread(reports, DropReason.sessionEnded, clientId, count);
 }
 
 /** Reports a client's own messages as dropped. By default, they were throttled when the connection ended. */
@@ -58,37 +57,29 @@ export function dropUnhandled(
   const { logger, dropped } = hooks;
   const reason = dropReasonNames[cause] as string;
   if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, publisherId, count });
-  countDropped(statistics, cause, publisherId, count);
+  countDropped(statistics, cause, statistics.tenants.of(publisherId), count);
   if (dropped !== null) hooks.observe(dropped, { clientId: null, reason, count, message: null }, null);
 }
 
 /** Reports queued messages that are missing or corrupt in the store as dropped. */
-export function dropDamaged({ statistics, hooks }: DropReports, clientId: string, count: number): void {
+export function dropDamaged(reports: DropReports, clientId: string, count: number): void {
   if (count === 0) return;
-  hooks.logger.error("queued messages are missing or corrupt in the store; dropping them", {
-    clientId,
-    count,
-  });
-  countUnread({ statistics, hooks }, DropReason.damaged, clientId, count);
+  reports.hooks.logger.error("queued messages are missing or corrupt in the store; dropping them", { clientId, count });
+  countUnread(reports, DropReason.damaged, clientId, count);
 }
 
 /** Reports dropped messages that are not loaded in memory. */
-export function countUnread(
-  { statistics, hooks }: DropReports,
-  reason: DropReason,
-  clientId: string,
-  count: number,
-): void {
-  countDropped(statistics, reason, clientId, count);
+export function countUnread(reports: DropReports, reason: DropReason, clientId: string, count: number): void {
+  const { statistics, hooks } = reports;
+  countDropped(statistics, reason, statistics.tenants.of(clientId), count);
   const { dropped } = hooks;
   const name = dropReasonNames[reason] as string;
   if (reason !== DropReason.damaged) hooks.dropLog.note(name, clientId);
   if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
 }
 
-function countDropped(statistics: Statistics, reason: DropReason, clientId: string, count: number): void {
+function countDropped(statistics: Statistics, reason: DropReason, tenant: Tenant | null, count: number): void {
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + count;
-  const tenant = statistics.tenants.of(clientId);
   if (tenant !== null) tenant.messagesDropped += count;
   if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost += count;
 }

@@ -176,9 +176,8 @@ export class DurableQueue {
   /** Like {@link record}, for a QoS 1 message that is sent now. `kept` is null if it will not be needed again. */
   recordSent(outbox: Outbox, publication: Publication, options: DeliveryOptions, kept: KeptMessage | null): void {
     this.log.entry.awaited = publication.durable;
-    this.#number(outbox, ++this.lastSequence);
+    this.numberSent(outbox, ++this.lastSequence);
     if (kept !== null && publication.durable) this.#record(outbox, publication, options, kept);
-    this.sentTo = this.lastSequence;
     this.loadedTo = this.lastSequence;
   }
 
@@ -221,6 +220,12 @@ export class DurableQueue {
   sending(sequence: number): boolean {
     this.sentTo = sequence;
     return sequence <= this.unsureTo;
+  }
+
+  /** Names a message that is sent now, without recording it. */
+  numberSent(outbox: Named, sequence: number): void {
+    this.#number(outbox, sequence);
+    this.sentTo = sequence;
   }
 
   #number({ name }: Named, sequence: number): void {
@@ -315,11 +320,11 @@ export class DurableQueue {
     return this.#journal.settled().then(() => this.#journal.readPage(request));
   }
 
-  /** Yields the stored messages after a sequence number. Pages start small, because many callers stop early. */
-  async *scan(start: number, recordedTo: number | null = null): AsyncGenerator<StoredMessage> {
-    for (let after = start, count = 4; after < this.lastSequence; count = Math.min(4 * count, 4 * pageMessages)) {
+  /** Yields the stored messages in (start, last]. Pages start small, because many callers stop early. */
+  async *scan(start: number, last: number, recordedTo: number | null = null): AsyncGenerator<StoredMessage> {
+    for (let after = start, count = 4; after < last; count = Math.min(4 * count, 4 * pageMessages)) {
       const page = await this.readMessages(after, count, scannedBytes, recordedTo);
-      yield* page;
+      yield* page.filter(({ sequence }) => sequence <= last);
       after = page.at(-1)?.sequence ?? Infinity;
     }
   }
@@ -335,7 +340,7 @@ export class DurableQueue {
       sequence <= sentTo || (sent.messages < unsureCount && sequence <= unsureTo);
     if (!mayBeSent(loadedTo + 1)) return 0;
     let end = 0;
-    for await (const { sequence, storedBytes } of this.scan(loadedTo)) {
+    for await (const { sequence, storedBytes } of this.scan(loadedTo, Math.max(sentTo, unsureTo))) {
       if (!mayBeSent(sequence)) break;
       sent.messages++;
       sent.bytes += storedBytes;

@@ -1,21 +1,19 @@
-import { HookMessage, type HookRunner, messageData, type ReadonlyMessage } from "../hooks/mod.ts";
+import { HookMessage, messageData, type ReadonlyMessage } from "../hooks/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
-import { dropMessage } from "./drop-message.ts";
+import { dropMessage, type DropReports } from "./drop-message.ts";
 import type { Receiver } from "./receiver.ts";
 import type { SessionSettings } from "./settings.ts";
-import { DropReason, type Statistics } from "./statistics.ts";
+import { DropReason } from "./statistics.ts";
 
 /** Dependencies of {@link LocalSubscriber}. */
-export interface LocalSubscriberDependencies {
+export interface LocalSubscriberDependencies extends DropReports {
   readonly receive: (message: ReadonlyMessage) => void;
   /** Reports an error thrown by `receive`. */
   readonly onFailure: (error: unknown) => void;
   /** Calls `step` at the end of each turn until it returns true. */
   readonly atTurnEnd: (step: () => boolean) => void;
   readonly settings: Pick<SessionSettings, "queuedBytesMax" | "queuedBytesOfAllMax">;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
 }
 
 /** Messages delivered per step. */

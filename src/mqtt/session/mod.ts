@@ -1,36 +1,27 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
 export { type ClaimingClient, ClaimOutcome, type PacedMessage, type SessionClaims } from "./claims.ts";
-export {
-  DelayedMessages,
-  type DelayedDependencies,
-  type DelayGuard,
-  type DelayLimits,
-  DelayOutcome,
-} from "./delayed-messages.ts";
-export { type Appender, Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";
+export { DelayedMessages, type DelayGuard, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
+export { type Appender, Dispatcher, PublishOutcome } from "./dispatcher.ts";
 export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
 export { burst as queueBurst } from "./queue-admission.ts";
 export { FullQueues } from "./full-queues.ts";
 export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 export { admitted } from "./hooked-delivery.ts";
-export { LocalClient, type LocalClientDependencies, type LocalClientOptions } from "./local-client.ts";
+export { LocalClient, type LocalClientOptions } from "./local-client.ts";
 export type { BacklogPeers, BacklogStatus } from "./groups/backlog-exchange.ts";
 export { isBacklogId, queueKinds } from "./groups/backlog-queue.ts";
 export type { Backlogs } from "./groups/backlogs.ts";
 export { isReservedClientId, LocalSession, placementsClientId } from "./local-session.ts";
-export { LocalSubscriber, type LocalSubscriberDependencies } from "./local-subscriber.ts";
+export { LocalSubscriber } from "./local-subscriber.ts";
 export { saveSession, saveSubscription } from "./move-session.ts";
 export type { MessageTap } from "./message-tap.ts";
 export { OutState } from "./outbox.ts";
 export { type ClientWriter, PublishFlag, SendResult, type Successor } from "./client-writer.ts";
 export { DurabilityLevels, type DurabilityRule } from "./durability-levels.ts";
 export type { Receiver } from "./receiver.ts";
-export type { RecentDrops } from "./recent-drops.ts";
-export type { OpenRequest } from "./open-request.ts";
-export { type RegistryDependencies, SessionRegistry } from "./registry.ts";
+export { SessionRegistry } from "./registry.ts";
 export { Session } from "./session.ts";
-export type { SessionContext } from "./session-context.ts";
-export { type OldOrNewShard, type RestorerDependencies, SessionRestorer } from "./session-restorer.ts";
+export { type OldOrNewShard, SessionRestorer } from "./session-restorer.ts";
 export type {
   SavedMessage,
   SavedSubscription,
@@ -38,7 +29,7 @@ export type {
   SessionState,
   StoredPart,
 } from "./session-state.ts";
-export { neverExpires, type QueueLimits, type SessionSettings } from "./settings.ts";
+export { neverExpires, type SessionSettings } from "./settings.ts";
 export {
   DeniedAction,
   deniedActionNames,
@@ -48,7 +39,7 @@ export {
   limitNames,
   Statistics,
 } from "./statistics.ts";
-export { hasSubscription, reservationFor, subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
+export { hasSubscription, reservationFor, subscribeSession } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
 export type { DueWill, WillPeers } from "./will-peers.ts";
@@ -61,9 +52,7 @@ export {
   type TenantQuotas,
   type TenantSettings,
 } from "./tenants.ts";
-export { shareLeft } from "./fair-share.ts";
 export { bytesOf as willBytesOf } from "./will.ts";
-export { isNewestValueTopic } from "./newest-values.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
 export { releaseSession, sessionUser } from "./session-user.ts";
 export { AckTracker } from "./ack-tracker.ts";

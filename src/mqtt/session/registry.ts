@@ -472,8 +472,8 @@ export class SessionRegistry {
   /** Deletes the session's own stored messages with sequence numbers in (after, last], as far as they can be read. */
   async deleteStored(session: Session, after: number, last: number): Promise<void> {
     try {
-      for await (const message of session.durable?.scan(after, 0) ?? [])
-        if (message.shared === "" && message.sequence <= last) session.durable?.handedOver(message);
+      for await (const message of session.durable?.scan(after, last, 0) ?? [])
+        if (message.shared === "") session.durable?.handedOver(message);
     } catch (error) {
       this.#context.onUnreadable(session, error);
     }

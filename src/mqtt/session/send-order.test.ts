@@ -21,31 +21,36 @@ for (const kind of kinds) {
       });
     }
 
-    it("lets a worker's own messages pass a long backlog before its queue overflows", async () => {
-      await using pool = await Pool.start(kind, { max_in_mem_pending_messages: 200, max_in_db_pending_messages: 0 });
-      for (const name of jobs(2, "absent")) await pool.leave(await pool.connect(name, 1, slow, [filter]));
-      const worker = await pool.connect("worker", 1, { properties: { ...kept, receiveMaximum: 40 } }, [
-        filter,
-        "own/+",
-      ]);
-      await pool.publish(jobs(600));
-      const own = rounds(240, "own");
-      const texts: string[] = [];
-      for (let at = 0; at < own.length; at += 20) {
-        await pool.publish(own.slice(at, at + 20));
-        for (const packet of worker.take()) {
-          if (packet.type !== "publish") continue;
-          texts.push(Buffer.from(packet.payload).toString());
-          worker.answer("puback", packet.packetId);
+    for (const limit of [60, 200])
+      it(`lets a worker's own messages pass a long backlog before its queue of ${limit} overflows`, async () => {
+        await using pool = await Pool.start(kind, {
+          max_in_mem_pending_messages: limit,
+          max_in_db_pending_messages: 0,
+        });
+        for (const name of jobs(600 / limit - 1, "absent"))
+          await pool.leave(await pool.connect(name, 1, slow, [filter]));
+        const worker = await pool.connect("worker", 1, { properties: { ...kept, receiveMaximum: 40 } }, [
+          filter,
+          "own/+",
+        ]);
+        await pool.publish(jobs(600));
+        const own = rounds(240, "own");
+        const texts: string[] = [];
+        for (let at = 0; at < own.length; at += 20) {
+          await pool.publish(own.slice(at, at + 20));
+          for (const packet of worker.take()) {
+            if (packet.type !== "publish") continue;
+            texts.push(Buffer.from(packet.payload).toString());
+            worker.answer("puback", packet.packetId);
+          }
         }
-      }
-      assert.deepEqual(pool.dropped, {});
-      texts.push(...(await pool.work(worker, 840 - texts.length)));
-      assert.deepEqual(
-        ["j", "own"].map((name) => texts.filter((text) => text.startsWith(name))),
-        [jobs(600), own],
-      );
-    });
+        assert.deepEqual(pool.dropped, {});
+        texts.push(...(await pool.work(worker, 840 - texts.length)));
+        assert.deepEqual(
+          ["j", "own"].map((name) => texts.filter((text) => text.startsWith(name))),
+          [jobs(600), own],
+        );
+      });
 
     it("keeps the order of two groups for a worker that restarts", async () => {
       await using pool = await Pool.start(kind, paged);
@@ -121,6 +126,20 @@ for (const kind of kinds) {
       assert.deepEqual((await pool.work(reader, 9)).toSorted(), [...jobs(8), "other"]);
     });
 
+    for (const subscription of ["t", filter])
+      it(`lets only the QoS 0 messages of other publishers pass an offline backlog (${subscription})`, async () => {
+        await using pool = await Pool.start(kind, paged);
+        await pool.leave(await pool.connect("reader", 0, slow, [subscription, "live"]));
+        await pool.publish(jobs(1500));
+        const reader = await pool.connect("reader", 0, { properties: { ...kept, receiveMaximum: 100 } });
+        for (const name of ["publisher", "bystander"]) (await pool.connect(name, 0)).publish("live", name);
+        do await pool.settled();
+        while (pool.shards.some(({ sessions }) => sessions.isSweeping));
+        await pool.settled();
+        const texts = await pool.work(reader, 1502);
+        assert.deepEqual([texts.slice(0, 101).includes("bystander"), texts.at(-1)], [true, "publisher"]);
+      });
+
     it("refuses commands at a full queue, while telemetry drops only its own oldest messages", async () => {
       await using pool = await Pool.start(kind, {
         max_in_mem_pending_messages: 4,
@@ -167,4 +186,23 @@ it("lets a worker at its subscription limit return to the group whose jobs it ha
   worker.unsubscribe(filter);
   worker.subscribe(filter);
   assert.deepEqual(await pool.work(worker, 10), jobs(10));
+});
+
+it("lets a worker at its subscription limit change to another group", async () => {
+  await using pool = await Pool.start({ shards: 1, isDurable: false }, { max_subscriptions_per_session: 1 });
+  const worker = await pool.connect("worker", 0, slow, [filter]);
+  await pool.publish(jobs(10));
+  worker.unsubscribe(filter);
+  for (const name of ["second", "third"]) worker.subscribe(`$share/pool/${name}/+`);
+  await pool.settled();
+  await pool.publish(["second/0", "third/0"]);
+  assert.deepEqual(await pool.work(worker, 5), [...jobs(4), "second/0"]);
+});
+
+it("uses one sequence number for a waiting job, however many messages pass that job", async () => {
+  await using pool = await Pool.start({ shards: 1, isDurable: true }, { max_inflight_shared: 1 });
+  await pool.connect("worker", 0, { properties: kept }, [filter, "own/+"]);
+  await pool.publish(jobs(200));
+  for (const text of rounds(5, "own")) await pool.publish([text], { qos: 2 });
+  assert.ok((pool.shards[0]?.sessions.get("worker")?.durable?.lastSequence ?? Infinity) < 250);
 });

@@ -68,21 +68,23 @@ export class SendOrder {
   }
 }
 
-/** The arrival number of each publisher's last message in one queue. */
+/** The arrival number of each publisher's last message in a queue. Only a queue that QoS 0 messages meet has these. */
 export class LastArrivals {
   /** The publishers of the messages up to this number are unknown; -1 if all are known. */
   unknownTo = -1;
-  #byPublisher: Map<string, number> | null = null;
+  /** Like {@link unknownTo}, until the stored messages have been read. */
+  unreadTo = -1;
+  readonly byPublisher: Map<string, number> = new Map();
   #prunedAtSize = 64;
 
   /** Returns -1 if the queue has had no message of the publisher. */
   of(publisherId: string): number {
-    return Math.max(this.unknownTo, this.#byPublisher?.get(publisherId) ?? -1);
+    return Math.max(this.unknownTo, this.unreadTo, this.byPublisher.get(publisherId) ?? -1);
   }
 
   note(publisherId: string, arrival: number, { queue, queued }: Session): void {
-    const all = (this.#byPublisher ??= new Map<string, number>());
-    if (all.set(publisherId, Math.max(0, arrival, this.of(publisherId))).size < this.#prunedAtSize) return;
+    const all = this.byPublisher;
+    if (all.set(publisherId, Math.max(0, arrival, all.get(publisherId) ?? 0)).size < this.#prunedAtSize) return;
     const { oldest } = queue;
     for (const [id, last] of all) if (last < oldest) all.delete(id);
     // Policies also remove messages behind the oldest message.

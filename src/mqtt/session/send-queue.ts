@@ -20,7 +20,7 @@ import { StoredBacklog } from "./stored-backlog.ts";
 import { deliveryOptionsOf } from "./stored-delivery-options.ts";
 import { quotasOf } from "./tenants.ts";
 import { Behind, type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
-import { jobRunMin, pumpedMax } from "./window-sizes.ts";
+import { indexedPublishersMax, jobRunMin, pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
@@ -31,11 +31,11 @@ export class SendQueue {
   #policies: QueuePolicies | null = null;
   /** Null while no QoS 0 message waits. */
   #waiting: WaitingQos0 | null = null;
-  readonly #lastArrivals = new LastArrivals();
+  #lastArrivals: LastArrivals | null = null;
   /** The stored messages up to this sequence number may have been numbered by another shard, before `arrival`. */
   #adopted: { readonly sequence: number; readonly arrival: number } | null = null;
-  /** `SendOrder.jobs` when this queue last left places for jobs. */
-  #jobsSeen = 0;
+  /** `SendOrder.jobs` when this queue last left places for jobs; null if it never did. */
+  #jobsSeen: number | null = null;
   /** The jobs that were put before the queued messages since one of those messages was the oldest. */
   #jobRun = 0;
   /** The number of queued messages that may still pass older jobs. See {@link #preventOverflow}. */
@@ -52,7 +52,6 @@ export class SendQueue {
 
   #noteAdopted(arrival: number): void {
     this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival };
-    this.#lastArrivals.unknownTo = this.#context.order.last;
   }
 
   /** The arrival number of the next queued message; 0 while it is unknown, and Infinity if there is none. */
@@ -73,8 +72,46 @@ export class SendQueue {
     const next = this.#outbox?.next ?? -1;
     // The publishers of the messages to resend were not noted.
     const isResending = next >= 0 && this.#outbox?.state(next) !== OutState.queued;
-    const last = Math.max(isResending ? 0 : -1, this.#lastArrivals.of(publisherId));
+    const last = Math.max(isResending ? 0 : -1, (this.#lastArrivals ?? this.#indexPublishers()).of(publisherId));
     return last >= 0 && last >= this.oldest ? last : -1;
+  }
+
+  #indexPublishers(): LastArrivals {
+    const session = this.#session;
+    const { outbox, durable } = session;
+    const index = (this.#lastArrivals = new LastArrivals());
+    // A message leaves only after the messages before it, even if they have higher numbers.
+    let latest = 0;
+    const note = (message: Publication | null, arrival: number): void => {
+      latest = Math.max(latest, arrival);
+      if (message !== null) index.note(message.publisherId, latest, session);
+    };
+    for (let at = outbox?.next ?? -1; outbox !== null && at >= 0 && at <= outbox.last; at++)
+      note(outbox.publication(at), outbox.arrival(at));
+    if (durable === null || durable.messages === 0) return index;
+    const { loadedTo, lastSequence } = durable;
+    const { order, sweeps, waitingQos0 } = this.#context;
+    const read = async (): Promise<void> => {
+      for await (const message of durable.scan(loadedTo, lastSequence)) {
+        if (this.#lastArrivals !== index || index.byPublisher.size > indexedPublishersMax || sweeps.isStopped) return;
+        note(message.publication, this.#storedArrival(message));
+      }
+      index.unreadTo = -1;
+      // The queue of a backlog has no subscriptions, and delays the messages of its group's members.
+      for (const waiting of session.subscriptions.size === 0 ? waitingQos0 : [this.#waiting]) waiting?.reconsider();
+    };
+    index.unreadTo = order.last;
+    // The queue's reader reports an unreadable store.
+    sweeps.read(async () => (this.#lastArrivals === index ? read().catch(() => {}) : undefined));
+    return index;
+  }
+
+  #storedArrival({ sequence, body }: LoadedMessage): number {
+    const adopted = this.#adopted;
+    return Math.min(
+      body,
+      adopted !== null && sequence <= adopted.sequence ? adopted.arrival : this.#context.order.last,
+    );
   }
 
   /** The memory of the QoS 0 messages that wait. */
@@ -156,12 +193,8 @@ export class SendQueue {
     const lacksMemory = this.waitingBytes > memory.allowanceBytes && !memory.hasRoom(MemoryUse.window);
     if (admission === "slow" || lacksMemory) return session.drop(DropReason.slowConsumer, publication);
     this.#waiting ??= new WaitingQos0(session, this.#context);
-    this.#waiting.add(
-      publication,
-      subscription,
-      retain,
-      this.#obstructionOf(publication, subscription, retain) ?? onlyOutput,
-    );
+    const obstruction = this.#obstructionOf(publication, subscription, retain) ?? onlyOutput;
+    this.#waiting.add(publication, subscription, retain, obstruction);
     return writer.pumpLater();
   }
 
@@ -177,13 +210,15 @@ export class SendQueue {
       for (const backlog of order.backlogsOf(this.#session))
         lastJob = Math.max(lastJob, backlog.lastArrivalOf(publisherId));
     const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
-    const isPresumed = lastJob < 0 && after === this.#lastArrivals.unknownTo;
+    const index = this.#lastArrivals;
+    const isPresumed = lastJob < 0 && after <= Math.max(index?.unknownTo ?? -1, index?.unreadTo ?? -1);
     return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after, isPresumed };
   }
 
   /** Drops the QoS 0 messages that wait, because their connection has ended. */
   dropWaiting(): void {
     this.#waiting?.dropStale(Infinity);
+    this.#lastArrivals = null;
     this.#waiting = null;
   }
 
@@ -219,7 +254,10 @@ export class SendQueue {
     if (sendRoom === 0 || (writer?.congested !== false && !isReplaying) || this.isWindowFull()) return 0;
     const windowRoom = this.#context.settings.sharedInflightMax - (this.#outbox?.shared ?? 0);
     const place = windowRoom > 0 ? this.#placeOfJob(arrival) : -1;
-    if (place >= 0) return Math.min(windowRoom, sendRoom - (place - (this.#outbox as Outbox).next));
+    if (place >= 0) {
+      const ahead = place - (this.#outbox as Outbox).next;
+      return ahead > 0 && this.#isHalfFull() ? 0 : Math.min(windowRoom, sendRoom - ahead);
+    }
     // At the end of the queue, an older job would follow younger messages, and be passed by the next job.
     if (isReplaying || (arrival < Infinity && this.#mayEndAfter(arrival))) return 0;
     // Messages that are only in the store may belong to a group too.
@@ -241,19 +279,26 @@ export class SendQueue {
   /** Returns the position of the first younger message within the window; -1 if a job has to go to the end. */
   #placeOfJob(arrival: number): number {
     const outbox = this.#outbox;
-    const { durable, qosMin, sendRoom } = this.#session;
+    const { qosMin, sendRoom } = this.#session;
     if (arrival === Infinity || outbox === null || outbox.queued === 0 || qosMin > 0 || this.#passes > 0) return -1;
     const { next, last } = outbox;
     for (let position = next; position <= last && position < next + sendRoom; position++) {
       if (outbox.state(position) !== OutState.queued || outbox.subscription(position).group !== null) continue;
       if (outbox.arrival(position) <= arrival) continue;
-      return durable === null || this.#freeSequence(outbox, position) < outbox.sequence(position) ? position : -1;
+      return this.hasPlaceBefore(position) ? position : -1;
     }
     return -1;
   }
 
   #freeSequence(outbox: Outbox, position: number): number {
     return Math.max(this.#session.durable?.sentTo ?? 0, outbox.sequenceBefore(position)) + 1;
+  }
+
+  /** Returns true if a message can be put before the unsent message at `position`. */
+  hasPlaceBefore(position: number): boolean {
+    const outbox = this.openOutbox();
+    if (position < 0 || outbox.state(position) !== OutState.queued) return false;
+    return !this.#session.persistent || this.#freeSequence(outbox, position) < outbox.sequence(position);
   }
 
   /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
@@ -270,16 +315,23 @@ export class SendQueue {
     outbox.arrived(offered);
     outbox.moveLastBefore(passed);
     this.#jobRun++;
-    this.#lastArrivals.note(publication.publisherId, offered, session);
+    this.#lastArrivals?.note(publication.publisherId, offered, session);
+    // A job that stayed in the queue would use up the room for the client's own messages.
+    if (session.writer?.congested === false) this.#sendOldest(session.writer, outbox);
     this.account();
     session.writer?.pumpLater();
     return true;
   }
 
+  #isHalfFull(): boolean {
+    return exceededLimit(this.#session, this.#session.queued, this.#session.queuedBytes) !== null;
+  }
+
   /** Lets a half-full queue pass a long backlog until the queue is empty. The bound keeps jobs from starving. */
   #preventOverflow(): void {
-    const { queued, queuedBytes, writer } = this.#session;
-    if (queued > 0 && (this.#jobRun < jobRunMin || exceededLimit(this.#session, queued, queuedBytes) === null)) return;
+    const { queued, writer } = this.#session;
+    const isLong = this.#jobRun >= Math.min(jobRunMin, Math.max(1, queued / 2));
+    if (queued > 0 && (!isLong || !this.#isHalfFull())) return;
     this.#jobRun = 0;
     this.#passes = 2 * queued;
     writer?.pumpLater();
@@ -295,8 +347,8 @@ export class SendQueue {
       places += backlog.size + 1;
     }
     const { jobs } = this.#context.order;
-    // The earlier jobs have their places before the earlier messages.
-    durable.skip(this.#session.queued === 0 ? places : Math.min(places, jobs - this.#jobsSeen + 1));
+    // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
+    durable.skip(this.#jobsSeen === null ? places : Math.min(places, jobs - this.#jobsSeen + 1));
     this.#jobsSeen = jobs;
   }
 
@@ -327,16 +379,14 @@ export class SendQueue {
     const session = this.#session;
     const { durable, subscriptions } = session;
     if (durable !== null && subscription.group === null && subscriptions.hasShared) this.#leavePlacesForJobs(durable);
+    if (session.writer?.consumers) durable?.skip(1);
     const isAdded =
       key === null && publication.messageExpiryInterval < 0
         ? this.backlog.add(publication, subscription, retain)
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return session.drop(DropReason.storeRefused, publication);
     session.usage.noteTopic(publication.topic.name);
-    const arrival = this.arrivalOf(publication, subscription);
-    // A fleet of offline clients must not need memory for each publisher.
-    if (durable !== null && !session.online && subscription.group === null) this.#lastArrivals.unknownTo = arrival;
-    else if (session.qosMin === 0) this.#lastArrivals.note(publication.publisherId, arrival, session);
+    this.#lastArrivals?.note(publication.publisherId, this.arrivalOf(publication, subscription), session);
     return this.account();
   }
 
@@ -399,7 +449,14 @@ export class SendQueue {
     const session = this.#session;
     const retain = publication.retain && subscription.retainAsPublished;
     let packetId = 0;
-    if (subscription.qos > 0) {
+    if (subscription.qos > 0 && session.queued > 0) {
+      const outbox = this.openOutbox();
+      const passed = outbox.sequence(outbox.next);
+      session.durable?.numberSent(outbox, this.#freeSequence(outbox, outbox.next));
+      outbox.enqueue(publication, subscription, 1, retain);
+      outbox.moveLastBefore(passed);
+      packetId = outbox.sendNext(this.#context.hooks.acknowledged !== null);
+    } else if (subscription.qos > 0) {
       const outbox = this.openOutbox();
       session.durable?.recordSent(outbox, publication, subscription, null);
       packetId = outbox.begin(this.#context.hooks.acknowledged === null ? null : publication, subscription, 1, retain);
@@ -452,14 +509,17 @@ export class SendQueue {
     const position = outbox.next;
     if (position < 0 || (outbox.room(writer) <= 0 && outbox.qos(position) > 0)) return false;
     if (outbox.state(position) !== OutState.queued) return this.#resend(writer, outbox, position);
-    if (this.#session.subscriptions.hasShared) {
+    const isMember = this.#session.subscriptions.hasShared;
+    if (isMember) {
       const arrival = outbox.arrival(position);
       if (this.#placeOfJob(arrival - 1) === position && this.#yieldsToJob(arrival)) return false;
       // A queued QoS 0 message needs no room, but must not pass the jobs that wait for room.
       if (outbox.room(writer) <= 0 && this.#context.order.hasJobBefore(this.#session, arrival)) return false;
-      // Unused places let the packet identifiers wrap early. Only the derived identifier is known after a restart.
-      if (outbox.qos(position) === 2 && outbox.isIdTaken(position)) return false;
     }
+    // Unused places let the packet identifiers wrap early. Only the derived identifier is known after a restart.
+    if (outbox.qos(position) === 2 && (isMember || writer.consumers) && outbox.isIdTaken(position)) return false;
+    // The last place in the window is for the client's streams and work queues.
+    if (writer.consumers?.inflight === 0 && outbox.inflight > 0 && outbox.room(writer) === 1) return false;
     const isUncommitted =
       outbox.qos(position) === 2 && this.#session.durable?.isSafe(outbox.handle(position)) === false;
     if (!isUncommitted) return this.#sendFirst(writer, outbox, position);
@@ -512,11 +572,9 @@ export class SendQueue {
     const options = deliveryOptionsOf(this.#session, message);
     if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
     outbox.enqueue(publication, options, qos, retain);
-    const adopted = this.#adopted;
-    const latest =
-      adopted !== null && message.sequence <= adopted.sequence ? adopted.arrival : this.#context.order.last;
+    const arrival = this.#storedArrival(message);
     // A newest value may be in the place of an older value.
-    return outbox.arrived(Math.min(latest, this.newestKey(publication, options) === null ? message.body : 0));
+    return outbox.arrived(this.newestKey(publication, options) === null ? arrival : Math.min(arrival, 0));
   }
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
@@ -532,12 +590,8 @@ export class SendQueue {
     if (maySend === null) return false;
     this.#policies?.dequeued(outbox.sequence(position));
     if (this.#passes > 0) this.#passes--;
-    if (
-      this.#jobRun > 0 &&
-      subscription.group === null &&
-      !this.#context.order.hasJobBefore(session, outbox.arrival(position))
-    )
-      this.#jobRun = 0;
+    const mayEndRun = this.#jobRun > 0 && subscription.group === null;
+    if (mayEndRun && !this.#context.order.hasJobBefore(session, outbox.arrival(position))) this.#jobRun = 0;
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend || outbox.qos(position) === 0) {
@@ -698,6 +752,7 @@ export class SendQueue {
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
     session.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
     if (session.qosMin === 0) session.usage.updateSent(outbox?.sentBytes ?? 0);
+    if (this.#lastArrivals !== null && session.queued === 0) this.#lastArrivals = null;
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
     if (!this.#context.overflow.mayRefuse) return;
     this.#context.dispatcher.fullQueues.sessions.note(session, this.#refusesAll ? "full" : "open");

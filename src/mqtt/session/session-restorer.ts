@@ -244,9 +244,9 @@ export class SessionRestorer implements StoreVisitor {
   }
 
   subscription(session: number, filter: string, options: number, identifier: number): void {
-    const restored = this.#sessions.get(session)?.session;
+    const restored = this.find(session);
     const target = parseFilter(filter);
-    if (restored === undefined) return;
+    if (restored === null) return;
     const record = restored instanceof LocalSession ? recordOfFilter(filter) : null;
     if (record !== null) {
       this.record(session, record);
@@ -274,8 +274,8 @@ export class SessionRestorer implements StoreVisitor {
   }
 
   will(session: number, publication: Publication, delaySeconds: number): void {
-    const restored = this.#sessions.get(session)?.session;
-    if (restored === undefined) return;
+    const restored = this.find(session);
+    if (restored === null) return;
     restored.will = { publication, delaySeconds };
     (restored.durable as DurableQueue).hasWill = true;
   }

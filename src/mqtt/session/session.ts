@@ -481,9 +481,11 @@ export class Session implements Receiver {
     return true;
   }
 
-  /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now. Queued messages have priority. */
+  /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now: one at a time beside a queue. */
   get directRoom(): number {
-    return this.queued > 0 ? 0 : this.sendRoom;
+    if (this.queued === 0) return this.sendRoom;
+    const hasTurn = this.writer?.consumers?.inflight === 0 && this.queue.hasPlaceBefore(this.outbox?.next ?? -1);
+    return hasTurn ? Math.min(1, this.sendRoom) : 0;
   }
 
   /** See {@link SendQueue.pump}. */

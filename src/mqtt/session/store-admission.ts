@@ -10,6 +10,7 @@ import {
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { Session } from "./session.ts";
 import { entryFor, UnstoredDelivery } from "./unstored-delivery.ts";
+import type { DispatcherDependencies } from "./dispatcher.ts";
 
 /**
  * How to handle a message while a lossless queue is full or the store rejects writes.
@@ -37,13 +38,6 @@ export interface UnstoredPeers {
   refuses(topic: Topic): boolean;
 }
 
-interface StoreAdmissionDependencies {
-  readonly journal: Journal;
-  readonly router: Router;
-  readonly retained: RetainedStore;
-  readonly levels: DurabilityLevels;
-}
-
 /** Applies the store's admission to a message and its receivers. */
 export class StoreAdmission {
   readonly unstored: UnstoredDelivery;
@@ -55,7 +49,7 @@ export class StoreAdmission {
   #peers: UnstoredPeers | null = null;
 
   constructor(
-    { journal, router, retained, levels }: StoreAdmissionDependencies,
+    { journal, router, retained, levels }: DispatcherDependencies,
     hasBacklog: (group: SharedGroup) => boolean,
   ) {
     this.unstored = new UnstoredDelivery(hasBacklog);

@@ -1,15 +1,17 @@
 import { hashOf, LinkedTable } from "../../foundation/base/mod.ts";
 import type { FilterTarget } from "../../foundation/protocol/mod.ts";
 import { filterBytes, type Subscription } from "../router/mod.ts";
+import { isReservation } from "./groups/reservation.ts";
 
 /** Above this number a session's subscriptions are looked up in tables. */
 const listedMax = 8;
 
 /** Hash tables for a session with many subscriptions. */
 class SubscriptionTables {
-  readonly direct = new LinkedTable<Subscription>(filterOf);
+  readonly direct = new LinkedTable<Subscription>(({ node }) => node.filter);
   /** By {@link nameOf}. */
   readonly shared = new Map<string, Subscription>();
+  reservations = 0;
 
   get size(): number {
     return this.direct.size + this.shared.size;
@@ -22,12 +24,14 @@ class SubscriptionTables {
 
   add(subscription: Subscription): void {
     const { group, node } = subscription;
+    this.reservations += reservationsIn(subscription);
     if (group === null) this.direct.add(subscription);
     else this.shared.set(nameOf(group.shareName, node.filter), subscription);
   }
 
   delete(subscription: Subscription): void {
     const { group, node } = subscription;
+    this.reservations -= reservationsIn(subscription);
     if (group === null) this.direct.delete(subscription);
     else this.shared.delete(nameOf(group.shareName, node.filter));
   }
@@ -82,8 +86,11 @@ export class SubscriptionSet {
   }
 
   get hasShared(): boolean {
-    for (let each = this.#first; each !== null; each = each.next) if (each.group !== null) return true;
-    return this.#tables !== null && this.#tables.shared.size > 0;
+    return this.sharedCount > 0;
+  }
+
+  get reservations(): number {
+    return this.#tables?.reservations ?? this.#list().filter(reservationsIn).length;
   }
 
   get sharedCount(): number {
@@ -136,8 +143,8 @@ function hasTarget({ group, node }: Subscription, { filter, shareName }: FilterT
   return node.filter === filter && (group?.shareName ?? null) === shareName;
 }
 
-function filterOf({ node }: Subscription): string {
-  return node.filter;
+function reservationsIn({ group }: Subscription): number {
+  return Number(group !== null && isReservation(group.filter));
 }
 
 function nameOf(shareName: string, filter: string): string {

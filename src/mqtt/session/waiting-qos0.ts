@@ -18,7 +18,7 @@ export type Behind = (typeof Behind)[keyof typeof Behind];
 
 /** A message waits until the queues that `behind` names have no arrival number up to `after`. */
 export interface Obstruction {
-  readonly behind: Behind;
+  behind: Behind;
   readonly after: number;
   /** True if the publishers of those messages are unknown. A wait that may be needless must not cost the message. */
   readonly isPresumed?: boolean;
@@ -30,11 +30,13 @@ interface Waiting extends Obstruction {
   readonly subscription: Subscription;
   readonly retain: boolean;
   readonly arrival: number;
+  /** Counts the messages of this list. Copies of one message have the same arrival number. */
+  readonly serial: number;
   /** Monotonic milliseconds. */
   readonly staleAt: number;
   /** The publisher's previous message, which may be in another lane. */
   previous: Waiting | null;
-  next: Waiting | null;
+  next?: Waiting | null;
 }
 
 /** The messages that wait for the same cause and have the same age limit, oldest first. */
@@ -52,6 +54,7 @@ export class WaitingQos0 {
   readonly #lanes = new Set<Lane>();
   readonly #lastOf = new Map<string, Waiting>();
   #added = 0;
+  #taken = 0;
 
   constructor(session: Session, context: SessionContext) {
     this.#session = session;
@@ -73,14 +76,36 @@ export class WaitingQos0 {
     const previous = this.#lastOf.get(publisherId) ?? null;
     const publication = message.keepPooled();
     const arrival = order.numberOf(message);
-    const waiting = { publication, subscription, retain, arrival, behind, after, staleAt, previous, next: null };
+    const serial = ++this.#added;
+    const waiting = { publication, subscription, retain, arrival, serial, behind, after, staleAt, previous };
     if (this.bytes === 0) waitingQos0.add(this);
-    this.#added++;
     this.bytes += publication.keptBytes;
     this.#context.statistics.memory.charge(heapCost.message);
     this.#lastOf.set(publisherId, waiting);
+    this.#append(waiting);
+  }
+
+  /** Call when a queue has learned its publishers. Releases the messages of all other publishers. */
+  reconsider(): void {
+    const session = this.#session;
+    const queues = [session.queue, ...this.#context.order.backlogsOf(session)];
+    const all: Waiting[] = [];
+    for (const { first } of this.#lanes)
+      for (let each: Waiting | null = first; each; each = each.next ?? null) all.push(each);
+    this.#lanes.clear();
+    for (const waiting of all.toSorted((one, other) => one.serial - other.serial)) {
+      const { publisherId } = waiting.publication as Publication;
+      if (queues.every((queue) => queue.lastArrivalOf(publisherId) < 0)) waiting.behind = Behind.output;
+      this.#append(waiting);
+    }
+    session.writer?.pumpLater();
+  }
+
+  #append(waiting: Waiting): void {
+    const { behind, staleAt, subscription } = waiting;
+    waiting.next = null;
     for (const lane of this.#lanes) {
-      if (lane.last.behind !== behind || (lane.last.staleAt === Infinity) !== isKept) continue;
+      if (lane.last.behind !== behind || (lane.last.staleAt === Infinity) !== (staleAt === Infinity)) continue;
       if ((lane.last.subscription.group === null) !== (subscription.group === null)) continue;
       lane.last = lane.last.next = waiting;
       return;
@@ -90,8 +115,8 @@ export class WaitingQos0 {
 
   /** Returns the number of messages that were added since the last call. */
   takeAdded(): number {
-    const added = this.#added;
-    this.#added = 0;
+    const added = this.#added - this.#taken;
+    this.#taken = this.#added;
     return added;
   }
 
@@ -146,7 +171,7 @@ export class WaitingQos0 {
   #shift(lane: Lane): Publication {
     const { first } = lane;
     const publication = first.publication as Publication;
-    if (first.next === null) this.#lanes.delete(lane);
+    if (!first.next) this.#lanes.delete(lane);
     else lane.first = first.next;
     first.publication = null;
     first.next = null;

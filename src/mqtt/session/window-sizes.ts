@@ -3,7 +3,10 @@ import type { QueueLimits } from "./settings.ts";
 /** Maximum number of messages per pump call, so that one client does not block the others. */
 export const pumpedMax: number = 256;
 
-/** Older jobs that a member is sent before its other messages may pass the rest. */
+/** A queue with more publishers is not indexed further, and all QoS 0 messages wait for its stored part. */
+export const indexedPublishersMax: number = 16_384;
+
+/** Older jobs that a member with a long queue is sent before that queue may pass the rest. */
 export const jobRunMin: number = 128;
 
 /** Messages in memory for an offline client: the head of a paused flow, or messages that need not be stored. */

@@ -47,6 +47,10 @@ export class ClientConsumers implements Consumers {
     this.session = session;
   }
 
+  get inflight(): number {
+    return this.#sent.size;
+  }
+
   sent(subscription: Subscription, packetId: number, sent: Sent): void {
     this.#sent.set(packetId, sent);
     if (this.all.size > 1 && this.all.delete(subscription)) this.all.set(subscription, sent.consumer);

@@ -92,7 +92,7 @@ export class BacklogQueue extends Session {
   /** Frees the memory of stored messages while no member is connected. */
   deactivate(): void {
     if (this.writer === null) return;
-    this.writer = null;
+    this.disconnect();
     this.evict();
     this.durable?.leave();
     this.accountQueuedBytes();

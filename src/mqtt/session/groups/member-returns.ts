@@ -70,7 +70,8 @@ export class MemberReturns {
     const hasOther =
       cause === "unable"
         ? group.size + (group.crossShard?.remoteCount ?? 0) > 1
-        : group.crossShard?.hasOnlineOnOtherShards === true || group.find(publication, Readiness.busy) !== null;
+        : group.crossShard?.hasOnlineOnOtherShards === true ||
+          (group.size > 1 && group.find(publication, Readiness.busy) !== null);
     if (!hasOther) return false;
     session.durable?.log.requireWrite();
     // An overflow can go on indefinitely, so it is subject to the backlog's limits.
