@@ -240,6 +240,21 @@ history("a full store does not refuse a stalled subscriber's own message under N
   settle,
 ]);
 
+history("a QoS 0 job keeps its turn while the backlog is read", { max_in_mem_pending_messages: 2 }, [
+  subscriber("a", pool, { slow: true, receiveMaximum: 5 }),
+  repeat(6, publish("job/0"), settle),
+  publish("job/0", { qos: 0 }),
+  repeat(2, publish("job/0")),
+]);
+
+history("a job and the member's own copy of the message have the same turn", {}, [
+  connect("a"),
+  { do: "subscribe", client: "a", filter: pool, qos: 0 },
+  { do: "subscribe", client: "a", filter: "#", qos: 2 },
+  settle,
+  repeat(2, publish("job/0", { qos: 2 })),
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

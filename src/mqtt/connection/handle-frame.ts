@@ -136,11 +136,11 @@ function handleAck(
   const packetId = ack.packetId;
   switch (type) {
     case PacketType.puback:
-      session.puback(packetId, ack.reasonCode);
+      session.queue.puback(packetId, ack.reasonCode);
       if (connection.consumers !== null) connection.consumers.puback(packetId, ack.reasonCode);
       break;
     case PacketType.pubrec: {
-      const code = session.pubrec(packetId, ack.reasonCode);
+      const code = session.queue.pubrec(packetId, ack.reasonCode);
       // PUBREL lets the client forget the identifier, so the PUBREC must be committed first.
       if (code !== null) connection.acknowledge(PacketType.pubrel, packetId, code);
       break;
@@ -152,7 +152,7 @@ function handleAck(
       return;
     }
     default:
-      session.pubcomp(packetId);
+      session.queue.pubcomp(packetId);
   }
   // [MQTT-3.3.4-9] The client can be sent more messages now.
   if (session.queued > 0 || connection.pendingRetained !== null) connection.pump();

@@ -99,11 +99,14 @@ export class DurableQueue {
   #tail: { readonly after: number; readonly messages: LoadedMessage[]; bytes: number } | null = null;
   /** Incremented when the store-only part changes other than through the session's backlog. */
   revision = 0;
+  /** `EventLog.nextHandle` after the last change of the store-only part. A read need not wait for later events. */
+  changedTo: number;
 
   constructor(session: number, journal: Journal, log: EventLog, expirySeconds: number) {
     this.session = session;
     this.#journal = journal;
     this.log = log;
+    this.changedTo = log.nextHandle;
     this.expirySeconds = expirySeconds;
   }
 
@@ -169,6 +172,7 @@ export class DurableQueue {
     if (!storeOnly) this.loadedTo = this.lastSequence;
     this.recordAt(this.lastSequence, outbox, publication, options);
     if (!storeOnly) return;
+    this.changedTo = this.log.nextHandle;
     this.messages++;
     this.bytes += this.log.entry.storedBytes;
   }
@@ -289,7 +293,7 @@ export class DurableQueue {
     this.messages += count;
     this.bytes += bytes;
     this.loadedTo = outbox.lastSequence;
-    this.#unsettled = true;
+    this.#unsettle();
   }
 
   #countSent(moreMessages: number, moreBytes: number): void {
@@ -390,9 +394,9 @@ export class DurableQueue {
     this.revision++;
     this.messages--;
     this.bytes -= message.storedBytes;
-    this.#unsettled = true;
     this.stopReading();
     this.log.finished(this.session, message.sequence, message.body);
+    this.#unsettle();
   }
 
   /** Deletes an unsent message. A read in progress continues, or frequent changes would keep it from completing. */
@@ -401,7 +405,7 @@ export class DurableQueue {
     if (sequence <= this.loadedTo) return;
     this.messages--;
     this.bytes -= storedBytes;
-    this.#unsettled = true;
+    this.#unsettle();
     if (this.messages === 0) this.stopReading();
     else if (this.#reader?.isAhead === true) this.#noteChange(sequence, "removed");
   }
@@ -414,11 +418,16 @@ export class DurableQueue {
     this.recordAt(sequence, outbox, publication, options);
     if (sequence <= this.loadedTo) return;
     this.bytes += entry.storedBytes - old.storedBytes;
-    this.#unsettled = true;
+    this.#unsettle();
     if (this.#reader?.isAhead !== true) return;
     // The next message is always kept, so each read makes progress however often the messages change.
     const isKept = (sequence - this.loadedTo - 1) * entry.storedBytes <= substitutedBytesMax;
     this.#noteChange(sequence, isKept ? this.#lastRecorded(outbox, publication.keep()) : "outdated");
+  }
+
+  #unsettle(): void {
+    this.#unsettled = true;
+    this.changedTo = this.log.nextHandle;
   }
 
   #erase(sequence: number, handle: number, body: number): void {

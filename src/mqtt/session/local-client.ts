@@ -174,7 +174,7 @@ export class LocalClient implements ClientWriter {
     for (const number of numbers) {
       const packetId = this.#aside.get(number);
       this.#aside.delete(number);
-      if (packetId !== undefined) this.session.puback(packetId);
+      if (packetId !== undefined) this.session.queue.puback(packetId);
     }
     this.pumpLater();
   }
@@ -183,7 +183,7 @@ export class LocalClient implements ClientWriter {
   acknowledge(count: number): void {
     if (this.#closed) return;
     this.#beginChange();
-    for (let left = Math.min(count, this.#count); left > 0; left--) this.session.puback(this.#shift());
+    for (let left = Math.min(count, this.#count); left > 0; left--) this.session.queue.puback(this.#shift());
     this.session.noteRoom();
     if (this.session.queued > 0) this.pumpLater();
   }

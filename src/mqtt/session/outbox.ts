@@ -218,11 +218,9 @@ export class Outbox {
   /** Position of the next message to send, or -1. Its state is `queued` if it has never been sent. */
   get next(): number {
     while (this.#sentEnd < this.#tail && this.state(this.#sentEnd) === OutState.done) this.#sentEnd++;
-    const hasGap = this.#sentEnd > this.#idEnd;
-    if (hasGap) this.#idEnd = this.#sentEnd;
+    if (this.#sentEnd > this.#idEnd) this.#idEnd = this.#sentEnd;
     // Removed messages at the head have no packet identifier from which others could be derived.
     while (this.#head < this.#sentEnd && this.state(this.#head) === OutState.done) this.#head++;
-    if (hasGap && this.#head !== this.#idEnd && this.#byId === null) this.#makeTable();
     return this.#sentEnd < this.#tail ? this.#sentEnd : -1;
   }
 
@@ -453,8 +451,7 @@ export class Outbox {
   endRestore(nextPacketId: number): void {
     this.#nextPacketId = nextPacketId;
     // A table that was created while the ring grew lacks the messages added since.
-    if (this.#isRegular()) this.#byId = null;
-    else this.#makeTable();
+    this.#reindex();
   }
 
   #push(publication: KeptMessage | null, options: DeliveryOptions, word: number): number {
@@ -500,21 +497,19 @@ export class Outbox {
 
   /** Assigns a packet identifier to the message at `position`, the first that has none. */
   #giveId(slot: number, position: number): number {
-    const wanted = this.#isStored ? idOf(this.sequence(slot)) : this.#nextPacketId;
-    let packetId = wanted;
+    let packetId = this.#isStored ? idOf(this.sequence(slot)) : this.#nextPacketId;
     // [MQTT-2.2.1-4] After 65,535 messages an identifier may still be in use by an unacknowledged message.
     while (this.find(packetId) >= 0) packetId = idAfter(packetId);
-    if (this.#byId === null && (packetId !== wanted || !this.#follows(packetId, position))) this.#makeTable();
+    if (this.#byId === null && !this.#follows(packetId, position)) this.#makeTable();
     this.#nextPacketId = idAfter(packetId);
     this.#byId?.set(packetId, position);
     this.#words[slot] = ((this.#words[slot] as number) & ~packetIdMax) | packetId;
     return packetId;
   }
 
-  /** True if the identifier is as far from the oldest one as their positions are apart. */
+  /** Returns true if the identifier leaves no gap after the previous slot. A message that was never sent has 0. */
   #follows(packetId: number, position: number): boolean {
-    if (!this.#isStored || this.#head === this.#idEnd) return true;
-    return idOf(this.packetId(this.#head) + position - this.#head) === packetId;
+    return position === this.#head || this.packetId(position - 1) === (packetId - 1 || packetIdMax);
   }
 
   #bytesAt(slot: number): number {
@@ -575,20 +570,14 @@ export class Outbox {
     this.#sentEnd = this.#inflight;
     this.#idEnd = positions.findLastIndex((position) => position < this.#idEnd) + 1;
     this.#tail = positions.length;
-    if (this.#isRegular()) this.#byId = null;
-    else this.#makeTable();
+    this.#reindex();
   }
 
-  /** True if identifiers are consecutive, including the next one to assign. */
-  #isRegular(): boolean {
-    for (let position = this.#head; position < this.#idEnd; position++) {
-      const last = position + 1 === this.#idEnd;
-      // For stored sessions, the next identifier is checked when it is assigned.
-      if (last && this.#isStored) return true;
-      const next = last ? this.#nextPacketId : this.packetId(position + 1);
-      if (next !== idAfter(this.packetId(position))) return false;
-    }
-    return true;
+  /** Keeps a table only if the identifiers have gaps. */
+  #reindex(): void {
+    this.#byId = null;
+    for (let position = this.#head; position < this.#idEnd; position++)
+      if (!this.#follows(this.packetId(position), position)) return this.#makeTable();
   }
 
   #makeTable(): void {

@@ -147,7 +147,7 @@ test("what a member of a shared group did not acknowledge goes to another when i
   for (let index = 1; index <= 4; index++) broker.publish("a", `m${index}`);
   const two = broker.open("2", { expirySeconds: 100 });
   broker.subscribe(two.session, "$share/g/a");
-  one.session.puback(1);
+  one.session.queue.puback(1);
   broker.registry.leave(one.session);
   broker.workStep();
   assert.deepEqual(

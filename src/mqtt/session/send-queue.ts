@@ -34,6 +34,8 @@ export class SendQueue {
   #lastArrivals: LastArrivals | null = null;
   /** The stored messages up to this sequence number may have been numbered by another shard, before `arrival`. */
   #adopted: { readonly sequence: number; readonly arrival: number } | null = null;
+  /** The arrival number of the message that {@link shift} removed last. */
+  #shiftedTo = 0;
   /** `SendOrder.jobs` when this queue last left places for jobs; null if it never did. */
   #jobsSeen: number | null = null;
   /** The jobs that were put before the queued messages since one of those messages was the oldest. */
@@ -54,11 +56,11 @@ export class SendQueue {
     this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival };
   }
 
-  /** The arrival number of the next queued message; 0 while it is unknown, and Infinity if there is none. */
+  /** The arrival number of the next queued message; a lower bound while it is unread, and Infinity if there is none. */
   get oldest(): number {
     if (this.#session.queued === 0) return Infinity;
     const next = this.#outbox?.next ?? -1;
-    return next < 0 ? 0 : (this.#outbox as Outbox).arrival(next);
+    return next < 0 ? this.#shiftedTo : (this.#outbox as Outbox).arrival(next);
   }
 
   /** Like {@link oldest}, including the QoS 0 messages that may be sent. */
@@ -94,6 +96,7 @@ export class SendQueue {
     const read = async (): Promise<void> => {
       for await (const message of durable.scan(loadedTo, lastSequence)) {
         if (this.#lastArrivals !== index || index.byPublisher.size > indexedPublishersMax || sweeps.isStopped) return;
+        if (!this.#context.statistics.memory.hasRoom(MemoryUse.cache)) return;
         note(message.publication, this.#storedArrival(message));
       }
       index.unreadTo = -1;
@@ -202,7 +205,7 @@ export class SendQueue {
   #obstructionOf({ publisherId }: Publication, subscription: Subscription, retain: boolean): Obstruction | null {
     const { order } = this.#context;
     // A backlog offers a job only in its turn.
-    if (subscription.group !== null && order.offered < this.oldestOfAll) return null;
+    if (subscription.group !== null && order.offered < Infinity && order.offered <= this.oldestOfAll) return null;
     const previous = this.#waiting?.obstructionOf(publisherId) ?? null;
     let lastJob = previous?.behind === Behind.jobs ? previous.after : -1;
     // A retained replay holds back all live messages, so it does not wait for jobs.
@@ -413,12 +416,12 @@ export class SendQueue {
     this.account();
     // A queue beyond its limits may have no room for provisional messages.
     const isOverfull = session.queued > session.queuedMessagesMax || !session.hasRoomFor(0);
-    if (this.#refusesAll || isOverfull) this.reclaim();
+    if (this.#refusesAll() || isOverfull) this.reclaim();
     const hasQuota = tenant !== null && quotasOf(this.#context.settings, tenant.name).queuedBytesMax < Infinity;
     if (hasQuota || session.durable === null) this.indexSoon();
   }
 
-  get #refusesAll(): boolean {
+  #refusesAll(): boolean {
     const session = this.#session;
     if (!this.#context.overflow.mayRefuse || session.qosMin > 0) return false;
     return session.queued > 0 && exceededLimit(session, 1, 1) !== null;
@@ -428,6 +431,7 @@ export class SendQueue {
   shift(): void {
     const outbox = this.openOutbox();
     const { next } = outbox;
+    this.#shiftedTo = outbox.arrival(next);
     this.#session.durable?.log.requireWrite();
     this.#session.removing(outbox, next);
     this.#policies?.dequeued(outbox.sequence(next));
@@ -658,7 +662,7 @@ export class SendQueue {
   }
 
   /** PUBACK from the client, with any reason code: a failure ends the exchange as well [MQTT-4.4.0-2]. */
-  puback(packetId: number, reasonCode: number): void {
+  puback(packetId: number, reasonCode: number = ReasonCode.success): void {
     const outbox = this.#outbox;
     const position = outbox?.findAcknowledged(packetId, OutState.awaitsPuback) ?? -1;
     if (outbox === null || position < 0) return;
@@ -755,12 +759,12 @@ export class SendQueue {
     if (this.#lastArrivals !== null && session.queued === 0) this.#lastArrivals = null;
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
     if (!this.#context.overflow.mayRefuse) return;
-    this.#context.dispatcher.fullQueues.sessions.note(session, this.#refusesAll ? "full" : "open");
+    this.#context.dispatcher.fullQueues.sessions.note(session, this.#refusesAll() ? "full" : "open");
   }
 
   /** Gives up the indexes of an offline client's queue, unless the queue needs its objects. See `Session.rest`. */
   release(): "released" | "busy" | "needed" {
-    if ((this.#outbox?.queued ?? 0) > 0 || this.#refusesAll) return "needed";
+    if ((this.#outbox?.queued ?? 0) > 0 || this.#refusesAll()) return "needed";
     if (this.#policies?.isIdle === false || this.#session.durable?.loading === true) return "busy";
     this.#session.sweepAt(this.#policies?.deadline ?? Infinity);
     this.#policies?.close();

@@ -2,6 +2,7 @@ import type { Qos, SubscriptionOptions, TopicFilter } from "../../foundation/pro
 import type { Publication, StateRecord } from "../../storage/store/mod.ts";
 import type { OutState } from "./outbox.ts";
 import type { ArmedWill } from "./will.ts";
+import type { DurableQueue } from "./durable-queue.ts";
 
 /** A subscription as plain data. */
 export interface SavedSubscription {
@@ -41,21 +42,12 @@ export interface SavedMessage {
 }
 
 /** The stored part of a session; see `DurableQueue`. */
-export interface StoredPart {
-  /** The session's number. */
-  readonly session: number;
-  readonly lastSequence: number;
-  readonly loadedTo: number;
-  readonly sentTo: number;
-  readonly unsureCount: number;
-  readonly unsureTo: number;
-  readonly messages: number;
-  readonly bytes: number;
-  readonly expirySeconds: number;
-  readonly hasWill: boolean;
+export interface StoredPart extends Readonly<Pick<DurableQueue, Cursor | "session" | "expirySeconds" | "hasWill">> {
   /** Present only on the saving shard: true if deletions from the queue may be uncommitted. */
   readonly isUnsettled?: boolean;
 }
+
+type Cursor = "lastSequence" | "loadedTo" | "sentTo" | "unsureCount" | "unsureTo" | "messages" | "bytes";
 
 /** The complete state of a session as plain data, sent between shards in a handoff. */
 export interface SessionState {

@@ -1,6 +1,6 @@
 import type { Permissions } from "../../security/authentication/mod.ts";
 import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
-import { type Qos, ReasonCode, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
+import type { Qos, TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
 import { type Readiness, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
@@ -312,7 +312,8 @@ export class Session implements Receiver {
     const key = newestValueKey(context.settings, publication, subscription);
     const fits = exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null;
     if (!fits || key !== null || !publication.durable || prefersSendQueue(this, context)) {
-      if (this.#mayWake) return false;
+      const evicts = !fits && key === null && context.overflow.of(publication) === "drop_oldest";
+      if (this.#mayWake && !(evicts && !prefersSendQueue(this, context) && context.sweeps.defersTrim())) return false;
       if (!this.#admitsDormant(durable, publication, subscription, key)) return true;
     }
     const isFirst = durable.messages === 0;
@@ -467,8 +468,9 @@ export class Session implements Receiver {
   #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { writer, durable } = this;
     // A job in its turn precedes the queued messages.
-    if (subscription.group !== null && writer?.congested === false && this.#context.order.offered < this.queue.oldest)
-      return false;
+    const { offered } = this.#context.order;
+    const isOffered = subscription.group !== null && offered < Infinity;
+    if (isOffered && writer?.congested === false && offered <= this.queue.oldest) return false;
     // After a reconnect, new messages must not overtake the queued ones.
     const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
@@ -557,21 +559,6 @@ export class Session implements Receiver {
     this.#received = null;
     this.will = null;
     this.takeOn(null, []);
-  }
-
-  /** See {@link SendQueue.puback}. */
-  puback(packetId: number, reasonCode: number = ReasonCode.success): void {
-    this.#queue?.puback(packetId, reasonCode);
-  }
-
-  /** See {@link SendQueue.pubrec}. */
-  pubrec(packetId: number, reasonCode: number): ReasonCode | null {
-    return this.queue.pubrec(packetId, reasonCode);
-  }
-
-  /** See {@link SendQueue.pubcomp}. */
-  pubcomp(packetId: number): void {
-    this.#queue?.pubcomp(packetId);
   }
 
   /** QoS 2 messages received on this connection and not yet released. */

@@ -104,7 +104,7 @@ export class StoredBacklog extends Backlog {
     if (range.after < last) return super.read({ ...range, last });
     // Changes count from the request on, so that all reads that wait for their turn share one commit.
     this.#changed = new Map();
-    const since = { revision: this.#durable.revision, recordedTo: this.#durable.log.nextHandle };
+    const since = { revision: this.#durable.revision, recordedTo: this.#durable.changedTo };
     return (take) => this.#readStore(range, since, take);
   }
 

@@ -23,7 +23,7 @@ export interface Sweepable extends HeapItem {
 /** Schedules sweeps and their reads of the store. */
 export class SweepScheduler {
   readonly deadlines: DeadlineHeap<Sweepable> = new DeadlineHeap();
-  readonly #loop: Pick<Loop, "now" | "wake">;
+  readonly #loop: Loop;
   readonly #waitingReads = new Set<() => Promise<void>>();
   #reads = 0;
   readonly #postponed: (() => void)[] = [];
@@ -32,8 +32,10 @@ export class SweepScheduler {
   readonly #searches = new Map<Tenant, Set<number>>();
   #lastSearch = 0;
   #isStopped = false;
+  /** True while full queues wait among the {@link deadlines}. Their sweeps continue between ticks. */
+  #isTrimming = false;
 
-  constructor(loop: Pick<Loop, "now" | "wake">) {
+  constructor(loop: Loop) {
     this.#loop = loop;
   }
 
@@ -43,7 +45,7 @@ export class SweepScheduler {
   }
 
   get isReading(): boolean {
-    return this.#reads > 0;
+    return this.#reads > 0 || this.#isTrimming;
   }
 
   stop(): void {
@@ -52,10 +54,15 @@ export class SweepScheduler {
   }
 
   /** Called several times a second. */
-  onTick(): void {
-    this.#budget = messagesPerTick;
+  onTick(budget: number = messagesPerTick): void {
+    this.#budget = budget;
     if (this.#postponed.length > 0) for (const resume of this.#postponed.splice(0)) resume();
     this.#startDue();
+  }
+
+  /** Returns true if a full queue should stay dormant until its turn, so that one read serves several broadcasts. */
+  defersTrim(): boolean {
+    return (this.#isTrimming ||= this.#waitingReads.size >= readsMax);
   }
 
   #startDue(): void {
@@ -69,6 +76,7 @@ export class SweepScheduler {
 
   #startNext(): boolean {
     const queue = this.#isStopped ? null : this.deadlines.takeDue(this.#loop.now());
+    if (queue === null) this.#isTrimming = false;
     queue?.sweep();
     return queue !== null;
   }
@@ -99,7 +107,12 @@ export class SweepScheduler {
       this.#loop.wake();
       this.#startDue();
     }
-    this.#reads--;
+    if (--this.#reads === 0 && this.#isTrimming) this.#loop.workLater(() => this.#continueTrimming());
+  }
+
+  #continueTrimming(): boolean {
+    this.onTick(messagesPerTick / 8);
+    return this.#reads > 0 || !this.#isTrimming;
   }
 
   /** Records that a search may free some of a tenant's quota. Returns the number of the search. */
