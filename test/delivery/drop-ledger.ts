@@ -20,7 +20,10 @@ export class DropLedger {
 
   /** Uses up a count for the message. Returns false if no allowed count is left. */
   explain(message: Message, isAllowed: (drop: Drop) => boolean): boolean {
-    const fits = (drop: Drop): boolean => (drop.message ?? message) === message && drop.at > message.sentAt;
+    // A client notices only afterwards that the broker has closed its connection.
+    const { end, openedAt } = message.connection;
+    const from = message.isWill && end === "closed by broker" ? openedAt : message.sentAt;
+    const fits = (drop: Drop): boolean => (drop.message ?? message) === message && drop.at > from;
     const candidates = this.#counts.filter(({ drop }) => fits(drop) && isAllowed(drop));
     return assign(candidates, new Set());
   }

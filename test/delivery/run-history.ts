@@ -119,6 +119,7 @@ class HistoryRun {
 
   async #settle(): Promise<void> {
     const { trace } = this;
+    const { length } = trace.messages;
     const rate = trace.setup.settings.max_messages_per_second;
     if (rate !== undefined) {
       const since = trace.settledBefore(Infinity);
@@ -132,6 +133,8 @@ class HistoryRun {
       events = trace.log.length;
       if (events > 100_000) throw new Error("the broker never stops sending");
       await this.#broker.advance(silenceMilliseconds);
+      // An acknowledgement may have opened a publisher's window.
+      if (rate !== undefined && trace.messages.length > length) return this.#settle();
     }
     if (this.#broker.database.state !== "failing") trace.settled.push(trace.record("settled"));
   }
