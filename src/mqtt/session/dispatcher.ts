@@ -1,5 +1,4 @@
 import { heapCost, type Loop, MemoryUse, type Random } from "../../foundation/base/mod.ts";
-import type { HookRunner } from "../hooks/mod.ts";
 import {
   CrossShardGroup,
   type GroupName,

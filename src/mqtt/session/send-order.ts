@@ -72,14 +72,15 @@ export class SendOrder {
 export class LastArrivals {
   /** The publishers of the messages up to this number are unknown; -1 if all are known. */
   unknownTo = -1;
-  /** Like {@link unknownTo}, until the stored messages have been read. */
-  unreadTo = -1;
+  /** The messages up to this number were in the store. Their publishers are unknown until {@link isRead}. */
+  storedTo = -1;
+  isRead = false;
   readonly byPublisher: Map<string, number> = new Map();
   #prunedAtSize = 64;
 
   /** Returns -1 if the queue has had no message of the publisher. */
   of(publisherId: string): number {
-    return Math.max(this.unknownTo, this.unreadTo, this.byPublisher.get(publisherId) ?? -1);
+    return Math.max(this.unknownTo, this.isRead ? -1 : this.storedTo, this.byPublisher.get(publisherId) ?? -1);
   }
 
   note(publisherId: string, arrival: number, { queue, queued }: Session): void {

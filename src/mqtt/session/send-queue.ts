@@ -99,11 +99,11 @@ export class SendQueue {
         if (!this.#context.statistics.memory.hasRoom(MemoryUse.cache)) return;
         note(message.publication, this.#storedArrival(message));
       }
-      index.unreadTo = -1;
+      index.isRead = true;
       // The queue of a backlog has no subscriptions, and delays the messages of its group's members.
       for (const waiting of session.subscriptions.size === 0 ? waitingQos0 : [this.#waiting]) waiting?.reconsider();
     };
-    index.unreadTo = order.last;
+    index.storedTo = order.last;
     // The queue's reader reports an unreadable store.
     sweeps.read(async () => (this.#lastArrivals === index ? read().catch(() => {}) : undefined));
     return index;
@@ -214,8 +214,8 @@ export class SendQueue {
         lastJob = Math.max(lastJob, backlog.lastArrivalOf(publisherId));
     const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
     const index = this.#lastArrivals;
-    const isPresumed = lastJob < 0 && after <= Math.max(index?.unknownTo ?? -1, index?.unreadTo ?? -1);
-    return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after, isPresumed };
+    const isAgeless = lastJob < 0 && after <= Math.max(index?.unknownTo ?? -1, index?.storedTo ?? -1);
+    return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after, isAgeless };
   }
 
   /** Drops the QoS 0 messages that wait, because their connection has ended. */

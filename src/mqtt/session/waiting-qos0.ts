@@ -20,8 +20,8 @@ export type Behind = (typeof Behind)[keyof typeof Behind];
 export interface Obstruction {
   behind: Behind;
   readonly after: number;
-  /** True if the publishers of those messages are unknown. A wait that may be needless must not cost the message. */
-  readonly isPresumed?: boolean;
+  /** True behind a stored backlog or unknown publishers. A client that catches up must not lose the message. */
+  readonly isAgeless?: boolean;
 }
 
 interface Waiting extends Obstruction {
@@ -67,11 +67,11 @@ export class WaitingQos0 {
   }
 
   add(message: Publication, subscription: Subscription, retain: boolean, obstruction: Obstruction): void {
-    const { behind, after, isPresumed = false } = obstruction;
+    const { behind, after, isAgeless = false } = obstruction;
     const { order, now, sessions, waitingQos0 } = this.#context;
     const { publisherId } = message;
     const isKept =
-      isPresumed || (retain && !subscription.retainAsPublished) || sessions.wills.gate.isClosed(publisherId);
+      isAgeless || (retain && !subscription.retainAsPublished) || sessions.wills.gate.isClosed(publisherId);
     const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
     const previous = this.#lastOf.get(publisherId) ?? null;
     const publication = message.keepPooled();
