@@ -97,7 +97,7 @@ for (const shards of [1, 2]) {
           "env",
           `AKASA_DATA_DIR=${folder}`,
           "AKASA_DURABILITY=local",
-          `NODE_OPTIONS=--max-old-space-size=${process.env["TEST_HEAP_MB"] ?? 48} --max-semi-space-size=4`,
+          `NODE_OPTIONS=--max-old-space-size=${process.env["TEST_HEAP_MB"] ?? 44} --max-semi-space-size=4`,
         ]);
       await using first = await start();
       const publisher = await RawClient.connected(targetOf(first), 5);

@@ -14,12 +14,17 @@ export function prefersSendQueue({ subscriptions }: Session, { overflow }: Sessi
   return overflow.mayRefuse || subscriptions.hasShared;
 }
 
+/** A returning client waits at most this many ticks for the removal of replaced values. */
+const heldTicksMax = 20;
+
 /** A sweep of messages that no index has. It wakes the queue in its turn, so that few queues are awake at a time. */
 export class DeferredSweep implements Sweepable {
   deadline: number = Infinity;
   heapIndex = 0;
   /** The provisional messages of the dormant queue. */
   excess: Excess | null = null;
+  /** True while the queue may have values that newer values replace. */
+  hasReplaced = false;
   readonly #session: Session;
   readonly #context: SessionContext;
 
@@ -33,12 +38,27 @@ export class DeferredSweep implements Sweepable {
     if (this.excess === null) queue.reclaim();
     else queue.policies.trim(this.excess);
     this.excess = null;
-    this.#restLater();
+    this.#finishLater(0);
   }
 
-  #restLater(): void {
+  /** Returns true if the connected client has to wait for this sweep, which then skips its turn. */
+  holdsClient(): boolean {
+    if (this.hasReplaced && this.deadline < Infinity) {
+      this.#context.sweeps.deadlines.set(this, Infinity);
+      this.sweep();
+    }
+    return this.hasReplaced;
+  }
+
+  #finishLater(ticks: number): void {
+    const session = this.#session;
     this.#context.sweeps.postpone(() => {
-      if (this.#session.rest() === "busy") this.#restLater();
+      const isBusy = session.online
+        ? this.hasReplaced && ticks < heldTicksMax && session.reclaim()
+        : session.rest() === "busy";
+      if (isBusy) return this.#finishLater(ticks + 1);
+      this.hasReplaced = false;
+      return session.writer?.pumpLater();
     });
   }
 }

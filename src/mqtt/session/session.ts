@@ -342,6 +342,7 @@ export class Session implements Receiver {
     if (admission === "dropped") return false;
     const bytes = publication.queuedBytes(subscription.identifiers);
     if ((key !== null && durable.messages > 0) || exceededLimit(this, 1, bytes) !== null) this.sweepAt(context.now());
+    if (key !== null && durable.messages > 0 && this.#sweep !== null) this.#sweep.hasReplaced = true;
     if (admission === "provisional" && this.#sweep !== null) {
       const excess = excessOf(context.overflow.of(publication), durable.lastSequence, 1, bytes);
       this.#sweep.excess = joinExcess(this.#sweep.excess, excess);
@@ -492,7 +493,7 @@ export class Session implements Receiver {
 
   /** See {@link SendQueue.pump}. */
   pump(): boolean {
-    return (this.#queue !== null || this.queued > 0) && this.queue.pump();
+    return (this.#queue !== null || this.queued > 0) && this.#sweep?.holdsClient() !== true && this.queue.pump();
   }
 
   /** The outgoing QoS 1 and 2 messages; null until first needed. */

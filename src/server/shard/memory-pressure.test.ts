@@ -79,6 +79,20 @@ for (const [settings, kept] of [
   });
 }
 
+it("a client that returns before the sweep of its dormant queue gets only the newest value", async () => {
+  using folder = testFolder();
+  await using broker = await startFleet(folder.path, 0, { newest_value_only: ["all"] });
+  const publisher = await join(broker, "publisher");
+  fill(broker.shard, 0.7);
+  for (const text of "123") publisher.publish("all", text, { qos: 1 });
+  await broker.stored();
+  const device = await broker.persistent("device1");
+  do await broker.stored();
+  while (broker.shard.sessions.isSweeping);
+  await broker.advance(1);
+  assert.deepEqual(await broker.words(device, 2), ["connack present", "3 qos1 #3"]);
+});
+
 it("woken queues become dormant when other data needs their memory", async () => {
   using folder = testFolder();
   await using broker = await startFleet(folder.path, 0, { newest_value_only: ["all"] });
