@@ -26,9 +26,9 @@ export function akasa(...argv: readonly string[]): ReturnType<typeof run> {
 }
 
 /** The same by way of a program that changes what the command may do. */
-function akasaBy(wrapper: readonly string[], ...argv: readonly string[]): ReturnType<typeof run> {
+function akasaBy(wrapper: readonly string[], within: number, ...argv: readonly string[]): ReturnType<typeof run> {
   const [program = process.execPath, ...words] = [...wrapper, process.execPath, akasaMain, ...argv];
-  return run(program, words, { within: 60_000 });
+  return run(program, words, { within });
 }
 
 /** The transport that TEST_TRANSPORT names, unless the test chose one. */
@@ -45,7 +45,11 @@ function shardsLine(yaml: string, wrapper: readonly string[]): string {
 }
 
 /** Starts `akasa start --config FILE`; `yaml` is the file without the listener, which is a free loopback port. */
-export async function startAkasaProcess(yaml = "", wrapper: readonly string[] = []): Promise<AkasaProcess> {
+export async function startAkasaProcess(
+  yaml = "",
+  wrapper: readonly string[] = [],
+  within = 60_000,
+): Promise<AkasaProcess> {
   const folder = temporaryFolder("system");
   const file = join(folder, "akasa.yaml");
   const listeners = "listeners:\n  mqtt:\n    addr: 127.0.0.1:0\n";
@@ -53,7 +57,7 @@ export async function startAkasaProcess(yaml = "", wrapper: readonly string[] = 
     file,
     `${listeners}data_dir: ${join(folder, "data")}\n${transportLine(yaml)}${shardsLine(yaml, wrapper)}${yaml}`,
   );
-  const child = akasaBy(wrapper, "start", "--config", file);
+  const child = akasaBy(wrapper, within, "start", "--config", file);
   // As a line of text and as JSON, in which the message stands last.
   const listening = await child.line(/^(?=.*listening)(?=.*mqtt).*127\.0\.0\.1:\d+/);
   const port = Number(/127\.0\.0\.1:(\d+)/.exec(listening)?.[1]);

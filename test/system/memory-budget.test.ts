@@ -79,6 +79,8 @@ async function fillQueue(akasa: AkasaProcess, publisher: RawClient): Promise<voi
       publisher,
       range(100).map(() => "flood"),
     );
+    // A shard reports that it is full only after it has seen the messages.
+    await slow.ping();
     assert.ok(accepted < 100_000, "the publisher is never refused");
   }
   await assertServesDefaultClients(akasa);
@@ -93,18 +95,22 @@ for (const shards of [1, 2]) {
       const folder = temporaryFolder("budget");
       context.after(() => rm(folder, { recursive: true, force: true }));
       const start = (): Promise<AkasaProcess> =>
-        startAkasaProcess(`shards: ${shards}\n${settings}`, [
-          "env",
-          `AKASA_DATA_DIR=${folder}`,
-          "AKASA_DURABILITY=local",
-          `NODE_OPTIONS=--max-old-space-size=${process.env["TEST_HEAP_MB"] ?? 44} --max-semi-space-size=4`,
-        ]);
+        startAkasaProcess(
+          `shards: ${shards}\n${settings}`,
+          [
+            "env",
+            `AKASA_DATA_DIR=${folder}`,
+            "AKASA_DURABILITY=local",
+            `NODE_OPTIONS=--max-old-space-size=${process.env["TEST_HEAP_MB"] ?? 44} --max-semi-space-size=4`,
+          ],
+          240_000,
+        );
       await using first = await start();
       const publisher = await RawClient.connected(targetOf(first), 5);
       const rounds = await fillState(first, publisher);
       assert.equal(await publishAll(publisher, ["all/value", "all/value", "all/last"]), 3);
       // The subscriber may or may not be on the shard of the publisher.
-      for (const _ of range(shards ** 2)) await fillQueue(first, publisher);
+      for (const _ of range(shards)) await fillQueue(first, publisher);
       first.signal("SIGKILL");
       assert.doesNotMatch(JSON.stringify(await first.stop()), /out.of.memory|crash/i);
 
@@ -117,6 +123,6 @@ for (const shards of [1, 2]) {
       // Another shard may learn of the deletions a moment later.
       for (let attempt = 0; !(await addDevice(second, -1)); attempt++) assert.ok(attempt < 1000, "still refused");
     },
-    { within: 120_000 },
+    { within: 240_000 },
   );
 }

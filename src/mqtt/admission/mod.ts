@@ -32,4 +32,3 @@ export { ShardMemory } from "./shard-memory.ts";
 export { type RefusalCause, refusalCauses, RefusalWatch } from "./refusal-watch.ts";
 export type { Replaced } from "./takeover-notices.ts";
 export { TokenBucket } from "./token-bucket.ts";
-export { allocatedBytes, anonymousResidentBytes, MemoryInUse } from "./memory-in-use.ts";

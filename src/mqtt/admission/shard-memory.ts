@@ -2,6 +2,7 @@
 import { heapCost, MemoryLedger, type MemorySample, MemoryUse } from "../../foundation/base/mod.ts";
 import type { ShardBudget } from "../../foundation/config/mod.ts";
 import { type ArmedWill, type Session, type Statistics, willBytesOf } from "../session/mod.ts";
+import { allocatedBytes, anonymousResidentBytes, MemoryInUse } from "./memory-in-use.ts";
 
 /** The parts of a shard whose gauges show their memory. Queues, wills and retained messages charge the ledger. */
 export interface MeasuredShard {
@@ -21,6 +22,11 @@ const ordinaryClient = { subscriptions: 16, filterBytes: 4096, willBytes: 4096 }
 /** The memory budget of one shard. */
 export class ShardMemory {
   readonly ledger: MemoryLedger;
+  /** The memory of the process, for `max_memory_bytes`. */
+  readonly inUse: MemoryInUse = new MemoryInUse({
+    resident: anonymousResidentBytes,
+    live: [() => this.brokerBytes, allocatedBytes],
+  });
   readonly #budget: ShardBudget;
   readonly #shard: MeasuredShard;
 

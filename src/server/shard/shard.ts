@@ -12,15 +12,7 @@ import {
   TimerWheel,
 } from "../../foundation/base/mod.ts";
 import { type Authorizer, OpenAuthorizer } from "../../security/authentication/mod.ts";
-import {
-  Admission,
-  allocatedBytes,
-  anonymousResidentBytes,
-  MemoryInUse,
-  type RefusalCause,
-  RefusalWatch,
-  ShardMemory,
-} from "../../mqtt/admission/mod.ts";
+import { Admission, type RefusalCause, RefusalWatch, ShardMemory } from "../../mqtt/admission/mod.ts";
 import type { Carrier, CreateMesh, Mesh } from "../../mqtt/mesh/mod.ts";
 import {
   closeConnection,
@@ -200,11 +192,7 @@ export class Shard {
     });
 
     // Limits before authentication. Events that count towards bans are shared with the other shards.
-    const inUse = new MemoryInUse({
-      resident: anonymousResidentBytes,
-      live: [() => memory.brokerBytes, allocatedBytes],
-    });
-    const { memoryUsed = () => inUse.read(settings.admission.overload.memoryBytesMax) } = services;
+    const { memoryUsed = () => memory.inUse.read(settings.admission.overload.memoryBytesMax) } = services;
     const admission = new Admission(
       settings.admission,
       statistics,

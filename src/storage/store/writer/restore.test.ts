@@ -178,7 +178,7 @@ class History implements AsyncDisposable {
     const { orphans, unheld, missingBodies, lastSession, lastBody, freeBodies, hasReadMessages } = found;
     const references = this.#bodies.map((body) => counts.referencesTo(body));
     const expiries = queues.map(({ expiresAt }) => expiresAt);
-    const sizes = queues.map(({ expiresAt: _, ...size }) => size);
+    const sizes = queues.map((each) => ({ ...each, expiresAt: 0 }));
     const exact = { sizes, references, orphans, unheld, missingBodies, lastSession };
     return { exact, expiries, lastBody, freeBodies, hasReadMessages };
   }
