@@ -24,8 +24,16 @@ groups:
           severity: critical
           problem: storeCorrupt
         annotations:
-          summary: The store has corrupt data.
-          description: Check the disk. Stop the broker, and run `akasa repair` or restore a backup.
+          summary: The store has corrupt data that it could not repair.
+          description: The log has the reason. Free up space, or stop the broker and run `akasa repair` or restore a backup.
+      - alert: AkasaStoreRepaired
+        expr: akasa_problems{problem="storeRepaired"} > 0
+        labels:
+          severity: critical
+          problem: storeRepaired
+        annotations:
+          summary: The store was corrupt, and has been repaired.
+          description: Check the disk. List the losses with `akasa repair DATA_DIR --report`, then use `--acknowledge`.
       - alert: AkasaQueueFull
         expr: akasa_problems{problem="queueFull"} > 0
         labels:

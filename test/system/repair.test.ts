@@ -85,19 +85,25 @@ scenario("repair gives up a whole checkpoint only if it is forced, and then save
   await assertOthersAreServed(folder);
 });
 
-scenario("after the loss of the stream counters, a new stream does not get the messages of an old stream", async () => {
-  const folder = await filled("stopped");
-  overwrite(join(folder, "store", "checkpoint.sqlite"), '"lastId"');
-  assert.match(await repair(folder), /definitions of streams or queues.*: 1/);
-  const streams = { history: { filter: "news" }, fresh: { filter: "fresh" } };
-  await using running = await startRunningBroker({ durability: "local", data_dir: folder, streams });
-  const client = await RawClient.connected(running, 5);
-  await client.publishAcked("fresh", "first", { qos: 1 });
-  for (const [name, length] of Object.entries({ fresh: 5, history: 40_000 })) {
-    await client.subscribe(`$stream/${name}@earliest`);
-    assert.equal((await client.receive()).payload.length, length);
-  }
-});
+for (const kind of ["offline", "automatic"]) {
+  scenario(
+    `after an ${kind} repair of the stream counters, a new stream does not get the messages of an old stream`,
+    async () => {
+      const folder = await filled("stopped");
+      overwrite(join(folder, "store", "checkpoint.sqlite"), '"lastId"');
+      if (kind === "offline")
+        assert.match((await akasa("repair", folder).finished).output, /definitions of streams or queues.*: 1/);
+      const streams = { history: { filter: "news" }, fresh: { filter: "fresh" } };
+      await using running = await startRunningBroker({ durability: "local", data_dir: folder, streams });
+      const client = await RawClient.connected(running, 5);
+      await client.publishAcked("fresh", "first", { qos: 1 });
+      for (const [name, length] of Object.entries({ fresh: 5, history: 40_000 })) {
+        await client.subscribe(`$stream/${name}@earliest`);
+        assert.equal((await client.receive()).payload.length, length);
+      }
+    },
+  );
+}
 
 scenario("repair refuses a running broker, and a cluster node unless it is forced", async () => {
   const folder = await filled("stopped");

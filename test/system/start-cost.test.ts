@@ -31,7 +31,7 @@ const optionalFeatures = [
   "server/plugins/!(mod|node-plugins|plugin|request-error|sink).ts",
   "server/{cluster,threads}/**",
   "storage/archive/**",
-  "storage/store/folder/{repair-store,salvage-replica}.ts",
+  "storage/store/folder/{repair-checkpoint,repair-store,salvage-replica}.ts",
   "storage/store/leveldb/**",
   "storage/store/streams/stream-store.ts",
 ];

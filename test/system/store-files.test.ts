@@ -4,7 +4,14 @@ import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { describeLoss, exportLines, headLine, importLines, repairFolder } from "../../src/storage/archive/mod.ts";
+import {
+  describeLoss,
+  exportLines,
+  headLine,
+  importLines,
+  readRepairReports,
+  repairFolder,
+} from "../../src/storage/archive/mod.ts";
 import { DiskStore, StoreView } from "../../src/storage/store/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
@@ -126,25 +133,33 @@ for (const [name, type, shards] of [
     let at = Math.floor(bytes.indexOf("job 400 ") / 4096) * 4096;
     while (bytes[at] !== type || bytes.readUInt32BE(at) === 0) at += 4096;
     writeFileSync(file, bytes.fill(0, at, at + 4096));
+    const copy = temporaryFolder("bad-page");
+    cpSync(data_dir, copy, { recursive: true });
+    const exported = await collect(exportLines(copy));
+    const messages = jobs - exported.filter((line) => line.includes('"queue":"jobs"')).length;
+    assert.deepEqual(JSON.parse(exported.at(-1) ?? ""), {
+      kind: "end",
+      missing: [{ from: "queue", name: "jobs", messages }],
+    });
     {
       await using api = await startTestApi({ ...settings, shards });
       await eventually(async () => assert.match(await (await fetch(`${api.admin.url}/health`)).text(), /akasa repair/));
     }
     const received = new Set<string>();
-    const work = async (): Promise<void> => {
+    {
       await using running = await startRunningBroker(settings);
       const worker = await RawClient.connected(running, 5);
       await worker.publishAcked("jobs", "last");
       await worker.subscribe("$queue/jobs", { qos: 1 });
       for (let job = ""; (job = String((await worker.receive()).payload)) !== "last";) received.add(job);
       await worker.ping();
-    };
-    await work();
+    }
     assert.ok(received.size > jobs * 0.8, `${received.size} jobs`);
-    const missing = [{ from: "queue", name: "jobs", messages: jobs - received.size }];
-    assert.deepEqual(JSON.parse((await collect(exportLines(data_dir))).at(-1) ?? ""), { kind: "end", missing });
-    const { losses } = await repairFolder(data_dir, { force: false });
-    await work();
+    const { losses } = await repairFolder(copy, { force: false });
+    assert.deepEqual(
+      (await readRepairReports(data_dir)).map(({ lost }) => lost),
+      losses.map(describeLoss),
+    );
     assert.deepEqual(losses.map(describeLoss), [`jobs of queue "jobs": ${jobs - received.size}`]);
     assert.match((await collect(exportLines(data_dir))).join(), /"queue":"other".*\{"kind":"end"\}$/);
   });

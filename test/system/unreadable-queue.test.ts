@@ -53,14 +53,10 @@ async function damagedStore(): Promise<string> {
   return folder;
 }
 
-/** Runs a broker until it has logged the damage, and stores another message for the bystander. */
+/** Runs a broker until its verification has found the damage, and stores another message for the bystander. */
 async function findDamage(folder: string): Promise<void> {
   await using running = await startRunningBroker(settingsOf(folder));
-  await resume(running, "victim");
-  await eventually(async () => {
-    const errors = JSON.stringify((await running.logged()).filter(({ level }) => level === "error"));
-    for (const text of [/store verification failed/, /"victim"/]) assert.match(errors, text);
-  });
+  await eventually(async () => assert.match(JSON.stringify(await running.logged()), /store repaired/));
   const publisher = await RawClient.connected(running, 5);
   assert.equal((await publisher.publishAcked("bystander", payloadOf("bystander", count))).reasonCode, 0);
 }
@@ -90,16 +86,15 @@ scenario(
   "a repair counts the messages of an unreadable page, and the rest of the queue is delivered",
   async () => {
     const folder = await damagedStore();
-    await findDamage(folder);
     const { losses } = await repairFolder(folder, { force: false });
     const queued = (await collect(exportLines(folder))).filter((line) => line.startsWith('{"kind":"queued"'));
-    const lost = 3 * count + 1 - queued.length;
+    const lost = 3 * count - queued.length;
     assert.deepEqual(losses.map(describeLoss), [`queued messages: ${lost}`]);
     await using running = await startRunningBroker(settingsOf(folder));
     const victim = await resume(running, "victim");
     for (let left = count - lost; left > 1; left--) await victim.receive();
     assert.ok((await victim.receive()).payload.equals(payloadOf("victim", count - 1)));
-    await assertReceives(running, "bystander", count + 1);
+    await assertReceives(running, "bystander", count);
   },
   limits,
 );

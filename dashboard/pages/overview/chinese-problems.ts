@@ -10,7 +10,14 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "请删除消息、释放 `data_dir` 的空间或调高 `max_store_bytes`。磁盘错误见日志。",
   ],
   storeAlmostFull: ["存储即将写满。", "请删除消息、释放 `data_dir` 的空间或调高 `max_store_bytes`。"],
-  storeCorrupt: ["存储中有损坏的数据。", "请检查磁盘。停止服务后运行 `akasa repair`，或从备份恢复。"],
+  storeCorrupt: [
+    "存储中有无法自动修复的损坏数据。",
+    "原因见日志。请释放磁盘空间，或停止服务后运行 `akasa repair` 或从备份恢复。",
+  ],
+  storeRepaired: [
+    "存储曾损坏，现已修复。",
+    "请检查磁盘。用 `akasa repair DATA_DIR --report` 查看丢失的数据，再用 `--acknowledge` 确认。",
+  ],
   storeLostData: ["启动时发现已确认的数据丢失。", "请检查磁盘，必要时从备份恢复。重启后此提示消失。"],
   queueFull: ["队列已满，发布会被拒绝。", "请增加消费者，或用 `akasa queues update` 调高上限。"],
   queueFailing: [

@@ -17,6 +17,7 @@ import { ApiAccess, type AccessDependencies } from "./auth/api-access.ts";
 import { apiDocument } from "./document/api-document.ts";
 import { AuditLog } from "./auth/audit-log.ts";
 import { addBackupRoutes } from "./routes/backup-routes.ts";
+import { addRepairRoutes } from "./routes/repair-routes.ts";
 import { addBanRoutes } from "./routes/ban-routes.ts";
 import { addAccessRoutes } from "./routes/access-routes.ts";
 import { addAccountRoutes } from "./routes/account-routes.ts";
@@ -209,6 +210,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addConfigRoutes(api, files);
       addTalkerRoutes(api, files);
       addBackupRoutes(api, files, logger, broker);
+      addRepairRoutes(api, files);
       addRateRoutes(api, broker, dependencies.control);
       const monitor = new StatusMonitor(clock, read);
       const history = new MetricHistory(clock, () => monitor.sample());

@@ -1,4 +1,4 @@
-import { type Finding, type ProblemRows, when } from "./definition.ts";
+import { faultsOf, type Finding, type ProblemRows, when } from "./definition.ts";
 
 interface Destination {
   readonly name: string;
@@ -14,6 +14,7 @@ type Name =
   | "storeAlmostFull"
   | "storeLostData"
   | "storeCorrupt"
+  | "storeRepaired"
   | "queueFull"
   | "queueFailing"
   | "groupFailing"
@@ -48,9 +49,15 @@ export const storeProblems: ProblemRows<Name> = {
   },
   storeCorrupt: {
     severity: "critical",
-    summary: "The store has corrupt data.",
-    remedy: "Check the disk. Stop the broker, and run `akasa repair` or restore a backup.",
+    summary: "The store has corrupt data that it could not repair.",
+    remedy: "The log has the reason. Free up space, or stop the broker and run `akasa repair` or restore a backup.",
     find: ({ journal: { corrupt = 0 } }) => when(corrupt > 0, { warning: "store: corrupt data; run akasa repair" }),
+  },
+  storeRepaired: {
+    severity: "critical",
+    summary: "The store was corrupt, and has been repaired.",
+    remedy: "Check the disk. List the losses with `akasa repair DATA_DIR --report`, then use `--acknowledge`.",
+    find: faultsOf("storeRepaired", () => "store: corrupt data was repaired; see akasa repair --report"),
   },
   queueFull: {
     severity: "critical",

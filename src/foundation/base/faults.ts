@@ -6,7 +6,7 @@ import type { LogFields, Logger } from "./log.ts";
 /** A lasting error. */
 export interface Fault {
   /** A row in the table of problems. */
-  readonly kind: "reloadFailed" | "listenerDown" | "crlUnusable" | "ruleFailing" | "pluginProblem";
+  readonly kind: "reloadFailed" | "listenerDown" | "crlUnusable" | "ruleFailing" | "pluginProblem" | "storeRepaired";
   /** What has failed, such as "password file". /health shows it, so it contains no path and no error text. */
   readonly subject: string;
 }

@@ -368,6 +368,21 @@ export class DurableQueue {
     return this.#journal.readQueue({ session: this.session, after, messagesMax, bytesMax });
   }
 
+  /** Call after an empty read. Forgets the messages that the store has lost to corruption, and returns their number. */
+  async forgetLost(): Promise<number> {
+    const { corrupt = 0, repairs = 0 } = this.#journal.statistics;
+    const { loadedTo, lastSequence, revision, absences } = this;
+    if (corrupt + repairs === 0) return 0;
+    const [next] = await this.readMessages(loadedTo, 1);
+    const isCurrent = loadedTo === this.loadedTo && revision === this.revision && absences === this.absences;
+    if (!isCurrent || lastSequence !== this.lastSequence || next !== undefined) return 0;
+    const { messages } = this;
+    [this.messages, this.bytes, this.loadedTo, this.sent] = [0, 0, lastSequence, null];
+    this.revision++;
+    this.stopReading();
+    return messages;
+  }
+
   /** Returns true if the number of messages in memory, including those in flight, is low enough to read more. */
   wantsMore(held: number): boolean {
     return this.messages > 0 && !this.loading && held <= (this.#reader?.lastBatchSize ?? 0) / 2;

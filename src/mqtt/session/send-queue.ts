@@ -551,12 +551,22 @@ export class SendQueue {
         }
         dropDamaged(this.#context, session.clientId, lost);
         session.accountQueuedBytes();
-        // An empty result means that the messages are not committed yet.
+        // An empty result means that the messages are not committed yet, or lost.
+        if (messages?.length === 0)
+          this.#dropLost(durable).catch((error) => this.#context.onUnreadable(session, error));
         if (messages?.length === 0) this.#context.pumpWhenCommitted(session);
         else writer.pumpLater();
       },
       failed: (error) => this.#context.onUnreadable(session, error),
     });
+  }
+
+  async #dropLost(durable: DurableQueue): Promise<void> {
+    const lost = await durable.forgetLost();
+    if (lost === 0 || durable !== this.#session.durable) return;
+    dropDamaged(this.#context, this.#session.clientId, lost);
+    this.#session.accountQueuedBytes();
+    this.#session.writer?.pumpLater();
   }
 
   /** Puts a message that was read from the store at the end of the outbox. */

@@ -1,10 +1,11 @@
 import type { MessagePort } from "node:worker_threads";
-import { type Clock, type Logger, systemClock, Lease } from "../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger, systemClock, Lease } from "../../foundation/base/mod.ts";
 import { type Config, durabilityLevels } from "../../foundation/config/mod.ts";
 import {
   type FlushPolicy,
   type FromStore,
   type Journal,
+  damagedStore,
   DiskStore,
   localFlushPolicy,
   LocalJournal,
@@ -17,6 +18,7 @@ import {
   ThreadPort,
   type ToStore,
 } from "../../storage/store/mod.ts";
+import { SelfRepair } from "./self-repair.ts";
 import { storeWaitingBytesMax } from "./settings.ts";
 
 /** Returns the flush policy of the configured durability level, or null if this broker has no store of its own. */
@@ -40,6 +42,7 @@ export function buffersEvents(config: Config): boolean {
 async function openStore({ data_dir, shutdown_timeout_seconds }: Config, logger: Logger): Promise<DiskStore> {
   const store = await DiskStore.open(data_dir, {
     logger,
+    policy: new SelfRepair(data_dir, logger),
     shutdownSeconds: shutdown_timeout_seconds,
     // A torn write is not corruption: it was never acknowledged.
     onInterrupted: (write) => {
@@ -50,6 +53,13 @@ async function openStore({ data_dir, shutdown_timeout_seconds }: Config, logger:
   await skipFlowNumbersIfCopied(store).catch(() => {
     // The restore reports corruption, and the first commit a failing disk. The next start checks again.
   });
+  try {
+    for (const { name } of await store.repairCatalog())
+      logger.error("store repair lost the name and settings of a stream or queue", { newName: name });
+  } catch (error) {
+    await store.close();
+    throw damagedStore(data_dir, errorDetail(error), error);
+  }
   return store;
 }
 

@@ -52,6 +52,7 @@ export async function restoreShard(
   shard.memory.ledger.sample();
   restorer.finish();
   shard.memory.ledger.restored();
+  shard.knownRepairs = journal.statistics.repairs ?? 0;
   // Messages that were in flight at the last exit are now either delivered or still in flight.
   await settledUnlessFull(journal);
   await retainedIsCurrent;

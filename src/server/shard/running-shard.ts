@@ -36,6 +36,8 @@ export interface RunningShardDependencies {
   readonly streams: StreamsLoader;
   readonly certificates: CertificateService | null;
   /** Reloads the user, key and rule files that have changed. */
+  /** Updates the faults for the repairs of the store. */
+  readonly readRepairs: () => Promise<void>;
   readonly reloadFiles: () => Promise<unknown>;
 }
 
@@ -115,6 +117,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
   async readWith(queued: QueuedTotals): ReturnType<Broker["read"]> {
     const { sources } = this.#dependencies;
     const { actions } = sources.shard;
+    await this.#dependencies.readRepairs();
     const destinations = await actions.readDestinations();
     const certificates = await this.#dependencies.certificates?.read();
     const own = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));

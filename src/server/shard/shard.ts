@@ -45,6 +45,7 @@ import {
   type RetainedStore,
   isFailing,
 } from "../../storage/store/mod.ts";
+import { recordSessionsAgain } from "./after-repair.ts";
 import { type Channel, type ChannelOwner, nodeTransport, type Transport, Turn } from "../../network/transport/mod.ts";
 import { BrokerActions } from "./broker-actions.ts";
 import { limitReached } from "./limit-reached.ts";
@@ -127,6 +128,8 @@ export class Shard {
   /** The locks whose clients have been disconnected. */
   #lockedTenants: RetainedStore["lockedTenants"] | null = null;
   #accepting = true;
+  /** The repairs of the store that the sessions have been recorded after; null until they are restored. */
+  knownRepairs: number | null = null;
 
   constructor(settings: BrokerSettings, services: ShardDependencies) {
     const { clock, random, logger, transport = nodeTransport, journal = new MemoryJournal() } = services;
@@ -452,6 +455,12 @@ export class Shard {
 
   /** Releases everything that waited for the commit. */
   #onCommitted(): void {
+    const { repairs = 0 } = this.journal.statistics;
+    if (repairs > (this.knownRepairs ?? repairs)) {
+      this.knownRepairs = repairs;
+      for (const sessions of [this.sessions.local.values(), this.sessions.queues()])
+        void recordSessionsAgain(sessions, this.journal);
+    }
     this.context.releaseAcks();
     this.context.resumePausedForStore();
     this.sessions.committed();

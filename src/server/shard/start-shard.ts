@@ -56,6 +56,7 @@ import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { warnOfUnboundIssuers } from "./listener-limits.ts";
 import { ListenerSet } from "./listener-set.ts";
 import { renewedConfig, renewSettings } from "./live-config.ts";
+import { repairFaults } from "./after-repair.ts";
 import { buffersEvents, openJournal } from "./open-journal.ts";
 import { StreamsLoader } from "./open-streams.ts";
 import { countQueued } from "./queued-totals.ts";
@@ -305,7 +306,6 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const { ticketSecret = null, certificates = null } = services;
   const tls = { ticketSecret, acme: acmeFilesOf(config) };
   const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ...tls, clock, logger });
-  const listeners = listenerSet.open;
   const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.streams = streams.load;
   if (buffersEvents(config)) services.onBuffering?.(() => shard.abort());
@@ -354,7 +354,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     systemTopics?.stop();
     return stopAll(config.shutdown_timeout_seconds * 1000);
   });
-  const sources = { shard, journal, hooks, counters, listeners, transport, clock };
+  const sources = { shard, journal, hooks, counters, listeners: listenerSet.open, transport, clock };
   const read = async (): Promise<SystemStats> => {
     const queued = await countQueued(shard.sessions.queues());
     services.onStatistics?.(() => running.readWith(queued));
@@ -377,9 +377,10 @@ export async function startShard(config: Config, services: OneShardDependencies 
     const users = authenticators.reload().then(() => void rechecks.lookUpAll());
     return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
-  const parts = { actions, lifetime, sources, listeners, listenerSet, choice, hooks, hookSet, bans, streams };
+  const parts = { actions, lifetime, sources, listenerSet, choice, hooks, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
-  const running = new RunningShard({ ...parts, logger, certificates, applyConfig, reloadFiles, attachWebSocket });
+  const calls = { applyConfig, reloadFiles, attachWebSocket, readRepairs: repairFaults(config, journal, logger) };
+  const running = new RunningShard({ ...parts, ...calls, listeners: listenerSet.open, logger, certificates });
   return running;
 }
 

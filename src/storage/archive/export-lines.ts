@@ -1,6 +1,7 @@
 import { AkasaError } from "../../foundation/base/mod.ts";
 import {
   isFlowSession,
+  lostConnection,
   type Publication,
   type QueuedMessage,
   recordOfFilter,
@@ -45,7 +46,7 @@ export async function* exportLines(source: string | StoreView, reports: ExportRe
     );
   }
   yield headLine;
-  const found = new LineCollector(wallTimeOf);
+  const found = new LineCollector(wallTimeOf, view);
   for await (const _ of reader.contents(found)) {
     const lines = found.take();
     for (const line of lines) yield textOf(line);
@@ -58,8 +59,6 @@ export async function* exportLines(source: string | StoreView, reports: ExportRe
     onProgress(page.length);
   }
   const missing: MissingMessages[] = lost === 0 ? [] : [{ from: "sessions", messages: lost }];
-  const unknown = view.omittedMessages + (view.lostBytes > 0 ? 1 : 0);
-  if (unknown > 0) missing.push({ from: "unknown", messages: unknown });
   for await (const lines of destinationLines(journal, {
     clientIdsOf: (sessions) => reader.clientIds(sessions),
     lacksJobsOf: (queue) => view.lacksJobsOf(queue),
@@ -68,6 +67,8 @@ export async function* exportLines(source: string | StoreView, reports: ExportRe
     for (const line of lines) yield textOf(line);
     onProgress(lines.length);
   }
+  const unknown = view.omittedMessages + (view.lostBytes > 0 ? 1 : 0);
+  if (unknown > 0) missing.push({ from: "unknown", messages: unknown });
   for (const entry of missing) onLost(entry.messages, entry);
   yield textOf(missing.length === 0 ? { kind: "end" } : { kind: "end", missing });
 }
@@ -85,9 +86,11 @@ class LineCollector implements ViewVisitor {
   readonly #clients = new Map<number, string>();
   /** Session lines that still lack their presence data, which follows the page of sessions. */
   readonly #begun = new Map<number, Mutable<SessionLine>>();
+  readonly #view: StoreView;
   readonly #lines: ArchiveLine[] = [];
 
-  constructor(wallTimeOf: (stored: number) => number) {
+  constructor(wallTimeOf: (stored: number) => number, view: StoreView) {
+    this.#view = view;
     this.#wallTimeOf = wallTimeOf;
   }
 
@@ -104,7 +107,9 @@ class LineCollector implements ViewVisitor {
   /** Emits the remaining session lines, once all presence data has been read. */
   #endPresences(): void {
     if (this.#begun.size === 0) return;
-    for (const line of this.#begun.values()) this.#lines.push(line);
+    // After an import, any user could take a session whose owner is lost.
+    const owner = this.#view.incompleteRuns.length > 0 && { lastConnection: lostConnection };
+    for (const line of this.#begun.values()) this.#lines.push({ ...line, ...owner });
     this.#begun.clear();
   }
 

@@ -56,8 +56,8 @@ export async function inspectFolder(path: string, options: InspectOptions = {}):
   const totals = new FolderTotals(wallTimeOf, sessionsMax);
   for await (const entries of reader.contents(totals)) onProgress(entries);
   if (verifies) for await (const page of reader.queuedMessages({ onLost })) onProgress(page.length);
-  if (view.omittedMessages > 0) onLost(view.omittedMessages);
   const destinations = await summarizeDestinations(journal, view, options);
+  if (view.omittedMessages > 0) onLost(view.omittedMessages);
   const { sessionTotals, retainedMessages, retainedBytes, delayedMessages, delayedBytes } = totals;
   const messages = { retainedMessages, retainedBytes, delayedMessages, delayedBytes };
   return { sessions: totals.largestSessions(), sessionTotals, ...messages, ...destinations, storeBytes: view.bytes };

@@ -17,7 +17,7 @@ export function describeMissing(missing: readonly MissingMessages[]): string {
 
 function describe(entry: MissingMessages): string {
   if (entry.from === "sessions") return `${entry.messages} queued messages of sessions or flows`;
-  if (entry.from === "unknown") return `at least ${entry.messages} queued, retained or delayed messages`;
+  if (entry.from === "unknown") return `at least ${entry.messages} messages or other entries`;
   const offsets = entry.from === "stream" ? ` between offsets ${entry.firstOffset} and ${entry.lastOffset}` : "";
   return `${entry.messages} messages of ${entry.from} ${quotedName(entry.name)}${offsets}`;
 }

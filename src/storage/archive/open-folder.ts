@@ -49,7 +49,7 @@ export async function viewFolder(
   temporaryFolder?: string,
 ): Promise<StoreView> {
   await checkDataFolder(path);
-  return StoreView.ofStopped(path, reports, temporaryFolder);
+  return StoreView.ofStopped(path, { ...reports, skipsAll: true }, temporaryFolder);
 }
 
 /** @throws AkasaError `file_missing` if the path is not a data directory */

@@ -37,6 +37,11 @@ export async function repairFolder(path: string, options: { readonly force: bool
   return (await loadRepair())(path, options);
 }
 
+/** Returns what the entries of a key space are to an operator. */
+export function contentsOf(space: string): string {
+  return contents[space] ?? "internal records";
+}
+
 /** Returns a phrase such as `subscriptions: 2`. */
 export function describeLoss(loss: StoreLoss): string {
   if (loss.kind === "checkpoint") return "the whole database: everything but the most recent changes";
@@ -48,7 +53,7 @@ export function describeLoss(loss: StoreLoss): string {
     return `${part}: recent changes of any kind, so delivered messages may be sent again`;
   }
   if (loss.kind === "jobs") return `jobs of queue ${quotedName(loss.queue)}: ${loss.count}`;
-  const what = contents[spaceName(loss.space)] ?? "internal records";
+  const what = contentsOf(spaceName(loss.space));
   if (loss.kind === "messages") return `${what}: ${loss.isUpperBound === true ? "at most " : ""}${loss.count}`;
   if (loss.kind === "rows") return `${what}: ${loss.count} groups of up to 16 KB`;
   return `${what}: ${loss.isLowerBound === true ? "at least " : ""}${loss.count}`;

@@ -19,8 +19,10 @@ export interface JournalStatistics {
   storeBytes: number;
   /** Gauge: acknowledged bytes that were missing from the end of the commit log at startup. Default: 0. */
   lostBytes?: number;
-  /** Gauge: 1 if the store has met corrupt data since startup. Default: 0. */
+  /** Gauge: 1 if the store has met corrupt data that is not repaired. Default: 0. */
   corrupt?: number;
+  /** Automatic repairs since startup. Default: 0. */
+  repairs?: number;
 }
 
 /**

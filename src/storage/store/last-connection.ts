@@ -85,6 +85,9 @@ export function encodeLastConnection(last: LastConnection): string {
   ]);
 }
 
+/** Replaces a corrupt record. No user has this name, so `session_ownership` admits no client until a release. */
+export const lostConnection: string = encodeLastConnection({ ...unknownConnection, releasedTo: "\0" });
+
 /** Reads the result of {@link encodeLastConnection}. Returns {@link unknownConnection} for an empty or invalid text. */
 export function decodeLastConnection(encoded: string): LastConnection {
   const fields = encoded === "" ? null : parsed(encoded);

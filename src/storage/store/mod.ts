@@ -29,10 +29,14 @@ export type { StoreLoss } from "./engine/salvage.ts";
 export { KeySpace, spaceName, TimeKey } from "./events/store-keys.ts";
 export { StoreView } from "./folder/store-view.ts";
 export type { ViewReader, ViewVisitor } from "./folder/view-reader.ts";
-export { openSqlite } from "./engine/sqlite.ts";
+export { checkpointFile } from "./engine/checkpoint-database.ts";
+export type { DamagePolicy } from "./engine/checkpoint-host.ts";
+export type { CheckpointLosses } from "./folder/repair-checkpoint.ts";
+export { checkReadable, openSqlite } from "./engine/sqlite.ts";
 export type { JournalDatabase } from "./writer/journal-database.ts";
 export {
   checkDataFolder,
+  corruptFolder,
   entriesWithoutStore,
   formatFile,
   isDataFolder,
@@ -101,6 +105,7 @@ export {
   disconnectCauses,
   encodeLastConnection,
   type LastConnection,
+  lostConnection,
   unknownConnection,
 } from "./last-connection.ts";
 export type {
@@ -150,6 +155,7 @@ export {
 export type { TenantLock } from "./retained.ts";
 export {
   isSharedJournal,
+  loadCheckpointRepair,
   loadRepair,
   loadSalvage,
   loadSessionDirectory,

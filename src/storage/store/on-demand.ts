@@ -1,4 +1,5 @@
 // Loads the parts of the store that most brokers never use, so that they cost nothing at a start.
+import type * as CheckpointRepair from "./folder/repair-checkpoint.ts";
 import type { repairStore } from "./folder/repair-store.ts";
 import type * as Salvage from "./folder/salvage-replica.ts";
 import type { SharedJournal } from "./ports/shared-journal.ts";
@@ -8,6 +9,11 @@ import type { SessionDirectory } from "./writer/session-directory.ts";
 /** For `akasa repair`. */
 export async function loadRepair(): Promise<typeof repairStore> {
   return (await import("./folder/repair-store.ts")).repairStore;
+}
+
+/** For a standalone broker with corrupt data. */
+export function loadCheckpointRepair(): Promise<typeof CheckpointRepair> {
+  return import("./folder/repair-checkpoint.ts");
 }
 
 /** For a cluster node with corrupt data. */

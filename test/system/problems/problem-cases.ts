@@ -266,12 +266,13 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
 const injectedStatistics: ProblemCase = async (site, see) => {
   site.write("flows/copy.yaml", copyFlow);
   await site.start({ streams: { history: { filter: "a" } } });
-  const { journal, shards, flows, destinations } = await site.broker.read();
+  const { journal, gauges, shards, flows, destinations } = await site.broker.read();
   const [shard, flow, stream] = [shards[0], flows[0], destinations?.streams[0]];
   assert.ok(shard && flow && destinations && stream);
   const acme = { file: "", lifetimeDays: 90, hasCertificate: true, failures: 0, isSynchronized: false };
   const changes = [
     ["storeCorrupt", { journal: { ...journal, corrupt: 1 } }],
+    ["storeRepaired", { gauges: { ...gauges, faults: [{ kind: "storeRepaired", subject: "repair-a lost nothing" }] } }],
     ["storeLostData", { journal: { ...journal, lostBytes: 1 } }],
     ["eventLoopLate", { shards: [{ ...shard, loopDelayMax: 101 }] }],
     ["flowSlow", { flows: [{ ...flow, state: "running", oldestSeconds: 121 }] }],

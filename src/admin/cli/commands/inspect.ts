@@ -40,7 +40,7 @@ export function addInspect(program: Command): void {
         0,
       );
       const losses = [
-        ...(lost === 0 ? [] : [`${lost} queued, retained or delayed messages`]),
+        ...(lost === 0 ? [] : [`${lost} queued, retained or delayed messages or other entries`]),
         ...(corrupt === 0 ? [] : [`${corrupt} messages of streams or queues`]),
       ];
       if (losses.length === 0) return;

@@ -19,7 +19,7 @@ const lines = linesOfStore();
 
 /** Yields the export without its header line, which `backupOf` has already sent. */
 async function* linesOfStore(): AsyncGenerator<string> {
-  await using view = await StoreView.ofRunning(config.data_dir, folder);
+  await using view = await StoreView.ofRunning(config.data_dir, folder, { skipsAll: true });
   const found = exportLines(view, reports);
   try {
     await found.next();

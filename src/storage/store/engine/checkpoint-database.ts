@@ -9,7 +9,7 @@ import { damaged, isDamage } from "../events/damaged.ts";
 import type { CheckpointStatus } from "./checkpoint.ts";
 import type { Page, ReadRequest } from "./database.ts";
 import { asBuffer } from "./entries.ts";
-import { type CheckpointHeader, headerSuffix, RunReader, type RunReaderOptions } from "./run-reader.ts";
+import { type CheckpointHeader, corruptRun, headerSuffix, RunReader, type RunReaderOptions } from "./run-reader.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { OnCorrupt } from "./runs.ts";
 import { segmentsSchema, SegmentWriter } from "./segment-files.ts";
@@ -68,6 +68,9 @@ export interface CheckpointResults {
   readonly close: null;
 }
 
+/** The corrupt data that is skipped: none, blocks of streams, or all messages. Other corruption fails the call. */
+export type Tolerance = "nothing" | "blocks" | "messages";
+
 /** A read transaction on a connection of its own. */
 export interface ReadTransaction {
   readonly reader: RunReader;
@@ -123,16 +126,24 @@ export class CheckpointDatabase {
   #update: { readonly header: CheckpointHeader; readonly transactionBytes: number } | null = null;
 
   /** @throws AkasaError `store_damaged` */
-  constructor(folder: string, onCorrupt: OnCorrupt | null) {
+  constructor(folder: string, tolerance: Tolerance, onCorrupt: OnCorrupt) {
     const path = join(folder, checkpointFile);
     // SQLite would create an empty database.
     if (!existsSync(path)) throw damaged(`${checkpointFile} is missing`);
     this.#folder = folder;
+    const unreadableRows = new Set<number>();
     const report: OnCorrupt = (key, omitted) => {
-      if (isCountedSpace(key[0])) this.#totals.discard("corrupt");
-      onCorrupt?.(key, omitted);
+      if (tolerance === "blocks") throw corruptRun(key);
+      // An unreadable row never changes, so the totals stay valid. The next start and a repair need them.
+      const run = isCountedSpace(key[0]) ? this.#reader.runFrom(key) : null;
+      if (run !== null && !unreadableRows.has(run.id)) this.#totals.discard("corrupt");
+      onCorrupt(key, omitted);
     };
-    this.#readerOptions = { segmentsFolder: folder, onCorrupt: onCorrupt && report, unreadableRows: new Set() };
+    this.#readerOptions = {
+      segmentsFolder: folder,
+      onCorrupt: tolerance === "nothing" ? null : report,
+      unreadableRows,
+    };
     this.#database = openCheckpoint(path, "write");
     try {
       this.#database.exec(settings);
@@ -157,6 +168,7 @@ export class CheckpointDatabase {
   }
 
   run(call: CheckpointCall): CheckpointResults[CheckpointCall["kind"]] {
+    const isWrite = this.#update !== null && (call.kind === "apply" || call.kind === "finish");
     try {
       return this.#run(call) ?? null;
     } catch (error) {
@@ -164,10 +176,9 @@ export class CheckpointDatabase {
       const isRead = "snapshot" in call;
       if (!isRead || (this.#update !== null && !this.#database.isTransaction)) this.#rollBack();
       const failure = translated(error);
-      // Complete totals stay valid, because an unreadable row never changes. The next start and a repair need them.
       if (isDamage(failure) && call.kind === "recount") this.#totals.discard("corrupt");
       // The retry writes no totals, so they never keep a full disk from deleting data.
-      if (!isDamage(failure) && (call.kind === "apply" || call.kind === "finish")) this.#totals.discard("invalid");
+      if (!isDamage(failure) && isWrite) this.#totals.discard("invalid");
       throw failure;
     }
   }
@@ -368,7 +379,8 @@ export class CheckpointDatabase {
   }
 }
 
-function writeHeader(database: DatabaseSync, header: CheckpointHeader): void {
+/** Replaces the header, in the transaction of the caller. */
+export function writeHeader(database: DatabaseSync, header: CheckpointHeader): void {
   const content = JSON.stringify(header) + headerSuffix;
   database.prepare("UPDATE header SET content = ?, checksum = ?").run(content, crc32(content));
 }

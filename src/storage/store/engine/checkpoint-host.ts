@@ -2,7 +2,12 @@ import { Worker } from "node:worker_threads";
 import { AkasaError, nextTurn } from "../../../foundation/base/mod.ts";
 import { minimalEnv, PendingCalls } from "../../../foundation/async/mod.ts";
 import { isDamage } from "../events/damaged.ts";
-import { type CheckpointCall, CheckpointDatabase, type CheckpointResults } from "./checkpoint-database.ts";
+import {
+  type CheckpointCall,
+  CheckpointDatabase,
+  type CheckpointResults,
+  type Tolerance,
+} from "./checkpoint-database.ts";
 import {
   cachedBytesMax,
   type Checkpoint,
@@ -18,15 +23,27 @@ import { totalsBytesMin } from "./totals.ts";
 
 type Result = CheckpointResults[CheckpointCall["kind"]];
 
-/** For a checkpoint that skips nothing: any corruption fails the call, and is reported before the call rejects. */
-export interface FailOnCorruption {
-  readonly onDamage: (error: AkasaError) => void;
+/** Decides what becomes of corruption. */
+export interface DamagePolicy {
+  /** Applies from the next time that the database is opened. */
+  readonly tolerance: Tolerance;
+  /** The number of completed repairs. Default: 0. */
+  readonly repairs?: number;
+  /**
+   * Called for corruption that is not skipped, while all calls wait. The call is repeated unless this method rejects.
+   * @param close closes the database, so that its files can be replaced
+   */
+  recover(damage: AkasaError, close: () => Promise<void>): Promise<void>;
+  /** Abandons a running recovery, and refuses later recoveries. */
+  stop?(): void;
 }
+
+const neverRecovers: DamagePolicy = { tolerance: "messages", recover: (damage) => Promise.reject(damage) };
 
 /** The `workerData` of the checkpoint thread. */
 export interface ThreadData {
   readonly folder: string;
-  readonly skipsCorrupt: boolean;
+  readonly tolerance: Tolerance;
 }
 
 /** A message to the checkpoint thread. */
@@ -49,7 +66,7 @@ export type ThreadMessage =
 type Location =
   | { readonly kind: "inline"; readonly database: CheckpointDatabase; readonly move: Promise<void> | null }
   | { readonly kind: "thread"; readonly worker: Worker }
-  /** The thread has crashed. The next call opens the database again. */
+  /** The thread has crashed, or a recovery has closed the database. The next call opens the database again. */
   | { readonly kind: "lost" }
   | { readonly kind: "closed" };
 
@@ -71,9 +88,11 @@ const emptyRangeBytesMax = 64;
 export class CheckpointHost implements Checkpoint {
   status: CheckpointStatus;
   isCorrupt = false;
+  recoveries = 0;
   readonly #folder: string;
-  readonly #onCorrupt: OnCorrupt | null;
-  readonly #onDamage: FailOnCorruption["onDamage"] | null;
+  readonly #onCorrupt: OnCorrupt;
+  readonly #policy: DamagePolicy;
+  #recovery: Promise<void> | null = null;
   readonly #calls = new PendingCalls<Result>();
   #location: Location;
   #callsInFlight = 0;
@@ -85,17 +104,14 @@ export class CheckpointHost implements Checkpoint {
   #emptyRanges = new Map<string, Buffer>();
 
   /** @throws AkasaError `store_damaged` */
-  constructor(folder: string, corruption: OnCorrupt | FailOnCorruption) {
+  constructor(folder: string, onCorrupt: OnCorrupt, policy: DamagePolicy = neverRecovers) {
     this.#folder = folder;
-    this.#onCorrupt =
-      "onDamage" in corruption
-        ? null
-        : (key, omitted) => {
-            this.isCorrupt = true;
-            corruption(key, omitted);
-          };
-    this.#onDamage = "onDamage" in corruption ? corruption.onDamage : null;
-    const database = new CheckpointDatabase(folder, this.#onCorrupt);
+    this.#policy = policy;
+    this.#onCorrupt = (key, omitted) => {
+      this.isCorrupt = true;
+      onCorrupt(key, omitted);
+    };
+    const database = new CheckpointDatabase(folder, policy.tolerance, this.#onCorrupt);
     try {
       this.status = database.check();
     } catch (error) {
@@ -179,6 +195,11 @@ export class CheckpointHost implements Checkpoint {
   }
 
   async startThread(): Promise<void> {
+    while (this.#recovery !== null) await Promise.allSettled([this.#recovery]);
+    await this.#startThread();
+  }
+
+  async #startThread(): Promise<void> {
     try {
       const location = this.#reopenIfLost();
       if (location.kind !== "inline") return;
@@ -191,15 +212,22 @@ export class CheckpointHost implements Checkpoint {
   }
 
   async close(): Promise<void> {
-    if (this.#location.kind === "inline") await this.#location.move;
-    const location = this.#location;
-    const closing = location.kind === "inline" || location.kind === "thread" ? this.#call({ kind: "close" }) : null;
-    this.#location = { kind: "closed" };
-    await closing;
+    while (this.#recovery !== null) await Promise.allSettled([this.#recovery]);
+    await this.#close("closed");
   }
 
-  async #read(snapshot: number, { gte, lt, limit, bytesMax, keysOnly = false }: ReadRequest): Promise<Page> {
-    const request = { gte: ownCopy(gte), lt: ownCopy(lt), limit, bytesMax, keysOnly };
+  async #close(kind: "closed" | "lost"): Promise<void> {
+    if (this.#location.kind === "inline") await this.#location.move;
+    const location = this.#location;
+    const closing = location.kind === "inline" || location.kind === "thread" ? this.#run({ kind: "close" }, []) : null;
+    if (location.kind !== "closed") this.#location = { kind };
+    await closing;
+    // The exit of this thread would fail the calls of the next thread.
+    if (kind === "lost" && location.kind === "thread") await location.worker.terminate();
+  }
+
+  async #read(snapshot: number, wanted: ReadRequest): Promise<Page> {
+    const request = { ...wanted, gte: ownCopy(wanted.gte), lt: ownCopy(wanted.lt) };
     const { bytes, count, next } = await this.#call({ kind: "read", snapshot, request });
     return { bytes: asBuffer(bytes), count, next: next === null ? null : asBuffer(next) };
   }
@@ -218,6 +246,8 @@ export class CheckpointHost implements Checkpoint {
     call: Call,
     transferred: readonly ArrayBuffer[] = [],
   ): Promise<CheckpointResults[Call["kind"]]> {
+    while (this.#recovery !== null) await Promise.allSettled([this.#recovery]);
+    const { recoveries } = this;
     // Calls run in order, so the result of a later read includes this change.
     if (call.kind !== "read" && call.kind !== "getMany") this.#emptyRanges = new Map();
     try {
@@ -225,9 +255,24 @@ export class CheckpointHost implements Checkpoint {
     } catch (error) {
       // A failure can roll deletions back.
       this.#emptyRanges = new Map();
+      if (!isDamage(error)) throw error;
+      if (recoveries === this.recoveries)
+        await (this.#recovery ??= this.#recover(error).finally(() => (this.#recovery = null)));
+      return this.#call(call, transferred);
+    }
+  }
+
+  async #recover(damage: AkasaError): Promise<void> {
+    const hadThread = this.#location.kind === "thread";
+    try {
+      await this.#policy.recover(damage, () => this.#close("lost"));
+      this.recoveries++;
+      this.isCorrupt = this.#policy.tolerance === "messages";
+    } catch (error) {
       this.isCorrupt ||= isDamage(error);
-      if (isDamage(error)) this.#onDamage?.(error);
       throw error;
+    } finally {
+      if (hadThread) await this.#startThread();
     }
   }
 
@@ -259,7 +304,8 @@ export class CheckpointHost implements Checkpoint {
 
   #reopenIfLost(): Exclude<Location, { kind: "lost" }> {
     if (this.#location.kind !== "lost") return this.#location;
-    this.#location = { kind: "inline", database: new CheckpointDatabase(this.#folder, this.#onCorrupt), move: null };
+    const database = new CheckpointDatabase(this.#folder, this.#policy.tolerance, this.#onCorrupt);
+    this.#location = { kind: "inline", database, move: null };
     return this.#location;
   }
 
@@ -267,7 +313,7 @@ export class CheckpointHost implements Checkpoint {
   #moveToThread(inline: CheckpointDatabase): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     let worker: Worker;
-    const workerData: ThreadData = { folder: this.#folder, skipsCorrupt: this.#onCorrupt !== null };
+    const workerData: ThreadData = { folder: this.#folder, tolerance: this.#policy.tolerance };
     try {
       worker = new Worker(program, { workerData, execArgv: [], env: minimalEnv(), resourceLimits });
     } catch {
@@ -293,7 +339,7 @@ export class CheckpointHost implements Checkpoint {
   }
 
   #take(message: Exclude<ThreadMessage, { kind: "ready" }>): void {
-    if (message.kind === "corrupt") return this.#onCorrupt?.(asBuffer(message.key), message.omitted);
+    if (message.kind === "corrupt") return this.#onCorrupt(asBuffer(message.key), message.omitted);
     if (message.kind === "result") return this.#calls.resolve(message.id, message.result);
     const { id, code, message: text } = message;
     const isCorrupt = code === "store_damaged";

@@ -17,11 +17,8 @@ function trimmed(bytes: Uint8Array): Buffer {
   return copy;
 }
 
-const { folder, skipsCorrupt } = workerData as ThreadData;
-const database = new CheckpointDatabase(
-  folder,
-  skipsCorrupt ? (key, omitted) => send({ kind: "corrupt", key, omitted }) : null,
-);
+const { folder, tolerance } = workerData as ThreadData;
+const database = new CheckpointDatabase(folder, tolerance, (key, omitted) => send({ kind: "corrupt", key, omitted }));
 
 parentPort?.on("message", ({ id, call }: ThreadCall) => {
   try {

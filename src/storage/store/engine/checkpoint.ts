@@ -40,8 +40,10 @@ export interface CheckpointSnapshot extends CheckpointReader {
 export interface Checkpoint extends CheckpointReader {
   /** The result of the latest `finish` or `shrink`. */
   readonly status: CheckpointStatus;
-  /** True once a call has met corruption. Default: false. */
+  /** True if a call has met corruption that is not repaired. Default: false. */
   readonly isCorrupt?: boolean;
+  /** Incremented by each recovery from corruption, which ends the running update and all snapshots. */
+  readonly recoveries?: number;
   /** @param transactionBytes the temporary disk space that the update may use */
   begin(transactionBytes: number): Promise<void>;
   /** Applies encoded entries with distinct keys in ascending order. May detach their buffer, but does not keep it. */

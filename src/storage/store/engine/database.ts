@@ -22,6 +22,8 @@ export interface ReadRequest extends KeyRange {
   readonly bytesMax: number;
   /** True to return empty values. Default: false. */
   readonly keysOnly?: boolean;
+  /** True to fail instead of skipping an unreadable row, which a repair may still save. Default: false. */
+  readonly needsAllRows?: boolean;
 }
 
 /** Consecutive entries at one point in time. The caller owns the bytes, and may change them. */
@@ -63,7 +65,7 @@ export interface Database extends DatabaseReader {
   readonly isDiskAlmostFull?: boolean;
   /** Bytes of durable writes that were missing when the database was opened. Default: 0. */
   readonly lostBytes?: number;
-  /** True if corrupt data has been found since the database was opened. Default: false. */
+  /** True if corrupt data has been found, and is not repaired. Default: false. */
   readonly isCorrupt?: boolean;
   /** Bytes that may be written in order to free space, even if the disk is full. Default: unlimited. */
   readonly rewriteBytes?: number;

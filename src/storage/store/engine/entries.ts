@@ -70,7 +70,7 @@ export function keyAfter(key: Uint8Array): Buffer {
 }
 
 /** Returns a copy that has its own memory. Posting a view to a thread would copy all of its underlying buffer. */
-export function ownCopy(bytes: Uint8Array): Buffer {
+export function ownCopy(bytes: Uint8Array): Buffer<ArrayBuffer> {
   const copy = Buffer.alloc(bytes.length);
   copy.set(bytes);
   return copy;

@@ -1,14 +1,22 @@
-// Reads the checkpoint database through one SQLite connection.
+// Reads the checkpoint database through one SQLite connection, for brokers, backups and repairs.
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
-import { damaged } from "../events/damaged.ts";
+import { damaged, unlessBadSector } from "../events/damaged.ts";
 import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
 import { corruptValue, isCorrupt } from "../events/value-checksum.ts";
 import type { Entry, Page, ReadRequest } from "./database.ts";
 import { asBuffer, compareKey, entryEnd, EntryList, keyAfter, keyAt, ownCopy, valueAt } from "./entries.ts";
-import { groupOf, type OnCorrupt, runBytesMax, runChecksum, salvageRun, skippableSpaces } from "./runs.ts";
+import {
+  groupOf,
+  intactEntries,
+  isMessageSpace,
+  isSalvageable,
+  type OnCorrupt,
+  runBytesMax,
+  runChecksum,
+} from "./runs.ts";
 import { readBlock, type SegmentTotals } from "./segment-files.ts";
-import { isCorruptPage } from "./sqlite.ts";
+import { isCorruptPage, openSqlite } from "./sqlite.ts";
 
 /** The single row of the table `header`, which every transaction rewrites. */
 export interface CheckpointHeader extends SegmentTotals {
@@ -53,11 +61,14 @@ export interface RunReaderOptions {
   readonly unreadableRows?: Set<number>;
   /** Null if a corrupt run or block fails the call with `store_damaged`, so that nothing is skipped or rewritten. */
   readonly onCorrupt: OnCorrupt | null;
+  /** True to skip corrupt data of any kind, in a database that does not change. Default: only messages. */
+  readonly skipsAll?: boolean;
 }
 
 type Row = [id: number, last: unknown, checksum: number, entries: unknown];
 
 const columns = `id, last, checksum, CASE WHEN length(entries) <= ${runBytesMax} THEN entries END`;
+const lastFrom = "SELECT id, last FROM runs WHERE last >= ? ORDER BY last";
 const noKey = Buffer.alloc(0);
 
 /** Finds, verifies and reads runs. */
@@ -65,18 +76,20 @@ export class RunReader {
   readonly #database: DatabaseSync;
   readonly #options: RunReaderOptions;
   readonly #from: StatementSync;
-  readonly #lastFrom: StatementSync;
+  /** Has the last keys of the runs: the database, or a substitute for its corrupt index. */
+  #index: DatabaseSync;
+  #lastFrom: StatementSync;
   readonly #large: StatementSync;
   readonly #row: StatementSync;
   /** These rows are not read again, because meeting a corrupt page makes SQLite's transaction read-only. */
   readonly #unreadable: Set<number>;
 
   constructor(database: DatabaseSync, options: RunReaderOptions) {
-    this.#database = database;
+    this.#database = this.#index = database;
     this.#options = options;
     this.#from = database.prepare(`SELECT ${columns} FROM runs WHERE last >= ? ORDER BY last`);
     this.#from.setReturnArrays(true);
-    this.#lastFrom = database.prepare("SELECT id, last FROM runs WHERE last >= ? ORDER BY last");
+    this.#lastFrom = database.prepare(lastFrom);
     this.#large = database.prepare("SELECT entries FROM runs WHERE id = ?");
     this.#row = database.prepare(`SELECT ${columns} FROM runs WHERE id = ?`);
     this.#row.setReturnArrays(true);
@@ -94,10 +107,12 @@ export class RunReader {
 
   /** Counts the runs, except for the messages of streams, whose readers notice gaps. @throws AkasaError */
   checkCounts({ runs }: CheckpointHeader): void {
-    const counting = this.#database.prepare("SELECT count(*) AS count FROM runs WHERE last >= ? AND last < ?");
     for (let space: number = KeySpace.session; space < KeySpace.piece; space++) {
-      const [found, expected] = [counting.get(spaceStart(space), spaceStart(space + 1))?.["count"], runs[space] ?? 0];
-      if (found !== expected) throw damaged(`key space ${space} has ${String(found)} rows instead of ${expected}`);
+      const count = "SELECT count(*) AS count FROM runs WHERE last >= ? AND last < ?";
+      const row = this.#inIndex(() => this.#index.prepare(count).get(spaceStart(space), spaceStart(space + 1)));
+      const [found, expected] = [Number(row?.["count"]), runs[space] ?? 0];
+      if (found < expected && this.#options.skipsAll) this.#options.onCorrupt?.(spaceStart(space), expected - found);
+      else if (found !== expected) throw damaged(`key space ${space} has ${found} rows instead of ${expected}`);
     }
   }
 
@@ -111,7 +126,7 @@ export class RunReader {
         if (!isCorruptPage(error)) throw error;
       }
     }
-    const indexed = this.#lastFrom.get(key);
+    const indexed = this.#inIndex(() => this.#lastFrom.get(key));
     if (indexed === undefined) return null;
     const id = Number(indexed["id"]);
     const row = this.#readRow(this.#row, id) as Row | null;
@@ -129,28 +144,29 @@ export class RunReader {
     return row === undefined ? null : bytesOf(row["last"]);
   }
 
-  /** Returns the verified entries of a run. Blocks are still pointers. @throws AkasaError `store_damaged` */
-  entriesOf({ id, last, checksum, bytes }: Run): Buffer {
+  /** Returns the unverified entries of a run, or null if its row is unreadable. */
+  contentOf({ id, bytes }: Run): Buffer | null {
     const column = bytes ?? this.#readRow(this.#large, id)?.["entries"];
-    if (this.#unreadable.has(id)) {
-      if (this.#options.onCorrupt === null || !skippableSpaces.has(last[0] ?? 0)) throw unreadableRun(last);
-      this.#options.onCorrupt(last, 1);
-      return noKey;
-    }
-    const entries = bytesOf(column);
-    if (runChecksum(last, entries) === checksum) return entries;
-    if (this.#options.onCorrupt === null) throw damaged(`checksum mismatch in ${spaceName(last[0] ?? 0)} entries`);
-    const salvaged = salvageRun(last, entries);
-    this.#options.onCorrupt(last, salvaged.omitted);
-    return salvaged.entries;
+    return this.#unreadable.has(id) ? null : bytesOf(column);
   }
 
-  /** Yields the entries of a group, like {@link entriesOf}, but skips no unreadable row. */
-  *entriesOfGroup(group: Buffer): Generator<Entry> {
-    let run = this.runFrom(group);
-    for (; run !== null && groupOf(run.last).equals(group); run = this.runFrom(keyAfter(run.last))) {
-      if (this.isUnreadable(run)) throw unreadableRun(run.last);
-      const entries = this.entriesOf(run);
+  /** Returns the verified entries of a run. Blocks are still pointers. @throws AkasaError `store_damaged` */
+  entriesOf(run: Run, { needsAllRows = false }: Pick<ReadRequest, "needsAllRows"> = {}): Buffer {
+    const [{ last }, space, content] = [run, run.last[0] ?? 0, this.contentOf(run)];
+    if (content !== null && runChecksum(last, content) === run.checksum) return content;
+    const { onCorrupt, skipsAll = false } = this.#options;
+    const isSkipped = skipsAll || (content === null ? isMessageSpace(space) && !needsAllRows : isSalvageable(space));
+    if (onCorrupt === null || !isSkipped) throw corruptRun(last);
+    const saved = content && intactEntries(last, content, isMessageSpace(space) ? "replace" : "omit");
+    onCorrupt(last, saved?.omitted ?? 1);
+    return saved?.entries ?? noKey;
+  }
+
+  /** Yields the entries of a group or key space, like {@link entriesOf}, but skips no unreadable row. */
+  *entriesOfGroup(prefix: Buffer): Generator<Entry> {
+    let run = this.runFrom(prefix);
+    for (; run !== null && run.last.subarray(0, prefix.length).equals(prefix); run = this.runFrom(keyAfter(run.last))) {
+      const entries = this.entriesOf(run, { needsAllRows: true });
       for (let at = 0; at < entries.length; at = entryEnd(entries, at))
         yield [keyAt(entries, at), valueAt(entries, at)];
     }
@@ -160,12 +176,12 @@ export class RunReader {
     const { gte, lt, limit, bytesMax, keysOnly = false } = request;
     const page = new EntryList(keysOnly ? 4096 : Math.min(bytesMax + 1024, runBytesMax));
     const pageTo = (next: Buffer | null): Page => ({ bytes: page.bytes, count: page.count, next });
-    for (const run of this.#runsFrom(gte)) {
+    for (const run of this.runsFrom(gte)) {
       const isLast = run.last.compare(lt) >= 0;
       if (isLast && (run.bytes === null || groupOf(run.last).compare(lt) >= 0)) break;
       if (keysOnly && run.bytes === null) page.put(run.last, noKey);
       else {
-        const next = this.#addEntries(page, this.entriesOf(run), request);
+        const next = this.#addEntries(page, this.entriesOf(run, request), request);
         if (next !== null) return pageTo(next);
       }
       if (isLast) break;
@@ -201,7 +217,8 @@ export class RunReader {
     }
   }
 
-  *#runsFrom(key: Buffer): Generator<Run> {
+  /** Yields the runs that end at or after a key, including the unreadable runs. */
+  *runsFrom(key: Buffer): Generator<Run> {
     let run: Run | null = null;
     if (this.#unreadable.size === 0) {
       try {
@@ -216,6 +233,21 @@ export class RunReader {
       if (run.last.compare(from) < 0) throw damaged("the index of the checkpoint database is corrupt");
       yield run;
     }
+  }
+
+  /** Runs a query of the index. With `skipsAll`, the keys of the table replace a corrupt index. */
+  #inIndex<Result>(query: () => Result): Result {
+    try {
+      return query();
+    } catch (error) {
+      if (!isCorruptPage(error) || this.#options.skipsAll !== true) throw error;
+    }
+    const index = openSqlite(":memory:");
+    index.exec("CREATE TABLE runs (id, last PRIMARY KEY) WITHOUT ROWID");
+    const insert = index.prepare("REPLACE INTO runs VALUES (:id, :last)");
+    for (const row of this.#database.prepare("SELECT id, last FROM runs ORDER BY id").iterate()) insert.run(row);
+    [this.#index, this.#lastFrom] = [index, index.prepare(lastFrom)];
+    return query();
   }
 
   /** Returns null for an unreadable row. */
@@ -257,16 +289,19 @@ export class RunReader {
   #valueAt(entries: Buffer, at: number): Buffer {
     const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
     if (key[0] !== KeySpace.block) return value;
-    const block = readBlock(this.#options.segmentsFolder, key, value, this.#options.openSegments);
-    if (this.#options.onCorrupt !== null) return block ?? corruptValue(1);
+    const { segmentsFolder, openSegments, onCorrupt } = this.#options;
+    const read = (): Buffer | null => readBlock(segmentsFolder, key, value, openSegments);
+    if (onCorrupt !== null) return read() ?? corruptValue(1);
+    // A replica loses nothing if it replaces a store that has a bad sector.
+    const block = unlessBadSector(read);
     if (block === null || isCorrupt(key, block)) throw damaged("a stream block is missing or corrupt");
     return block;
   }
 }
 
-/** Returns the error for a run with a corrupt page. */
-export function unreadableRun(last: Buffer): Error {
-  return damaged(`the checkpoint database is corrupt: a page of ${spaceName(last[0] ?? 0)} entries is unreadable`);
+/** Returns the error for a run with a corrupt page or a wrong checksum. */
+export function corruptRun(last: Buffer): Error {
+  return damaged(`checksum mismatch or unreadable page in ${spaceName(last[0] ?? 0)} entries`);
 }
 
 function runOf([id, last, checksum, entries]: Row): Run {

@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { assert } from "../../../foundation/base/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { compareEntries, compareKey, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
-import { type CheckpointHeader, type Run, type RunReader, unreadableRun } from "./run-reader.ts";
+import { type CheckpointHeader, corruptRun, type Run, type RunReader } from "./run-reader.ts";
 import { cutIntoRuns, groupOf, isInGroup, runChecksum } from "./runs.ts";
 import type { SegmentWriter } from "./segment-files.ts";
 import type { TotalsWriter } from "./totals-table.ts";
@@ -65,7 +65,7 @@ export class RunWriter {
     }
     const stored = isTarget ? this.#replacedEntries(run) : noEntries;
     const isChanged = this.#merge(stored, changes.subarray(start, end), header) || (isTarget && run.bytes === null);
-    if (isChanged && isTarget && this.#reader.isUnreadable(run)) throw unreadableRun(run.last);
+    if (isChanged && isTarget && this.#reader.isUnreadable(run)) throw corruptRun(run.last);
     if (isChanged) this.#replace(isTarget ? run : null, key[0] as number, header);
     // The entries of an intact run are its own bytes.
     if (isChanged && isTarget && key[0] === KeySpace.block && stored !== run.bytes) {

@@ -2,7 +2,6 @@
 // the queue of a session, the inbox of a shard, one kind of data of a stream or work queue, or else a whole key space.
 // Messages are written, read and deleted in order, so a row per run costs far less than a row per message.
 import { crc32 } from "node:zlib";
-import { damaged } from "../events/damaged.ts";
 import { numberBytes } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { corruptValue, hasValidChecksum } from "../events/value-checksum.ts";
@@ -27,14 +26,6 @@ const messageSpaces: ReadonlySet<number> = new Set([
 
 /** Key spaces in which nothing else depends on an entry, so that a corrupt entry can be left out. */
 const independentSpaces: ReadonlySet<number> = new Set([KeySpace.retained, KeySpace.delayed, KeySpace.delivery]);
-
-/** Key spaces that are not read at the start, so that an unreadable row must not stop a running broker's readers. */
-export const skippableSpaces: ReadonlySet<number> = new Set([
-  KeySpace.queueMessage,
-  KeySpace.deadLetter,
-  KeySpace.blockIndex,
-  KeySpace.block,
-]);
 
 /** What is left of a corrupt run. */
 export interface SalvagedRun {
@@ -97,15 +88,7 @@ export function cutIntoRuns(entries: Buffer, emit: (last: Buffer, run: Buffer) =
 /**
  * Returns the entries of a run whose checksum is wrong, as far as their own checksums are right. A corrupt message
  * keeps its key and size if its neighbors confirm them.
- * @throws AkasaError `store_damaged` if other data depends on the entries, such as sessions
  */
-export function salvageRun(last: Buffer, run: Buffer): SalvagedRun {
-  const space = last[0] as number;
-  if (!isSalvageable(space)) throw damaged("checksum mismatch in an entry");
-  return intactEntries(last, run, messageSpaces.has(space) ? "replace" : "omit");
-}
-
-/** Like {@link salvageRun}, for any key space. */
 export function intactEntries(last: Buffer, run: Buffer, corrupt: "replace" | "omit"): SalvagedRun {
   const saved = new EntryList(run.length);
   let omitted = 0;

@@ -1,16 +1,17 @@
-// Reads what is left of a store that does not open. Changes nothing.
+// Reads what is left of a damaged store. Changes nothing.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
+import { unlessBadSector } from "../events/damaged.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { corruptValue, hasValidChecksum, isCorrupt } from "../events/value-checksum.ts";
 import { checkpointFile } from "./checkpoint-database.ts";
+import { allKeys } from "./database.ts";
 import { asBuffer, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
 import { isZeroFrom, nextHeader, positionIn, readRecords } from "./log-records.ts";
-import { type CheckpointHeader, RunReader } from "./run-reader.ts";
-import { intactEntries, isMessageSpace, runChecksum } from "./runs.ts";
+import { type CheckpointHeader, type Run, RunReader } from "./run-reader.ts";
+import { groupOf, intactEntries, isMessageSpace, runChecksum, type SalvagedRun } from "./runs.ts";
 import { readBlock } from "./segment-files.ts";
 import { type PageRow, readDamagedFile, SqlitePages } from "./sqlite-pages.ts";
 import { openCheckpoint } from "./sqlite.ts";
@@ -40,7 +41,16 @@ export type StoreLoss =
 
 /** Yields the readable entries of a store as batches, oldest first, and adds the unreadable parts to `losses`. */
 export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
-  const header = yield* salvageCheckpoint(folder, losses);
+  const { header } = yield* salvageCheckpoint(folder, losses, "offline");
+  yield* salvageLog(folder, header, losses);
+}
+
+/** Like {@link salvage}, for the log that continues a checkpoint. */
+export async function* salvageLog(
+  folder: string,
+  header: CheckpointHeader | null,
+  losses: StoreLoss[],
+): AsyncGenerator<Buffer> {
   const files = new FolderLogFiles(folder);
   const existing = await files.list();
   const mark = positionIn(await files.readMark());
@@ -66,7 +76,7 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
 }
 
 /** The keys of lost messages are unknown, so any later deletion in their key space may refer to a lost message. */
-function markUpperBounds(losses: StoreLoss[], batch: Buffer): void {
+export function markUpperBounds(losses: StoreLoss[], batch: Buffer): void {
   for (const [index, loss] of losses.entries()) {
     if (loss.kind !== "messages" || loss.isUpperBound === true) continue;
     for (let at = 0; at < batch.length; at = entryEnd(batch, at)) {
@@ -76,22 +86,34 @@ function markUpperBounds(losses: StoreLoss[], batch: Buffer): void {
   }
 }
 
-/** A row of the table `runs`, not verified yet. */
-interface Row {
-  readonly id: number;
-  readonly last: Buffer;
-  readonly checksum: unknown;
-  readonly entries: Buffer;
+/** A run that is not verified yet. Its bytes are null if SQLite cannot read them. */
+type Row = Run & { /** The start of the group, or the last key of its previous run. */ readonly after?: Buffer };
+
+/** The keys of a run that has lost entries: those after one key, up to and including another. */
+export type LostRange = readonly [after: Buffer, last: Buffer];
+
+/** What the salvage of a checkpoint has found, besides its losses. */
+export interface SalvagedCheckpoint {
+  readonly header: CheckpointHeader | null;
+  readonly ranges: readonly LostRange[];
+  /** The lost part of all runs, or of the sessions if that is larger, because a session takes its queue with it. */
+  readonly lostShare: number;
 }
 
-function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buffer, CheckpointHeader | null> {
+/** Like {@link salvage}, without the log. An `automatic` salvage yields blocks as pointers, and fails on I/O errors. */
+export function* salvageCheckpoint(
+  folder: string,
+  losses: StoreLoss[],
+  mode: "offline" | "automatic",
+): Generator<Buffer, SalvagedCheckpoint> {
   const path = join(folder, checkpointFile);
-  using pages = existsSync(path) ? new SqlitePages(path) : null;
+  using pages = existsSync(path) ? new SqlitePages(path, mode === "offline" ? "skip" : "fail") : null;
   using database = pages && orNull(() => openCheckpoint(path, "stopped"));
-  const options = { segmentsFolder: folder, onCorrupt: () => {} };
-  const header = (database && orNull(() => new RunReader(database, options).header())) ?? (pages && headerIn(pages));
-  const saved = new SavedRuns(folder);
-  if (database !== null) yield* saved.add(rowsOf(database));
+  const options = { segmentsFolder: folder, onCorrupt: null, skipsAll: true };
+  const reader = database && orNull(() => new RunReader(database, options));
+  const header = orNull(() => reader?.header()) ?? (pages && headerIn(pages));
+  const saved = new SavedRuns(mode === "offline" ? folder : null);
+  if (reader !== null) yield* saved.add(rowsOf(reader));
   const lacksRows = (): boolean => header === null || saved.missing(header).length > 0;
   if (pages !== null && lacksRows()) yield* saved.add(runsIn(pages.rows("used")));
   const certain = saved.count;
@@ -106,7 +128,7 @@ function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buff
   if (header !== null) parts.push(...saved.missing(header));
   const totals = database && header && saved.count === certain ? orNull(() => readTotals(database, header)) : null;
   losses.push(...(totals === null ? parts : withMessages(parts, asBuffer(totals), saved.intact)));
-  return header;
+  return { header, ranges: [...saved.ranges.values()], lostShare: header === null ? 1 : saved.lostShare(header) };
 }
 
 /** Replaces the corrupt parts of queues and bodies with numbers of messages. @param intact entries by key space */
@@ -138,12 +160,17 @@ class SavedRuns {
   readonly intact = new Map<number, number>();
   /** The key spaces that have lost an unknown number of entries. */
   readonly uncounted = new Set<number>();
-  readonly #folder: string;
+  /** By row id. */
+  readonly ranges = new Map<number, LostRange>();
+  /** The directory of the segments; null to keep the pointers. */
+  readonly #folder: string | null;
   readonly #ids = new RowIds();
   /** By key space. */
   readonly #rows = new Map<number, number>();
+  /** By key space. A corrupt row counts with its intact part. */
+  readonly #intactRows = new Map<number, number>();
 
-  constructor(folder: string) {
+  constructor(folder: string | null) {
     this.#folder = folder;
   }
 
@@ -151,23 +178,42 @@ class SavedRuns {
     return this.#ids.size;
   }
 
-  /** Yields the readable entries of each row that is new. */
+  /** Yields the readable entries of each row; none if the row is not new. */
   *add(rows: Iterable<Row>): Generator<Buffer> {
-    for (const { id, checksum, entries, ...row } of rows) {
-      if (!this.#ids.add(id)) continue;
-      const last = [row.last, lastKeyOf(entries)].find((key) => runChecksum(key, entries) === checksum);
-      const space = (last ?? row.last)[0] as number;
-      const run = last === undefined ? intactEntries(row.last, entries, "replace") : { entries, omitted: 0 };
-      this.#rows.set(space, (this.#rows.get(space) ?? 0) + 1);
-      if (run.omitted > 0) this.corrupt.set(space, (this.corrupt.get(space) ?? 0) + run.omitted);
-      if (run.omitted > 0) this.uncounted.add(space);
-      // Even in an intact run, a value may have changed before the engine got it.
-      yield intactOf(
-        space === KeySpace.block ? withBlocks(run.entries, this.#folder) : run.entries,
-        this.corrupt,
-        this.intact,
-      );
+    for (const row of rows) {
+      const isNew = row.bytes === null || this.#ids.add(row.id);
+      if (isNew && !this.ranges.has(row.id)) this.ranges.set(row.id, [row.after ?? groupOf(row.last), row.last]);
+      yield isNew && row.bytes !== null ? this.#verified(row, row.bytes) : Buffer.alloc(0);
     }
+  }
+
+  #verified(row: Row, bytes: Buffer): Buffer {
+    const last = [row.last, lastKeyOf(bytes)].find((key) => runChecksum(key, bytes) === row.checksum);
+    const space = (last ?? row.last)[0] as number;
+    const keepsPointers = space === KeySpace.block && this.#folder === null;
+    const salvaged = (corrupt: "replace" | "omit"): SalvagedRun =>
+      last === undefined ? intactEntries(row.last, bytes, corrupt) : { entries: bytes, omitted: 0 };
+    const { entries, omitted } = salvaged(keepsPointers ? "omit" : "replace");
+    if (last !== undefined) this.ranges.delete(row.id);
+    addTo(this.#rows, space, 1);
+    addTo(this.#intactRows, space, salvaged("omit").entries.length / Math.max(1, bytes.length));
+    if (omitted > 0) addTo(this.corrupt, space, omitted);
+    if (omitted > 0) this.uncounted.add(space);
+    // An earlier automatic repair has reported the placeholders in an intact run.
+    if (last !== undefined && this.#folder === null) {
+      for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) addTo(this.intact, space, 1);
+      return bytes;
+    }
+    // Even in an intact run, a value may have changed before the engine got it.
+    const values = space === KeySpace.block && this.#folder !== null ? withBlocks(entries, this.#folder) : entries;
+    return intactOf(values, this.corrupt, this.intact);
+  }
+
+  /** See {@link SalvagedCheckpoint.lostShare}. */
+  lostShare({ runs }: CheckpointHeader): number {
+    const all = [this.#intactRows.values(), Object.values(runs)].map((rows) => [...rows].reduce((a, b) => a + b, 0));
+    const sessions = [this.#intactRows.get(KeySpace.session), runs[KeySpace.session]];
+    return Math.max(...[all, sessions].map(([intact = 0, stored = 0]) => (stored - intact) / Math.max(1, stored)));
   }
 
   /** Returns the rows that the header counts, and that have not been added. */
@@ -186,19 +232,24 @@ function lastKeyOf(entries: Buffer): Buffer {
   return entries.length > entryHead ? keyAt(entries, last) : entries;
 }
 
-function* rowsOf(database: DatabaseSync): Generator<Row> {
-  const select = orNull(() => database.prepare("SELECT last, checksum, entries FROM runs WHERE id = ?"));
-  for (const id of rowIds(database)) {
-    const { last, checksum, entries } = orNull(() => select?.get(id)) ?? {};
-    if (!(last instanceof Uint8Array && entries instanceof Uint8Array && last.length > 0)) continue;
-    yield { id, last: asBuffer(last), checksum, entries: asBuffer(entries) };
+function* rowsOf(reader: RunReader): Generator<Row> {
+  let after: Buffer = allKeys.gte;
+  try {
+    for (const run of reader.runsFrom(after)) {
+      if (!groupOf(after).equals(groupOf(run.last))) after = groupOf(run.last);
+      if (run.last.length > 0) yield { ...run, after, bytes: reader.contentOf(run) };
+      after = run.last;
+    }
+  } catch {
+    // The caller looks for the other rows in the pages of the file.
   }
 }
 
 function* runsIn(rows: Iterable<PageRow>): Generator<Row> {
   for (const { id, columns } of rows) {
     const [, last, checksum, entries] = columns;
-    if (last instanceof Buffer && entries instanceof Buffer && last.length > 0) yield { id, last, checksum, entries };
+    if (last instanceof Buffer && entries instanceof Buffer && last.length > 0)
+      yield { id, last, checksum: Number(checksum), bytes: entries };
   }
 }
 
@@ -211,20 +262,6 @@ function headerIn(pages: SqlitePages): CheckpointHeader | null {
     }
   }
   return null;
-}
-
-/** A scan ends at a corrupt page, so this function scans the table and its index from both ends. */
-function* rowIds(database: DatabaseSync): Generator<number> {
-  const ids = new RowIds();
-  for (const order of ["id", "id DESC", "last", "last DESC"]) {
-    try {
-      for (const { id } of database.prepare(`SELECT id FROM runs ORDER BY ${order}`).iterate()) {
-        if (ids.add(Number(id))) yield Number(id);
-      }
-    } catch {
-      // The caller reports what is missing.
-    }
-  }
 }
 
 /** A set that takes about two bytes for each of millions of consecutive ids. */
@@ -247,7 +284,7 @@ function withBlocks(pointers: Buffer, folder: string): Buffer {
   const blocks = new EntryList();
   for (let at = 0; at < pointers.length; at = entryEnd(pointers, at)) {
     const key = keyAt(pointers, at);
-    const block = readBlock(folder, key, valueAt(pointers, at));
+    const block = unlessBadSector(() => readBlock(folder, key, valueAt(pointers, at)));
     blocks.put(key, block === null || isCorrupt(key, block) ? corruptValue(1) : block);
   }
   return blocks.bytes;
@@ -264,12 +301,15 @@ export function intactOf(entries: Buffer, corrupt: Map<number, number>, valid?: 
     const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
     const space = key[0] as number;
     const isValid = hasValidChecksum(key, value);
-    const counts = isValid ? valid : corrupt;
-    counts?.set(space, (counts.get(space) ?? 0) + 1);
+    addTo(isValid ? valid : corrupt, space, 1);
     if (isValid) intact.put(key, value);
     else if (isMessageSpace(space)) intact.put(key, corruptValue(value.length));
   }
   return intact.bytes;
+}
+
+function addTo(counts: Map<number, number> | undefined, space: number, count: number): void {
+  counts?.set(space, (counts.get(space) ?? 0) + count);
 }
 
 function orNull<Result>(read: () => Result): Result | null {

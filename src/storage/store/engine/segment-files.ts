@@ -5,11 +5,21 @@
 //
 // A block is written once and never moved, and retention frees space by deleting files. A segment is appended to only
 // by the process that created it, and bytes that a committed pointer refers to never change.
-import { closeSync, fdatasyncSync, openSync, readSync, rmSync, statSync, truncateSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  fdatasyncSync,
+  openSync,
+  readdirSync,
+  readSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { syncDirectorySync } from "../../../foundation/base/mod.ts";
-import { openIfIntact, sealValue } from "../events/value-checksum.ts";
+import { checksumBytes, openIfIntact, sealValue } from "../events/value-checksum.ts";
 import type { Entry } from "./database.ts";
 import { ownCopy } from "./entries.ts";
 import { isCorruptPage } from "./sqlite.ts";
@@ -77,10 +87,6 @@ export function readBlock(
   }
   try {
     return readSync(file, block, 0, block.length, pointer.readUInt32BE(5)) === block.length ? block : null;
-  } catch (error) {
-    // The disk reports an unreadable sector.
-    if ((error as NodeJS.ErrnoException).code === "EIO") return null;
-    throw error;
   } finally {
     if (kept === undefined) closeSync(file);
   }
@@ -101,9 +107,9 @@ export class SegmentWriter {
   constructor(folder: string, database: DatabaseSync) {
     this.#folder = folder;
     this.#sql = {
-      insert: database.prepare("INSERT INTO segments VALUES (?, ?, 0, 0)"),
+      insert: database.prepare("INSERT INTO segments VALUES (?, ?, ?, 0)"),
       grow: database.prepare("UPDATE segments SET bytes = ?, blocks = blocks + 1 WHERE id = ?"),
-      count: database.prepare("UPDATE segments SET blocks = blocks + ? WHERE id = ?"),
+      count: database.prepare("UPDATE segments SET blocks = blocks + ?, stream = ? WHERE id = ?"),
       reset: database.prepare("UPDATE segments SET blocks = 0 WHERE stream = ?"),
       size: database.prepare("SELECT total(bytes) AS bytes FROM segments WHERE stream = ?"),
       largest: database.prepare(
@@ -116,6 +122,8 @@ export class SegmentWriter {
 
   /** Appends a block to its stream's segment. Returns the pointer, which is valid until the next call. */
   append(key: Buffer, block: Buffer, totals: SegmentTotals, origin: BlockOrigin = "new"): Buffer {
+    // A repair copies pointers, and leaves their blocks in place.
+    if (block.length === pointerBytes + checksumBytes && openPointer(key, block) !== null) return block;
     const segment = this.#segmentOf(key, origin, totals);
     segment.lastKey = ownCopy(key);
     const file = this.#descriptorOf(segment);
@@ -143,7 +151,7 @@ export class SegmentWriter {
   /** Notes that a stored pointer is being deleted. */
   release(key: Buffer, stored: Buffer): void {
     const pointer = openPointer(key, stored);
-    if (pointer !== null) this.#sql.count.run(-1, pointer.readUInt32BE(1));
+    if (pointer !== null) this.#sql.count.run(-1, key.readUInt32BE(1), pointer.readUInt32BE(1));
   }
 
   /** Replaces the block counts of a stream's segments. A corrupt pointer can never be released, so it is left out. */
@@ -151,8 +159,19 @@ export class SegmentWriter {
     this.#sql.reset.run(stream);
     for (const [key, stored] of entries) {
       const pointer = openPointer(key, stored);
-      if (pointer !== null) this.#sql.count.run(1, pointer.readUInt32BE(1));
+      if (pointer !== null) this.#sql.count.run(1, key.readUInt32BE(1), pointer.readUInt32BE(1));
     }
+  }
+
+  /** Fills the empty table of a repaired checkpoint from the files, and from the pointers that were saved. */
+  adopt(entries: Iterable<Entry>, totals: SegmentTotals): void {
+    for (const id of readdirSync(this.#folder).map((name) => Number(segmentName.exec(name)?.[1] ?? Infinity))) {
+      if (id >= totals.nextSegment) continue;
+      const { size } = statSync(pathOf(this.#folder, id));
+      this.#sql.insert.run(id, 0, size);
+      totals.segmentBytes += size;
+    }
+    this.recount(0, entries);
   }
 
   /** Makes the appended blocks durable. Call before each commit. */
@@ -228,7 +247,7 @@ export class SegmentWriter {
     const { bytes } = this.#sql.size.get(stream) as { bytes: number };
     const bytesMax = Math.min(segmentBytes.most, Math.max(segmentBytes.least, bytes / segmentBytes.divisor));
     const segment = { id: totals.nextSegment++, bytesMax, bytes: 0, committedBytes: 0, lastKey: key };
-    this.#sql.insert.run(segment.id, stream);
+    this.#sql.insert.run(segment.id, stream, 0);
     this.#open.set(`${stream} ${origin}`, segment);
     return segment;
   }

@@ -1,6 +1,7 @@
 // Reads the rows of a damaged SQLite file page by page (https://www.sqlite.org/fileformat.html). SQLite itself reads
 // nothing from a file that is truncated or has a corrupt first page, and no row below a corrupt interior page.
 import { closeSync, existsSync, fstatSync, openSync, readSync } from "node:fs";
+import { unlessBadSector } from "../events/damaged.ts";
 import { pageBytes } from "./sqlite.ts";
 
 /** The first byte of a leaf page of a table. */
@@ -29,9 +30,11 @@ export class SqlitePages implements Disposable {
   readonly #file: number;
   /** The file descriptor and offset of each page in the write-ahead log. */
   readonly #frames = new Map<number, readonly [file: number, offset: number]>();
+  readonly #badSectors: "skip" | "fail";
   #count: number;
 
-  constructor(path: string) {
+  constructor(path: string, badSectors: "skip" | "fail") {
+    this.#badSectors = badSectors;
     this.#file = this.#files.adopt(openSync(path, "r"), closeSync);
     this.#count = Math.ceil(fstatSync(this.#file).size / pageBytes);
     if (existsSync(`${path}-wal`)) this.#readFrames(this.#files.adopt(openSync(`${path}-wal`, "r"), closeSync));
@@ -57,12 +60,20 @@ export class SqlitePages implements Disposable {
     this.#files.dispose();
   }
 
+  /** What is beyond the end of the file, or in a skipped sector, reads as zeros. */
+  #read(file: number, position: number, size: number): Buffer {
+    const bytes = Buffer.alloc(size);
+    if (this.#badSectors === "fail") readSync(file, bytes, { position });
+    else unlessBadSector(() => readSync(file, bytes, { position }));
+    return bytes;
+  }
+
   #readFrames(file: number): void {
-    const salt = readPadded(file, 0, walHead).subarray(16, 24);
+    const salt = this.#read(file, 0, walHead).subarray(16, 24);
     const { size } = fstatSync(file);
     let uncommitted: (readonly [page: number, offset: number])[] = [];
     for (let at = walHead; at + frameHead + pageBytes <= size; at += frameHead + pageBytes) {
-      const head = readPadded(file, at, frameHead);
+      const head = this.#read(file, at, frameHead);
       if (!head.subarray(8, 16).equals(salt)) return;
       uncommitted.push([head.readUInt32BE(0), at + frameHead]);
       // Only the last frame of a transaction has the size of the database.
@@ -75,7 +86,7 @@ export class SqlitePages implements Disposable {
 
   #page(number: number): Buffer {
     const [file, offset] = this.#frames.get(number) ?? [this.#file, (number - 1) * pageBytes];
-    return number < 1 ? Buffer.alloc(pageBytes) : readPadded(file, offset, pageBytes);
+    return number < 1 ? Buffer.alloc(pageBytes) : this.#read(file, offset, pageBytes);
   }
 
   /** Finds the successor of an overflow page that has lost its link. Returns 0 if the pointer map does not know it. */
@@ -147,17 +158,7 @@ export function readDamagedFile(path: string): Buffer {
   using cleanup = new DisposableStack();
   const file = cleanup.adopt(openSync(path, "r"), closeSync);
   const bytes = Buffer.alloc(fstatSync(file).size);
-  for (let at = 0; at < bytes.length; at += pageBytes) readPadded(file, at, pageBytes).copy(bytes, at);
-  return bytes;
-}
-
-/** What is beyond the end of the file, or in an unreadable sector, reads as zeros. */
-function readPadded(file: number, offset: number, size: number): Buffer {
-  const bytes = Buffer.alloc(size);
-  try {
-    readSync(file, bytes, 0, size, offset);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EIO") throw error;
-  }
+  for (let at = 0; at < bytes.length; at += pageBytes)
+    unlessBadSector(() => readSync(file, bytes.subarray(at, at + pageBytes), { position: at }));
   return bytes;
 }

@@ -1,5 +1,5 @@
 // Opens SQLite databases, and translates SQLite's errors.
-import { statSync } from "node:fs";
+import { createReadStream, existsSync, statSync } from "node:fs";
 import type { DatabaseSync, DatabaseSyncOptions } from "node:sqlite";
 import { pathToFileURL } from "node:url";
 import { isError } from "../../../foundation/base/mod.ts";
@@ -58,6 +58,12 @@ export function sqliteUri({ host, pathname }: URL, query: string): string {
 /** Returns true if a statement has met a corrupt or unreadable page. */
 export function isCorruptPage(error: unknown): boolean {
   return (resultCodeOf(error) & 0xff) === ResultCode.corrupt;
+}
+
+/** SQLite reports an I/O error as a corrupt page. Reads a database's files, and rejects if the disk fails. */
+export async function checkReadable(path: string, signal?: AbortSignal): Promise<void> {
+  for (const file of [path, `${path}-wal`].filter(existsSync))
+    for await (const _ of createReadStream(file, { signal }));
 }
 
 /** Returns true if another connection holds the lock that a statement needed. */

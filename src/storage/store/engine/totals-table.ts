@@ -97,7 +97,7 @@ export class TotalsWriter {
     const gte = countedToOf(header);
     if (gte === null || this.#state === "corrupt") return false;
     this.#state = "valid";
-    const { bytes, next } = reader.read({ ...countedKeys, ...recountStep, gte });
+    const { bytes, next } = reader.read({ ...countedKeys, ...recountStep, gte, needsAllRows: true });
     for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) this.#changes.count(bytes, at, 1);
     header.totals = { rows: 0, checksum: 0, ...header.totals, countedTo: next?.toString("hex") ?? null };
     return true;

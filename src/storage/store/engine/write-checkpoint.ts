@@ -22,7 +22,15 @@ const sliceBytesMax = 256 * 1024;
 const sliceEntriesMax = 4096;
 
 /** Writes a table, which must not change meanwhile, to a checkpoint. Returns false if that was cancelled. */
-export async function writeCheckpoint(
+export function writeCheckpoint(...parts: Parameters<typeof writeOnce>): Promise<boolean> {
+  const [{ recoveries }] = parts;
+  return writeOnce(...parts).catch((error: unknown) => {
+    if (parts[0].recoveries === recoveries) throw error;
+    return writeCheckpoint(...parts);
+  });
+}
+
+async function writeOnce(
   checkpoint: Checkpoint,
   table: RecentChanges,
   { firstLog, transactionBytes, changes, isCancelled, onProgress }: CheckpointOptions,

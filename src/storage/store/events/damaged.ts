@@ -1,4 +1,4 @@
-import { AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, systemCode } from "../../../foundation/base/mod.ts";
 
 /** Returns the error for stored data that no version of Akasa could have written. */
 export function damaged(what: string, cause?: unknown): AkasaError {
@@ -8,4 +8,14 @@ export function damaged(what: string, cause?: unknown): AkasaError {
 /** Returns true for an error that reports corrupt or missing stored data. */
 export function isDamage(error: unknown): error is AkasaError {
   return error instanceof AkasaError && error.code === "store_damaged";
+}
+
+/** Returns null if the disk cannot read the data. */
+export function unlessBadSector<Result>(read: () => Result): Result | null {
+  try {
+    return read();
+  } catch (error) {
+    if (systemCode(error) === "EIO") return null;
+    throw error;
+  }
 }

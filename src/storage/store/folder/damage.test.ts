@@ -155,7 +155,7 @@ describe("a damaged store", () => {
   it("is not opened if a session has a flipped bit", async () => {
     using copy = copyOf(stopped);
     flipBit(checkpointOf(copy.path), "a client");
-    await assert.rejects(openLocal(copy.path), isDamage("checksum mismatch in an entry"));
+    await assert.rejects(openLocal(copy.path), isDamage("checksum mismatch or unreadable page in session entries"));
   });
 
   it("is not opened if a row is missing", async () => {

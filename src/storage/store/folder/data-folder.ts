@@ -42,6 +42,12 @@ export const corruptionMarker = "CORRUPT";
 /** The subdirectory in which corrupt files are kept. */
 export const corruptFolder = "corrupt";
 
+/** The subdirectory in which an automatic repair builds the new checkpoint. */
+export const repairFolder = "repair-checkpoint";
+
+/** A file in {@link storeFolder} that exists until a start has matched streams and queues to a repaired checkpoint. */
+export const catalogMarker = "RECOUNT";
+
 /**
  * Validates a data directory, or creates it if it does not exist. Returns its storage format version, or null if it has
  * no data yet.

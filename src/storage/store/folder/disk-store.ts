@@ -4,7 +4,7 @@ import { access, constants, mkdir, rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError, errorDetail, type Logger, silentLogger, systemReason } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
-import { CheckpointHost } from "../engine/checkpoint-host.ts";
+import { CheckpointHost, type DamagePolicy } from "../engine/checkpoint-host.ts";
 import { allKeys, type Database, type Entry, getValue, readEntries } from "../engine/database.ts";
 import { deleteRange } from "../engine/delete-range.ts";
 import { DiskSpace, isOutOfSpace } from "../engine/disk-space.ts";
@@ -17,16 +17,18 @@ import { damagedStore } from "../events/damaged-store.ts";
 import { isDamage } from "../events/damaged.ts";
 import { formatVersion } from "../events/event-type.ts";
 import { movePosition, positionEvent } from "../events/position-event.ts";
-import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
+import { KeySpace, spaceName, spaceRange, spaceStart } from "../events/store-keys.ts";
 import { openValue, sealValue } from "../events/value-checksum.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
 import { type LogPosition, positionOf } from "../writer/restore.ts";
 import { createStore } from "./create-store.ts";
 import {
+  catalogMarker,
   isLevelFormat,
   isReadableInPlace,
   migrationMarker,
   prepareDataFolder,
+  repairFolder,
   storeFolder,
   writeFormat,
 } from "./data-folder.ts";
@@ -38,8 +40,8 @@ export interface DiskStoreOptions {
   readonly onInterrupted?: (write: InterruptedWrite) => void;
   /** Receives the progress of a migration, and reports of corrupt entries. */
   readonly logger?: Logger;
-  /** Called for each corrupt run, with the number of messages that no reader can report because their keys are lost. */
-  readonly onCorrupt?: (omittedMessages: number) => void;
+  /** Given by a standalone broker, which repairs its store. Default: corrupt messages are skipped. */
+  readonly policy?: DamagePolicy;
   /**
    * Given for a replica, whose peers still have what is corrupt here. The store then skips nothing: a read or a
    * checkpoint that meets corruption calls this function, and fails.
@@ -59,11 +61,13 @@ export class DiskStore implements JournalDatabase, AsyncDisposable {
   readonly path: string;
   readonly database: Database;
   readonly reportsDamage: boolean;
+  readonly policy: DamagePolicy | undefined;
   readonly #lock: Disposable;
 
   private constructor(path: string, database: Database, lock: Disposable, options: DiskStoreOptions) {
     this.path = path;
     this.reportsDamage = options.onDamage !== undefined;
+    this.policy = options.policy;
     this.database = database;
     this.#lock = lock;
   }
@@ -146,6 +150,18 @@ export class DiskStore implements JournalDatabase, AsyncDisposable {
     return this.database.write(batch, "later");
   }
 
+  /** Matches the streams and queues to what an automatic repair has saved. Call before a writer uses the store. */
+  async repairCatalog(): Promise<readonly { readonly name: string }[]> {
+    // Reading corrupt definitions starts their repair.
+    await readEntries(this.database, spaceRange(KeySpace.destination));
+    const marker = join(this.path, storeFolder, catalogMarker);
+    if (!existsSync(marker)) return [];
+    const renamed = await (await import("../streams/repair-catalog.ts")).repairCatalog(this.database);
+    await this.flush();
+    await rm(marker);
+    return renamed;
+  }
+
   /** Makes all earlier writes durable. */
   flush(): Promise<void> {
     return this.database.write(new EntryList(0), "now");
@@ -166,15 +182,13 @@ export class DiskStore implements JournalDatabase, AsyncDisposable {
 }
 
 /** Returns a callback that logs each corrupt run once. */
-export function corruptionReporter(path: string, { logger = silentLogger, onCorrupt }: DiskStoreOptions): OnCorrupt {
+export function corruptionReporter(path: string, { logger = silentLogger }: DiskStoreOptions): OnCorrupt {
   const reported = new Set<string>();
-  return (key, omitted) => {
+  return (key) => {
     const text = key.toString("latin1");
     if (reported.has(text)) return;
     reported.add(text);
     logger.error("store has corrupt entries; skipping them", { path, kind: spaceName(key[0] as number) });
-    // Streams and work queues know how many messages they should have.
-    onCorrupt?.(key[0] !== KeySpace.body && (key[0] as number) < KeySpace.destination ? omitted : 0);
   };
 }
 
@@ -216,8 +230,25 @@ async function removeIfOnlyLock(folder: string): Promise<void> {
     });
 }
 
+async function openCheckpointHost(path: string, options: DiskStoreOptions): Promise<CheckpointHost> {
+  const { onDamage, policy } = options;
+  if (existsSync(join(path, repairFolder))) await (await import("./repair-checkpoint.ts")).finishRepair(path);
+  const recover = (damage: AkasaError): Promise<void> => {
+    onDamage?.(damage);
+    return Promise.reject(damage);
+  };
+  try {
+    const report = corruptionReporter(path, options);
+    return new CheckpointHost(join(path, storeFolder), report, onDamage ? { tolerance: "nothing", recover } : policy);
+  } catch (error) {
+    if (!isDamage(error) || policy === undefined) throw error;
+    await policy.recover(error, () => Promise.resolve());
+    return openCheckpointHost(path, options);
+  }
+}
+
 async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptions): Promise<Engine> {
-  const { onInterrupted = () => {}, onDamage, shutdownSeconds = Infinity } = options;
+  const { onInterrupted = () => {}, shutdownSeconds = Infinity } = options;
   const folder = join(path, storeFolder);
   const volume = new FolderVolume(path);
   await volume.prepare();
@@ -225,7 +256,7 @@ async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptio
   const open = async (): Promise<Engine> => {
     // Before the first write, so that an older release never opens newer data. On a full disk, this needs the reserve.
     if ((await prepareDataFolder(path)) !== formatVersion) await writeFormat(path);
-    const checkpoint = new CheckpointHost(folder, onDamage ? { onDamage } : corruptionReporter(path, options));
+    const checkpoint = await openCheckpointHost(path, options);
     const parts = {
       files: new FolderLogFiles(folder),
       checkpoint,

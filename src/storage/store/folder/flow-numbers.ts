@@ -4,13 +4,14 @@ import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Random, systemClock, unpredictableRandom } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
-import { type Database, entriesOf, getValue, pagesOf } from "../engine/database.ts";
+import { type Database, type DatabaseReader, entriesOf, getValue, type KeyRange, pagesOf } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
-import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
+import { eventHead, EventType, noShardIndex, numberBytes } from "../events/event-type.ts";
 import { isFlowSession } from "../events/state-record.ts";
 import { KeySpace, numberKey, spaceRange, TimeKey } from "../events/store-keys.ts";
 import { readEvent } from "../events/stored-event.ts";
 import { openIfIntact, sealValue } from "../events/value-checksum.ts";
+import { lostConnection } from "../last-connection.ts";
 import { contentOf, taggedValue } from "../streams/stream-values.ts";
 import { readTimeMark } from "../writer/time-record.ts";
 import { storeFolder } from "./data-folder.ts";
@@ -55,24 +56,30 @@ export function withSkippedNumbers(last: number, savedAt: number): number {
 export async function skipFlowNumbers(database: Database): Promise<void> {
   const savedAt = (await readTimeMark(database))?.wall ?? 0;
   const batch = new EntryList();
-  for await (const page of pagesOf(database, spaceRange(KeySpace.session))) {
-    for (const [sessionKey, stored] of entriesOf(page)) {
-      const value = openIfIntact(sessionKey, stored);
-      const event = value === null ? null : readEvent(value, 0, value.length);
-      if (event?.kind !== "session" || !isFlowSession(event.clientId)) continue;
-      const key = numberKey(KeySpace.presence, event.session);
+  for await (const sessions of sessionsIn(database)) {
+    for (const { session } of sessions.filter(({ clientId }) => isFlowSession(clientId))) {
+      const key = numberKey(KeySpace.presence, session);
       const found = await getValue(database, key);
-      const presence = found === null ? newPresence(event.session) : openIfIntact(key, Buffer.from(found));
+      const presence =
+        found === null ? newPresence(session, firstFlowNumber(unpredictableRandom())) : openIfIntact(key, found);
       if (presence === null) continue;
-      presence.writeUIntBE(
-        withSkippedNumbers(presence.readUIntBE(sentToAt, numberBytes), savedAt),
-        sentToAt,
-        numberBytes,
-      );
+      const sentTo = withSkippedNumbers(presence.readUIntBE(sentToAt, numberBytes), savedAt);
+      presence.writeUIntBE(sentTo, sentToAt, numberBytes);
       batch.put(key, sealValue(key, presence));
     }
   }
   await database.write(batch, "now");
+}
+
+/** Yields the intact sessions in pages. */
+export async function* sessionsIn(
+  database: DatabaseReader,
+  range: KeyRange = spaceRange(KeySpace.session),
+): AsyncGenerator<{ readonly session: number; readonly clientId: string }[]> {
+  for await (const page of pagesOf(database, range)) {
+    const values = entriesOf(page).flatMap(([key, stored]) => openIfIntact(key, stored) ?? []);
+    yield values.map((value) => readEvent(value, 0, value.length)).filter((event) => event.kind === "session");
+  }
 }
 
 /** Like {@link skipFlowNumbers}, but only if the database file is new since the last call: a copy, or a repair. */
@@ -89,11 +96,12 @@ export async function skipFlowNumbersIfCopied({ path, database }: JournalDatabas
 }
 
 /** Replaces a presence event that a repair has lost. */
-function newPresence(session: number): Buffer {
-  const event = Buffer.alloc(presenceBytes);
+export function newPresence(session: number, sentTo: number): Buffer {
+  const event = Buffer.concat([Buffer.alloc(presenceBytes + 2), Buffer.from(lostConnection)]);
+  event.writeUInt16BE(noShardIndex, presenceBytes);
   event[0] = EventType.presence;
-  event.writeUInt32BE(presenceBytes - eventHead, 1);
+  event.writeUInt32BE(event.length - eventHead, 1);
   event.writeUIntBE(session, eventHead, numberBytes);
-  event.writeUIntBE(firstFlowNumber(unpredictableRandom()), sentToAt, numberBytes);
+  event.writeUIntBE(sentTo, sentToAt, numberBytes);
   return event;
 }

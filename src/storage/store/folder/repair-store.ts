@@ -4,12 +4,10 @@ import { chown, mkdir, mkdtemp, readdir, rename, rm, stat } from "node:fs/promis
 import { join } from "node:path";
 import { AkasaError, silentLogger, syncDirectory, systemClock } from "../../../foundation/base/mod.ts";
 import { EntryList } from "../engine/entries.ts";
-import { isJobSpace } from "../engine/runs.ts";
 import { salvage, type StoreLoss } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
-import { KeySpace } from "../events/store-keys.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
-import { countLostJobs, repairCatalog, repairCursors } from "../streams/repair-catalog.ts";
+import { repairCatalog } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
 import {
   corruptFolder,
@@ -21,6 +19,7 @@ import {
   writeFormat,
 } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
+import { finishRepair, lostPresences, withJobs } from "./repair-checkpoint.ts";
 import { lockStore } from "./store-lock.ts";
 
 /** The data directory in which the new store is built. */
@@ -54,7 +53,7 @@ export async function repairStore(path: string, { force }: { readonly force: boo
     if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
     if (!existsSync(join(path, damaged)))
       throw new AkasaError("usage", `${path}: has no store, so nothing can be saved`);
-    const result = await rebuild(path, isOld ? salvageOld : salvageCurrent, { force });
+    const result = await rebuild(path, isOld ? salvageOld : (_, losses) => salvage(folder, losses), { force });
     const corrupt = join(path, corruptFolder);
     await mkdir(corrupt, { recursive: true, mode: 0o700 });
     const originals = await mkdtemp(join(corrupt, "repair-"));
@@ -88,10 +87,6 @@ async function isOldFormat(path: string): Promise<boolean> {
 /** Yields the readable entries of a data directory as batches, oldest first. */
 type Salvage = (path: string, losses: StoreLoss[]) => AsyncGenerator<Buffer>;
 
-function salvageCurrent(path: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
-  return salvage(join(path, storeFolder), losses);
-}
-
 async function* salvageOld(path: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
   const { salvageDatabase } = await import("../leveldb/salvage-database.ts");
   yield* salvageDatabase(path, join(path, stagingFolder, "original"), losses);
@@ -103,6 +98,7 @@ async function rebuild(
   { force }: { readonly force: boolean },
 ): Promise<Omit<RepairResult, "originals">> {
   using _ = await lockStore(join(path, storeFolder), "exclusive");
+  await finishRepair(path);
   await rm(join(path, stagingFolder), { recursive: true, force: true });
   const store = await DiskStore.open(join(path, stagingFolder));
   const writer = new StoreWriter(store, { storeBytesMax: Infinity }, { pace: systemClock, logger: silentLogger });
@@ -122,22 +118,16 @@ async function rebuild(
       const advice = "start the node, and it copies the data from its peers. If it has the last copy";
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }
-    const jobs = await countLostJobs(store.database);
+    const counted = await withJobs(losses, store.database);
+    if (losses.length > 0) await store.database.write(await lostPresences(store.database), "later");
     const renamed = await repairCatalog(store.database);
-    await repairCursors(store.database);
     // This proves that a broker can start on the result.
     const { orphans } = await writer.restore();
     await store.flush();
-    return { losses: withJobs(losses, jobs), renamed, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
+    return { losses: counted, renamed, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
   } finally {
     await writer.close();
   }
-}
-
-/** Exact numbers of jobs replace the numbers of corrupt parts, unless the counters of a queue may be lost too. */
-function withJobs(losses: readonly StoreLoss[], jobs: readonly StoreLoss[]): StoreLoss[] {
-  const isExact = jobs.length > 0 && !losses.some((loss) => "space" in loss && loss.space === KeySpace.destination);
-  return [...losses.filter((loss) => !(isExact && "space" in loss && isJobSpace(loss.space))), ...jobs];
 }
 
 /** The broker's user could not open files that root has created. */

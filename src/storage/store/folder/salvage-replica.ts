@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { nextTurn } from "../../../foundation/base/mod.ts";
-import { allKeys, type DatabaseReader, entriesOf, getValue, pagesOf } from "../engine/database.ts";
+import { allKeys, type DatabaseReader, entriesOf, getValue, type Page, pagesOf } from "../engine/database.ts";
 import { groupOf, isSalvageable } from "../engine/runs.ts";
 import { salvage } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
@@ -68,7 +68,7 @@ export async function* intactMessages(path: string): AsyncGenerator<StoreEntries
   if (!(await isReadableInPlace(path).catch(() => false))) return;
   try {
     await using view = await StoreView.ofStopped(path);
-    for await (const page of pagesOf(view.borrow().database, allKeys)) yield entriesOf(page).filter(isIntactMessage);
+    for await (const page of allPages(view.borrow().database)) yield entriesOf(page).filter(isIntactMessage);
   } catch (error) {
     if (!isDamage(error)) throw error;
     if (existsSync(join(path, storeFolder))) yield* messagesInFiles(join(path, storeFolder));
@@ -130,5 +130,10 @@ export async function salvageReplica(path: string, target: DiskStore, peers: rea
 }
 
 async function* readablePages(database: DatabaseReader): AsyncGenerator<StoreEntries> {
-  for await (const page of pagesOf(database, allKeys)) yield verifiedEntries(entriesOf(page), "replace");
+  for await (const page of allPages(database)) yield verifiedEntries(entriesOf(page), "replace");
+}
+
+async function* allPages(database: DatabaseReader): AsyncGenerator<Page> {
+  yield* pagesOf(database, { ...allKeys, lt: positionKey, needsAllRows: true });
+  yield* pagesOf(database, { ...allKeys, gte: positionKey });
 }

@@ -6,15 +6,19 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { AkasaError, nextTurn, systemCode } from "../../../foundation/base/mod.ts";
 import { beginReading, checkpointFile, type ReadTransaction } from "../engine/checkpoint-database.ts";
-import type { Database, DatabaseReader } from "../engine/database.ts";
-import { decodeValues, encodeKeys } from "../engine/entries.ts";
+import { allKeys, type Database, type DatabaseReader } from "../engine/database.ts";
+import { asBuffer, decodeValues, encodeKeys } from "../engine/entries.ts";
 import { FolderLogFiles } from "../engine/folder-disk.ts";
 import { readLog } from "../engine/log-records.ts";
 import { Overlay } from "../engine/overlay.ts";
 import { RecentChanges } from "../engine/recent-changes.ts";
-import { isJobSpace, type OnCorrupt } from "../engine/runs.ts";
-import { translated } from "../engine/sqlite.ts";
-import { damaged } from "../events/damaged.ts";
+import { isJobSpace, isMessageSpace, type OnCorrupt } from "../engine/runs.ts";
+import { checkReadable, translated } from "../engine/sqlite.ts";
+import { readTotals } from "../engine/totals-table.ts";
+import { InvalidTotals, TotalKind, TotalsCursor } from "../engine/totals.ts";
+import { damaged, isDamage } from "../events/damaged.ts";
+import { numberBytes } from "../events/event-type.ts";
+import { KeySpace, numberKey } from "../events/store-keys.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
 import { isReadableInPlace, levelFolder, storeFolder } from "./data-folder.ts";
 import { corruptionReporter, DiskStore, type DiskStoreOptions, openingError } from "./disk-store.ts";
@@ -32,9 +36,14 @@ interface Contents {
   /** Size on disk. */
   readonly bytes: number;
   readonly lostBytes: number;
-  /** See {@link StoreView.omittedMessages}. */
-  readonly omitted: { messages: number; readonly runs: Buffer[] };
+  /** The number of unreadable parts in each run that has any, by its last key in Latin-1. */
+  readonly omitted: Map<string, number>;
+  /** Rejects if the omitted parts are due to an I/O error. */
+  readonly checkDisk: () => Promise<void>;
 }
+
+/** With `skipsAll`, a view skips corrupt data of any kind. By default, it skips only messages. */
+type ViewOptions = DiskStoreOptions & { readonly skipsAll?: boolean };
 
 /** A data directory at one point in time. */
 export class StoreView implements AsyncDisposable {
@@ -57,7 +66,7 @@ export class StoreView implements AsyncDisposable {
    */
   static async ofStopped(
     path: string,
-    options: DiskStoreOptions = {},
+    options: ViewOptions = {},
     temporaryFolder: string = tmpdir(),
   ): Promise<StoreView> {
     await using resources = new AsyncDisposableStack();
@@ -92,7 +101,7 @@ export class StoreView implements AsyncDisposable {
    *   being deleted, and the caller removes it.
    * @throws AkasaError `file_unwritable`, `store_damaged`
    */
-  static async ofRunning(path: string, segmentsFolder: string, options: DiskStoreOptions = {}): Promise<StoreView> {
+  static async ofRunning(path: string, segmentsFolder: string, options: ViewOptions = {}): Promise<StoreView> {
     await using resources = new AsyncDisposableStack();
     const segments = resources.use(new KeptSegments(join(path, storeFolder), segmentsFolder));
     try {
@@ -112,9 +121,17 @@ export class StoreView implements AsyncDisposable {
     }
   }
 
-  /** The number of corrupt messages found so far that no reader can report, because their keys are lost too. */
+  /** The number of corrupt entries found so far that no reader can report, because their keys are lost too. */
   get omittedMessages(): number {
-    return this.#contents.omitted.messages;
+    const [queues, counts] = [new Set<number>(), { queued: 0, others: 0 }];
+    for (const [text, parts] of this.#contents.omitted) {
+      const key = Buffer.from(text, "latin1");
+      if (key[0] === KeySpace.queued && key.length > numberBytes) queues.add(key.readUIntBE(1, numberBytes));
+      if (key[0] === KeySpace.queued) counts.queued += parts;
+      // Streams, work queues and queue entries know which messages they should have.
+      else if (!isMessageSpace(key[0] as number)) counts.others += parts;
+    }
+    return counts.others + Math.max(counts.queued, missingFromQueues(queues, this.#contents.transaction));
   }
 
   /** Bytes of acknowledged writes that are missing from the end of the log. */
@@ -131,7 +148,7 @@ export class StoreView implements AsyncDisposable {
 
   /** The last keys of the runs found so far that have lost entries together with their keys. */
   get incompleteRuns(): readonly Buffer[] {
-    return this.#contents.omitted.runs;
+    return Array.from(this.#contents.omitted.keys(), (text) => Buffer.from(text, "latin1"));
   }
 
   /** Size on disk. */
@@ -165,20 +182,22 @@ async function shareLock(original: string, copy: string): Promise<void> {
 }
 
 /** @param segments null for a stopped broker */
-async function readContents(path: string, options: DiskStoreOptions, segments: KeptSegments | null): Promise<Contents> {
+async function readContents(path: string, options: ViewOptions, segments: KeptSegments | null): Promise<Contents> {
   const folder = join(path, storeFolder);
   const file = join(folder, checkpointFile);
   if (statSync(file, { throwIfNoEntry: false }) === undefined) throw damaged(`${checkpointFile} is missing`);
-  const omitted: Contents["omitted"] = { messages: 0, runs: [] };
-  const report = corruptionReporter(path, { ...options, onCorrupt: (messages) => (omitted.messages += messages) });
+  const { skipsAll = false } = options;
+  const omitted = new Map<string, number>();
+  const report = corruptionReporter(path, options);
   const onCorrupt: OnCorrupt = (key, parts) => {
-    if (parts > 0 && !omitted.runs.some((known) => known.equals(key))) omitted.runs.push(key);
+    if (parts > 0) omitted.set(key.toString("latin1"), parts);
     report(key, parts);
   };
-  const transaction =
-    segments === null
-      ? beginReading(file, { segmentsFolder: folder, onCorrupt }, "stopped")
-      : beginReading(file, { segmentsFolder: segments.folder, openSegments: segments.descriptors, onCorrupt });
+  let check: Promise<void> | undefined;
+  const checkDisk = (): Promise<void> => (check ??= skipsAll ? checkReadable(file) : Promise.resolve());
+  const kept = segments && { segmentsFolder: segments.folder, openSegments: segments.descriptors };
+  const reading = { segmentsFolder: folder, onCorrupt, skipsAll, ...kept };
+  const transaction = beginReading(file, reading, segments === null ? "stopped" : "snapshot");
   try {
     const { reader, header } = transaction;
     reader.checkCounts(header);
@@ -187,21 +206,53 @@ async function readContents(path: string, options: DiskStoreOptions, segments: K
     const table = new RecentChanges();
     const { interrupted, sizes } = await readLog(new FolderLogFiles(folder), header.firstLog, (batch) =>
       table.apply(batch),
-    );
+    ).catch(async (error: unknown) => {
+      // A missing file or an I/O error is the cause of the error. A corrupt record has none.
+      if (!skipsAll || !isDamage(error) || error.cause !== undefined) throw error;
+      for await (const batch of (await import("../engine/salvage.ts")).salvageLog(folder, header, []))
+        table.apply(batch);
+      onCorrupt(allKeys.gte, 1);
+      return { interrupted: null, sizes: new Map<number, number>() };
+    });
     if (interrupted !== null) options.onInterrupted?.(interrupted);
     const bytes = [...sizes.values()].reduce((sum, size) => sum + size, statSync(file).size + header.segmentBytes);
-    return { transaction, table, bytes, omitted, lostBytes: segments === null ? (interrupted?.lostBytes ?? 0) : 0 };
+    return {
+      transaction,
+      table,
+      bytes,
+      omitted,
+      checkDisk,
+      lostBytes: segments === null ? (interrupted?.lostBytes ?? 0) : 0,
+    };
   } catch (error) {
     transaction.close();
     throw translated(error);
   }
 }
 
-function databaseOf({ transaction: { reader }, table, bytes }: Contents): Database {
+/** Compares the queues of some sessions with their totals. Returns 0 without valid totals. */
+function missingFromQueues(sessions: ReadonlySet<number>, { database, header, reader }: ReadTransaction): number {
+  let missing = 0;
+  try {
+    const totals = sessions.size > 0 ? readTotals(database, header) : null;
+    for (const total = new TotalsCursor(asBuffer(totals ?? Buffer.of())); !total.isDone; total.advance()) {
+      if (total.kind !== TotalKind.queue || !sessions.has(total.number)) continue;
+      missing += total.count;
+      for (const _ of reader.entriesOfGroup(numberKey(KeySpace.queued, total.number))) missing--;
+    }
+  } catch (error) {
+    if (!(error instanceof InvalidTotals)) throw error;
+  }
+  return missing;
+}
+
+function databaseOf({ transaction: { reader }, table, bytes, omitted, checkDisk }: Contents): Database {
   const later = async <Result>(read: () => Result): Promise<Result> => {
     await nextTurn();
     try {
-      return read();
+      const result = read();
+      if (omitted.size > 0) await checkDisk();
+      return result;
     } catch (error) {
       throw translated(error);
     }

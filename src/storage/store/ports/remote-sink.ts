@@ -75,6 +75,7 @@ export class RemoteSink implements EventSink {
         this.statistics.storeBytes = message.storeBytes;
         this.statistics.lostBytes = message.lostBytes ?? 0;
         this.statistics.corrupt = message.corrupt ?? 0;
+        this.statistics.repairs = message.repairs ?? 0;
         if (isFailing(message.state)) this.listener.failing();
         return undefined;
       case "queue":

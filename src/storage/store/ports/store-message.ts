@@ -114,6 +114,7 @@ export type FromStore =
       readonly lostBytes?: number;
       /** Absent unless the store has met corrupt data. */
       readonly corrupt?: number;
+      readonly repairs?: number;
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }
   | { readonly kind: "streams"; readonly id: number; readonly response: StreamResponse }

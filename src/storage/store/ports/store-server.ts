@@ -331,8 +331,12 @@ export class StoreServer implements SharedStore {
   #sendState({ port }: Client): void {
     const { state, statistics, roomBytes = roomBytesMax } = this.#writer;
     const room = roomBytes < roomBytesMax ? { roomBytes: Math.floor(roomBytes / Math.max(1, this.#clients.size)) } : {};
-    const { storeBytes, lostBytes = 0, corrupt = 0 } = statistics;
-    const loss = { ...(lostBytes > 0 && { lostBytes }), ...(corrupt > 0 && { corrupt }) };
+    const { storeBytes, lostBytes = 0, corrupt = 0, repairs = 0 } = statistics;
+    const loss = {
+      ...(lostBytes > 0 && { lostBytes }),
+      ...(corrupt > 0 && { corrupt }),
+      ...(repairs > 0 && { repairs }),
+    };
     port.send({ kind: "state", state, storeBytes, ...room, ...loss });
   }
 

@@ -1,6 +1,14 @@
 // Makes the catalog of a repaired store match the messages that were saved.
 import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
-import { type Database, entriesOf, firstKey, getValue, pagesOf, readEntries } from "../engine/database.ts";
+import {
+  type Database,
+  type DatabaseReader,
+  entriesOf,
+  firstKey,
+  getValue,
+  pagesOf,
+  readEntries,
+} from "../engine/database.ts";
 import { deleteRange } from "../engine/delete-range.ts";
 import { EntryList } from "../engine/entries.ts";
 import type { StoreLoss } from "../engine/salvage.ts";
@@ -29,7 +37,7 @@ import {
 } from "./stream-values.ts";
 
 /** Counts the messages that each queue has lost since the last repair. Call before {@link repairCatalog}. */
-export async function countLostJobs(database: Database): Promise<StoreLoss[]> {
+export async function countLostJobs(database: DatabaseReader): Promise<StoreLoss[]> {
   const losses: StoreLoss[] = [];
   const range = { ...spaceRange(KeySpace.destination), gte: idKey(KeySpace.destination, 1) };
   for (const [key, stored] of await readEntries(database, range)) {
@@ -43,6 +51,14 @@ export async function countLostJobs(database: Database): Promise<StoreLoss[]> {
   return losses;
 }
 
+/** Returns true if a stream has ever had an erasure rule. */
+export async function hasPurged(database: DatabaseReader): Promise<boolean> {
+  return (await readEntries(database, spaceRange(KeySpace.destination))).some(([key, stored]) => {
+    const { counters } = readJson(key, stored) as { readonly counters?: Partial<StreamCounters> };
+    return (counters?.erasure?.rules ?? 0) > 0;
+  });
+}
+
 /**
  * Rebuilds lost definitions and a lost head, and recounts all queues. Returns the definitions that had to be made up,
  * because their copy is lost too.
@@ -54,7 +70,7 @@ export async function repairCatalog(database: Database): Promise<readonly Destin
   stored.delete(0);
   const values = stored as Map<number, CatalogValue>;
   const ids = new Set([...values.keys(), ...(await idsWithData(database))]);
-  if (ids.size === 0) return [];
+  if (ids.size === 0) return repairCursors(database).then(() => []);
   const versions = [...values.values()].map((value) => ("changedAt" in value ? value.changedAt : 0));
   const version = versions.reduce((last, each) => Math.max(last, each), oldHead?.version ?? 0) + 1;
   const batch = new EntryList();
@@ -88,14 +104,15 @@ export async function repairCatalog(database: Database): Promise<readonly Destin
   const lastId = [...ids].reduce((last, id) => Math.max(last, id), oldHead?.lastId ?? 0);
   put(0, { ...oldHead, version, definedAt: version, lastId });
   await database.write(batch, "later");
+  await repairCursors(database);
   return madeUp;
 }
 
 /**
  * Rewinds the cursors that are beyond the end of their stream, and deletes the cursors of lost streams. New messages
- * reuse the lost offsets, so these readers would skip them. Call after {@link repairCatalog}.
+ * reuse the lost offsets, so these readers would skip them.
  */
-export async function repairCursors(database: Database): Promise<void> {
+async function repairCursors(database: Database): Promise<void> {
   const batch = new EntryList();
   for (const [key, stored] of await readEntries(database, spaceRange(KeySpace.cursor))) {
     const cursor = readJson(key, stored) as StreamCursor;

@@ -11,7 +11,7 @@ const pauseMillisecondsMax = 1000;
 const idleMilliseconds = 30_000;
 
 /**
- * Reads the queued messages that the start has skipped, so that the database reports corruption early. Afterwards,
+ * Reads the queued messages that the start has skipped, so that the database repairs corruption early. Afterwards,
  * recounts the totals whenever they are missing. Uses no snapshot, which would keep the database from freeing space.
  */
 export class BacklogVerifier {

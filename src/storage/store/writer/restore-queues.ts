@@ -57,7 +57,7 @@ export async function* queuesOf(database: DatabaseReader, totals: Buffer): Async
 /** Neighboring queues share their reads. @param queues by session, in ascending order */
 async function countMessages(database: DatabaseReader, queues: ReadonlyMap<number, QueueCount>): Promise<void> {
   const summary = new QueueSummary();
-  const range = spaceRange(KeySpace.queued);
+  const range = { ...spaceRange(KeySpace.queued), needsAllRows: true };
   let { gte } = range;
   for (const session of queues.keys()) {
     const [start, end] = [numberKey(KeySpace.queued, session), numberKey(KeySpace.queued, session + 1)];

@@ -94,7 +94,8 @@ export async function scan(
 ): Promise<Restored> {
   const reading = new StoreScan(visitor, counts);
   const readPages = async (range: KeyRange): Promise<void> => {
-    for await (const page of pagesOf(database, range)) {
+    // The numbers in a skipped row would be used again, and its bodies deleted.
+    for await (const page of pagesOf(database, { ...range, needsAllRows: true })) {
       reading.take(page);
       await onPage(page.count);
     }

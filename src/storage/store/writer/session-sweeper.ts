@@ -1,5 +1,4 @@
 import type { Clock, Timer } from "../../../foundation/base/mod.ts";
-import { isDamage } from "../events/damaged.ts";
 import { numberBytes } from "../events/event-type.ts";
 import { KeySpace, numberKey } from "../events/store-keys.ts";
 import type { BodyCounts } from "../events/body-counts.ts";
@@ -107,9 +106,8 @@ export class SessionSweeper {
     const end = (sessions.at(-1) as number) + 1;
     let index = 0;
     for (let session = sessions[0]; session !== undefined && !this.#closed; session = sessions[index]) {
-      // The search can also meet the corrupt page of another session.
-      const found = (await unlessDamaged(this.#firstFrom(space, session, end))) ?? session;
-      if (found === session) await unlessDamaged(this.#clear(space, session));
+      const found = await this.#firstFrom(space, session, end);
+      if (found === session) await this.#clear(space, session);
       while ((sessions[index] ?? Infinity) < Math.max(found, session + 1)) index++;
     }
   }
@@ -139,14 +137,6 @@ export class SessionSweeper {
     for (const body of bodies) if (body > 0 && counts.release(body)) batch.delete(numberKey(KeySpace.body, body));
     if (batch.count > 0) await database.write(batch, "later");
   }
-}
-
-/** Unreadable entries stay until a repair, and must not hold up other sessions. The database reports the damage. */
-function unlessDamaged<Result>(work: Promise<Result>): Promise<Result | null> {
-  return work.catch((error: unknown) => {
-    if (!isDamage(error)) throw error;
-    return null;
-  });
 }
 
 /** Returns a queue entry's shared body, or 0 if it has none or is corrupt. Startup deletes unreferenced bodies. */

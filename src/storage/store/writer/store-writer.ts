@@ -400,9 +400,12 @@ export class StoreWriter {
   }
 
   /** Reads committed entries of a queue, each a queued event after its body. Waits while the store is failing. */
-  readQueue(request: QueueRequest): Promise<PackedValues> {
+  async readQueue(request: QueueRequest): Promise<PackedValues> {
     const read = (): Promise<PackedValues> => readQueue(this.#database, request, (size) => this.#pages.take(size));
-    return this.#readWithRetry(() => this.#reads.run(read));
+    const values = await this.#readWithRetry(() => this.#reads.run(read));
+    // The session must learn of a loss before it finds its queue too short.
+    if (this.#database.isCorrupt === true || (this.#store.policy?.repairs ?? 0) > 0) this.#measure();
+    return values;
   }
 
   /** Reads streams or queues; see `ReadStreams`. */
@@ -459,6 +462,7 @@ export class StoreWriter {
     if (this.#maintenance === null) return;
     this.#maintenance.cancel();
     this.#maintenance = null;
+    this.#store.policy?.stop?.();
     this.#wakeReaders();
     this.#streams.close();
     this.#verifier.close();
@@ -596,9 +600,10 @@ export class StoreWriter {
   #measure(): void {
     // A replica replaces its corrupt store.
     const corrupt = this.#database.isCorrupt === true && this.#store.reportsDamage !== true ? 1 : 0;
-    const isChanged = this.statistics.storeBytes !== this.#database.bytes || corrupt > (this.statistics.corrupt ?? 0);
-    this.statistics.corrupt = corrupt;
-    this.statistics.storeBytes = this.#database.bytes;
+    const [known, storeBytes, repairs] = [this.statistics, this.#database.bytes, this.#store.policy?.repairs ?? 0];
+    const isChanged =
+      known.storeBytes !== storeBytes || corrupt !== (known.corrupt ?? 0) || repairs > (known.repairs ?? 0);
+    Object.assign(known, { storeBytes, corrupt, repairs });
     if (this.#updateHealth() || isChanged) this.listener.state();
   }
 }

@@ -1,0 +1,178 @@
+// Replaces a corrupt checkpoint with its readable entries. The log and the segments stay, so a broker can keep writing.
+// docs/internals/store.md has the steps, and what a crash does at each step.
+import { existsSync } from "node:fs";
+import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { nextTurn, randomToken, syncDirectory } from "../../../foundation/base/mod.ts";
+import { checkpointFile, createCheckpoint, writeHeader } from "../engine/checkpoint-database.ts";
+import { CheckpointHost } from "../engine/checkpoint-host.ts";
+import { type DatabaseReader, entriesOf, pagesOf } from "../engine/database.ts";
+import { marginBytes } from "../engine/disk-space.ts";
+import { compareKey, EntryList, keyAfter, ownCopy } from "../engine/entries.ts";
+import { Overlay } from "../engine/overlay.ts";
+import { noNode, RecentChanges } from "../engine/recent-changes.ts";
+import { type CheckpointHeader, RunReader } from "../engine/run-reader.ts";
+import { isJobSpace } from "../engine/runs.ts";
+import { type LostRange, markUpperBounds, salvageCheckpoint, salvageLog, type StoreLoss } from "../engine/salvage.ts";
+import { SegmentWriter } from "../engine/segment-files.ts";
+import { openCheckpoint } from "../engine/sqlite.ts";
+import { damaged } from "../events/damaged.ts";
+import { numberBytes } from "../events/event-type.ts";
+import { isFlowSession } from "../events/state-record.ts";
+import { KeySpace, numberKey, spaceName, spaceRange, spaceStart } from "../events/store-keys.ts";
+import { sealValue } from "../events/value-checksum.ts";
+import { countLostJobs, hasPurged } from "../streams/repair-catalog.ts";
+import { catalogMarker, checkFreeSpace, corruptFolder, repairFolder, storeFolder } from "./data-folder.ts";
+import { newPresence, sessionsIn } from "./flow-numbers.ts";
+
+/** What a new checkpoint lacks. */
+export interface CheckpointLosses {
+  readonly losses: readonly StoreLoss[];
+  /** See `SalvagedCheckpoint.lostShare`. */
+  readonly lostShare: number;
+  /** True if the rule of an unfinished purge may be lost, so that its messages would be readable again. */
+  readonly mayUndoPurge: boolean;
+  /** The clients that may have lost data, by key space. For retained messages, the topics around each gap. */
+  readonly affected: Readonly<Record<string, readonly string[]>>;
+}
+
+const transactionBytes = 4 * 1024 * 1024;
+
+/**
+ * The caller holds the lock, and has closed the checkpoint.
+ * @param approve rejects to change nothing. Files that it writes to the directory are kept with the damaged files.
+ * @throws AkasaError `file_unwritable` without space, `store_damaged` without a header
+ */
+export async function repairCheckpoint(
+  path: string,
+  signal: AbortSignal,
+  approve: (found: CheckpointLosses, folder: string) => Promise<void>,
+): Promise<void> {
+  const [folder, staging] = [join(path, storeFolder), join(path, repairFolder)];
+  if (await finishRepair(path)) return;
+  if (!existsSync(join(folder, checkpointFile))) throw damaged(`${checkpointFile} is missing`);
+  const { size } = await stat(join(folder, checkpointFile));
+  await checkFreeSpace(path, size + marginBytes(size));
+  try {
+    await mkdir(join(staging, storeFolder), { recursive: true, mode: 0o700 });
+    const { header, ...found } = await copyCheckpoint(folder, staging, signal);
+    await approve(found, staging);
+    adoptSegments(folder, staging, header);
+    if (found.losses.some((loss) => !("space" in loss) || loss.space >= KeySpace.destination))
+      await writeFile(join(folder, catalogMarker), "");
+    for (const each of [folder, staging, path]) await syncDirectory(each);
+    // This is the commit point.
+    await rename(join(folder, checkpointFile), join(staging, storeFolder, checkpointFile));
+  } finally {
+    await finishRepair(path);
+  }
+}
+
+/** Completes a repair that has passed its commit point, and returns true. Discards any other repair. Repeatable. */
+export async function finishRepair(path: string): Promise<boolean> {
+  const [folder, staging] = [join(path, storeFolder), join(path, repairFolder)];
+  const [originals, wal] = [join(staging, storeFolder), `${checkpointFile}-wal`];
+  if (!existsSync(join(originals, checkpointFile)))
+    return rm(staging, { recursive: true, force: true }).then(() => false);
+  if (existsSync(join(staging, checkpointFile))) {
+    if (existsSync(join(folder, wal))) await rename(join(folder, wal), join(originals, wal));
+    for (const each of [originals, folder]) await syncDirectory(each);
+    await rename(join(staging, checkpointFile), join(folder, checkpointFile));
+  }
+  for (const each of [folder, staging]) await syncDirectory(each);
+  await mkdir(join(path, corruptFolder), { recursive: true, mode: 0o700 });
+  await rename(staging, join(path, corruptFolder, `repair-${randomToken().slice(0, 6)}`));
+  return true;
+}
+
+async function copyCheckpoint(
+  folder: string,
+  staging: string,
+  signal: AbortSignal,
+): Promise<CheckpointLosses & { readonly header: CheckpointHeader }> {
+  createCheckpoint(staging, 0);
+  await using cleanup = new AsyncDisposableStack();
+  const target = cleanup.adopt(new CheckpointHost(staging, () => {}), (host) => host.close());
+  await target.startThread();
+  await target.begin(transactionBytes);
+  let losses: StoreLoss[] = [];
+  const rows = cleanup.use(salvageCheckpoint(folder, losses, "automatic"));
+  let row = rows.next();
+  for (; row.done !== true; row = rows.next()) {
+    signal.throwIfAborted();
+    await (row.value.length > 0 ? target.apply(ownCopy(row.value)) : nextTurn());
+  }
+  const { header, ranges, lostShare } = row.value;
+  if (header === null) throw damaged("the header of the database is unreadable, so the loss is unknown");
+  const lacks = (...spaces: number[]): boolean => losses.some((loss) => "space" in loss && spaces.includes(loss.space));
+  if (lacks(KeySpace.presence)) await target.apply((await lostPresences(target)).bytes);
+  await target.finish(header.firstLog);
+  const table = new RecentChanges();
+  for await (const batch of salvageLog(folder, header, [])) table.apply(batch);
+  const isChanged = ([start, last]: LostRange): boolean =>
+    table.seek(start) !== noNode && compareKey(table.bytes, table.entryOf(table.seek(start)), last) <= 0;
+  if (ranges.some(isChanged)) markUpperBounds(losses, table.bytes.subarray(0, table.length));
+  if (lacks(KeySpace.session) && !lacks(KeySpace.presence)) losses = await withSessions(losses, target);
+  if (lacks(KeySpace.queueMessage, KeySpace.deadLetter))
+    losses = await withJobs(losses, new Overlay(target, { tables: [table], generation: 0 }));
+  const mayUndoPurge = lacks(KeySpace.delivery) && (lacks(KeySpace.destination) || (await hasPurged(target)));
+  return { header, losses, lostShare, mayUndoPurge, affected: await affectedBy(ranges, target) };
+}
+
+/** Makes the new checkpoint the owner of the existing segments. */
+function adoptSegments(folder: string, staging: string, { nextSegment }: CheckpointHeader): void {
+  using database = openCheckpoint(join(staging, checkpointFile), "write");
+  database.exec("PRAGMA fullfsync = ON; BEGIN");
+  const reader = new RunReader(database, { segmentsFolder: folder, onCorrupt: null });
+  const header = { ...reader.header(), nextSegment };
+  new SegmentWriter(folder, database).adopt(reader.entriesOfGroup(spaceStart(KeySpace.block)), header);
+  writeHeader(database, header);
+  database.exec("COMMIT; PRAGMA wal_checkpoint(TRUNCATE)");
+}
+
+async function affectedBy(ranges: readonly LostRange[], saved: DatabaseReader): Promise<CheckpointLosses["affected"]> {
+  const affected: Record<string, string[]> = {};
+  for (const [start, last] of ranges) {
+    const space = last[0] as number;
+    const add = (name: string): void => void (affected[spaceName(space)] ??= []).push(name);
+    if (space === KeySpace.retained) add(`${start.toString("utf8", 1)} .. ${last.toString("utf8", 1)}`);
+    if (space === KeySpace.session || space > KeySpace.queued) continue;
+    const range = { gte: sessionKey(start), lt: keyAfter(sessionKey(last)) };
+    for await (const sessions of sessionsIn(saved, range)) for (const { clientId } of sessions) add(clientId);
+  }
+  return affected;
+}
+
+/** Counts the lost sessions by their presence entries, which are otherwise deleted together with them. */
+async function withSessions(losses: StoreLoss[], saved: DatabaseReader): Promise<StoreLoss[]> {
+  const lost = { kind: "entries" as const, space: KeySpace.session, count: 0 };
+  for await (const page of pagesOf(saved, spaceRange(KeySpace.presence)))
+    lost.count += (await saved.getMany(entriesOf(page).map(([key]) => sessionKey(key)))).filter((each) => !each).length;
+  return lost.count === 0
+    ? losses
+    : [lost, ...losses.filter((loss) => !("space" in loss && loss.space === lost.space))];
+}
+
+function sessionKey(key: Buffer): Buffer {
+  return Buffer.of(KeySpace.session, ...key.subarray(1, 1 + numberBytes));
+}
+
+/** Returns substitutes for the lost records that name the owners of sessions. Any user could take these sessions. */
+export async function lostPresences(database: DatabaseReader): Promise<EntryList> {
+  const batch = new EntryList();
+  for await (const sessions of sessionsIn(database)) {
+    const stored = await database.getMany(sessions.map(({ session }) => numberKey(KeySpace.presence, session)));
+    for (const { session } of sessions.filter(({ clientId }, at) => stored[at] === null && !isFlowSession(clientId))) {
+      const key = numberKey(KeySpace.presence, session);
+      batch.put(key, sealValue(key, newPresence(session, 0)));
+    }
+  }
+  return batch;
+}
+
+/** Exact numbers of jobs replace the numbers of corrupt parts, unless the counters of a queue may be lost too. */
+export async function withJobs(losses: readonly StoreLoss[], database: DatabaseReader): Promise<StoreLoss[]> {
+  const jobs = await countLostJobs(database);
+  const isExact = jobs.length > 0 && !losses.some((loss) => "space" in loss && loss.space === KeySpace.destination);
+  return [...losses.filter((loss) => !(isExact && "space" in loss && isJobSpace(loss.space))), ...jobs];
+}
