@@ -12,6 +12,7 @@ import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import type { Packet, Will } from "../../foundation/protocol/mod.ts";
 import { DeniedAction, deniedActionNames, DropReason } from "../session/mod.ts";
+import { renewIdentity } from "./identity.ts";
 
 type Answer = Decision | Promise<Decision>;
 
@@ -259,4 +260,20 @@ test("a message that is allowed after its client has reset the connection is pub
   assert.equal(broker.shard.statistics.messagesPublished, 1);
   assert.equal(broker.shard.context.connections.size, 0);
   assert.equal(deniedActionNames.length, Object.keys(DeniedAction).length);
+});
+
+test("a client that has published without restrictions is checked once its new identity has permissions", async (t) => {
+  const authorizer = new ScriptedAuthorizer();
+  const unrestricted = t.mock.method(authorizer as Authorizer, "permissionsOf", () => null);
+  await using broker = new MemoryBroker({}, { authorizer });
+  const client = broker.stream();
+  client.connect("c");
+  client.publish("a", "", { qos: 1 });
+  await broker.settled();
+  unrestricted.mock.restore();
+  authorizer.denied.add("c publish a");
+  for (const connection of broker.shard.context.connections) renewIdentity(connection, connection.identity);
+  client.publish("a", "", { qos: 1 });
+  await broker.settled();
+  assert.deepEqual(client.words(), ["connack", "puback #1 0x10", "puback #2 0x87"]);
 });
