@@ -27,6 +27,7 @@ const usage = `npm run bench -- [options]
   --peer 'NAME=COMMAND'  add a broker by its command line; repeatable (see bench/README.md)
   --repeat N        runs per case; the median is reported (default 3)
   --seconds N       measured time of one run (default 3)
+  --warmup N        seconds of load before the measured time, for every peer; implies --no-record
   --built           run the build of Akasa (npm run build) instead of its sources, unless the sources are newer
   --fsync-milliseconds N  add this time to each fsync, like a slower disk; implies --no-record
   --no-record       do not append to bench/results.ndjson
@@ -59,6 +60,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
       peer: { type: "string", multiple: true, default: [] },
       repeat: { type: "string", default: "3" },
       seconds: { type: "string", default: "3" },
+      warmup: { type: "string" },
       "fsync-milliseconds": { type: "string" },
       record: { type: "boolean", default: true },
       built: { type: "boolean", default: false },
@@ -78,11 +80,12 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
     ...values.peer.map(namedPeer),
   ];
   const fsync = values["fsync-milliseconds"];
+  const warmup = values.warmup === undefined ? null : { warmup: positive(values.warmup, "warmup") * 1000 };
   return {
-    workloads: selectWorkloads(values.workloads),
+    workloads: selectWorkloads(values.workloads).map((one) => ({ ...one, options: { ...one.options, ...warmup } })),
     peers: fsync === undefined ? chosen : chosen.map((peer) => onSlowDisk(peer, positive(fsync, "fsync-milliseconds"))),
     repeat: Math.ceil(positive(values.repeat, "repeat")),
     seconds: positive(values.seconds, "seconds"),
-    record: values.record && fsync === undefined,
+    record: values.record && fsync === undefined && warmup === null,
   };
 }
