@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withConstantBindings } from "./constant-bindings.ts";
 
-const load = (code) => import(`data:text/javascript,${encodeURIComponent(withConstantBindings(code))}`);
+const load = (code: string) => import(`data:text/javascript,${encodeURIComponent(withConstantBindings(code))}`);
 
 test("a function can still be called before its declaration", async () => {
   const { a } = await load(

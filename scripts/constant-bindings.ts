@@ -62,7 +62,7 @@ function rewrite(statement: Statement, text: string, variables: ReadonlySet<stri
   }
   if (statement.type === "ExportNamedDeclaration" && statement.source === null && statement.specifiers.length > 0) {
     const locals = new Set(statement.specifiers.map(({ local }) => nameOf(local)));
-    const [variable] = locals.intersection(variables);
+    const variable = [...locals].find((name) => variables.has(name));
     if (variable !== undefined) throw new Error(`the variable ${variable} is exported`);
     const copies = Array.from(locals, (name) => `${name}$out = ${name}`);
     const names = statement.specifiers.map(({ local, exported }) => `${nameOf(local)}$out as ${nameOf(exported)}`);
