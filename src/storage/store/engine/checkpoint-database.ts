@@ -132,11 +132,10 @@ export class CheckpointDatabase {
     if (!existsSync(path)) throw damaged(`${checkpointFile} is missing`);
     this.#folder = folder;
     const unreadableRows = new Set<number>();
-    const report: OnCorrupt = (key, omitted) => {
+    const report: OnCorrupt = (key, omitted, row = 0) => {
       if (tolerance === "blocks") throw corruptRun(key);
       // An unreadable row never changes, so the totals stay valid. The next start and a repair need them.
-      const run = isCountedSpace(key[0]) ? this.#reader.runFrom(key) : null;
-      if (run !== null && !unreadableRows.has(run.id)) this.#totals.discard("corrupt");
+      if (isCountedSpace(key[0]) && !unreadableRows.has(row)) this.#totals.discard("corrupt");
       onCorrupt(key, omitted);
     };
     this.#readerOptions = {

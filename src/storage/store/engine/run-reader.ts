@@ -158,7 +158,7 @@ export class RunReader {
     const isSkipped = skipsAll || (content === null ? isMessageSpace(space) && !needsAllRows : isSalvageable(space));
     if (onCorrupt === null || !isSkipped) throw corruptRun(last);
     const saved = content && intactEntries(last, content, isMessageSpace(space) ? "replace" : "omit");
-    onCorrupt(last, saved?.omitted ?? 1);
+    onCorrupt(last, saved?.omitted ?? 1, run.id);
     return saved?.entries ?? noKey;
   }
 

@@ -35,7 +35,7 @@ export interface SalvagedRun {
 }
 
 /** Called with the last key of a corrupt run, whose intact entries are still returned. See {@link SalvagedRun}. */
-export type OnCorrupt = (key: Buffer, omitted: number) => void;
+export type OnCorrupt = (key: Buffer, omitted: number, row?: number) => void;
 
 /** Returns true for a key space whose readers tolerate a corrupt value. */
 export function isMessageSpace(space: number): boolean {
