@@ -255,6 +255,24 @@ history("a job and the member's own copy of the message have the same turn", {},
   repeat(2, publish("job/0", { qos: 2 })),
 ]);
 
+test("the retained value of a broadcast does not pass a new subscriber's older live message", async () => {
+  const retained = publish("t/0", { retain: true });
+  const steps = [
+    connect("p"),
+    ...subscriber("a", "t/0"),
+    retained,
+    connect("b"),
+    settle,
+    subscribe("b", "t/0"),
+    publish("t/0", { qos: 0 }),
+    retained,
+  ];
+  for (let schedule = 1; schedule <= 8; schedule++) {
+    const setup = { shards: 1, durable: true, settings: {}, schedule, broadcastAbove: 1 };
+    assert.deepEqual(violationsOf(await runHistory({ setup, steps })), []);
+  }
+});
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

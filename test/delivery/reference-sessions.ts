@@ -34,7 +34,9 @@ export function sessionsOf(trace: Trace): Session[] {
   const lists: Connection[][] = [];
   for (const connection of trace.connections.filter(isAccepted)) {
     const latest = lists.findLast(([first]) => first?.options.client === connection.options.client);
-    if (connection.sessionPresent && latest !== undefined) latest.push(connection);
+    // Otherwise the session that is present comes from a CONNECT whose CONNACK was lost.
+    const mayLast = latest?.some(({ options }) => options.expirySeconds > 0) === true;
+    if (connection.sessionPresent && latest !== undefined && mayLast) latest.push(connection);
     else lists.push([connection]);
   }
   return lists.map((connections) => {

@@ -73,6 +73,11 @@ export class Broadcasts {
     }
   }
 
+  /** Completes the broadcasts of retained messages. */
+  finishRetained(): void {
+    for (const broadcast of this.#running) if (broadcast.publication.retain) this.#deliver(broadcast, Infinity);
+  }
+
   /** Completes all broadcasts, before a shutdown. */
   finishAll(): void {
     for (const broadcast of this.#running) this.#deliver(broadcast, Infinity);
