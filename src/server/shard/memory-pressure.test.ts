@@ -58,7 +58,7 @@ it("dormant queues lose their expired messages on time, even after a restart", a
 });
 
 for (const [settings, kept] of [
-  [{ newest_value_only: ["all"] }, ["5"]],
+  [{ newest_value_only: ["all"] as string[] }, ["5"]],
   [{ when_queue_full: "drop_newest" }, ["1", "2"]],
   [{ when_queue_full: "drop_oldest" }, ["4", "5"]],
   [{ when_queue_full: "refuse" }, ["1", "2"]],
