@@ -209,12 +209,12 @@ check("an I/O error pauses delivery, and nothing is skipped or repaired", async 
   await using broker = await startAkasaProcess("", wrapper);
   const pid = (await broker.line(/^pid /)).slice(4);
   const faults = ["-P", checkpointOf(folder), "-e", "inject=read,pread64:error=EIO", "-o", "/dev/null"];
-  using strace = spawn("strace", ["-f", "-p", pid, ...faults]);
+  using strace = spawn("strace", ["-f", "-p", pid, ...faults], { timeout: 60_000, killSignal: "SIGKILL" });
   const [output] = await once(strace.stderr, "data");
   if (!String(output).includes("attached")) throw new SkipTest("strace is not there, or may not be used");
   const fetching = fetchQueues({ ...broker, adopt: () => {} }, 1000, 1005);
   await broker.line(/store read failed.*EIO/);
-  strace.kill();
+  strace.kill("SIGKILL");
   assert.equal(lostOf(await fetching), 0);
   assert.equal(existsSync(join(folder, "corrupt")), false);
 });

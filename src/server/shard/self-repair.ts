@@ -16,7 +16,7 @@ const lostPercentMax = 5;
 /** Each repair keeps a copy of the database, so a disk that keeps corrupting data would fill up. */
 const repairsPerHourMax = 3;
 
-/** Reads wait for an attempt, so a failed attempt is followed by a pause of this multiple of its duration. */
+/** Reads wait for an attempt, so a stopped repair is followed by a pause of this multiple of its duration. */
 const pauseFactor = 20;
 const pauseMillisecondsMin = 1000;
 
@@ -75,7 +75,8 @@ export class SelfRepair implements DamagePolicy {
     const error = isRefusal ? new AkasaError("store_damaged", `${damage.message}; not repaired: ${reason}`) : cause;
     if (isRefusal && (isDamage(cause) || !isDamage(this.#failure?.error)))
       this.#logger.error("store repair stopped; nothing was changed", { reason });
-    this.#failure = { error, retryAt: systemClock.now() + pause };
+    // Deliveries wait for the end of an I/O error, however long the disk took to report it.
+    this.#failure = { error, retryAt: systemClock.now() + (isRefusal ? pause : pauseMillisecondsMin + milliseconds) };
     if (!isRefusal || this.#mayUndoPurge || this.tolerance === "messages") throw error;
     this.tolerance = "messages";
   }
