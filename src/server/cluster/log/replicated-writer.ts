@@ -176,11 +176,11 @@ export class ReplicatedWriter implements SharedWriter {
     return this.#closed || this.#own.isQuorumLost ? withoutQuorum(state) : state;
   }
 
-  /** A node accepts only what its own replica can apply. A record that fits no replica would block all deletions. */
   get ledger(): SharedWriter["ledger"] {
     return this.#options.replica.ledger;
   }
 
+  /** A node accepts only what its own replica can apply. A record that fits no replica would block all deletions. */
   get roomBytes(): number {
     return this.#options.replica.roomBytes;
   }

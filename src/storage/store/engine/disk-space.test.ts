@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskTest, SmallDisk } from "../../../../test/kit/small-disk.ts";
 import { CommitClaim } from "./commit-claim.ts";
@@ -58,6 +58,18 @@ diskTest("a crash during a large commit does not leave a small disk full", async
   using disk = new SmallDisk(4);
   assert.ok(claimOf(await open(disk), 0).covers(3.25 * megabyte));
   assert.deepEqual([(await open(disk)).isFull, reservedMegabytes(disk)], [false, 0.5]);
+});
+
+diskTest("the reserve counts no hole after the engine and a shard both fail to extend it", async () => {
+  using disk = new SmallDisk(8);
+  const volume = new FolderVolume(disk.path);
+  await volume.reserve(2 * megabyte);
+  const growing = volume.reserve(4 * megabyte);
+  // The shard removes its part, which the engine has already counted.
+  truncateSync(volume.file, megabyte);
+  disk.fill();
+  await growing;
+  assert.equal(reservedMegabytes(disk), 1);
 });
 
 diskTest("a reserve that an operator has deleted is restored", async () => {

@@ -11,7 +11,7 @@ const logName = /^log-(\d+)$/;
 const markFile = "SYNCED";
 
 /** The further reserves and temporary files of versions up to 0.4. */
-const formerReserveName = /^RESERVE(?:-\d+|-log|-purge|\.new)$/;
+const formerName = /^RESERVE(?:-\d+|-log|-purge|\.new)$/;
 
 /** Returns the free bytes of the file system that has a path; Infinity if they are unknown. */
 export function freeBytes(path: string): Promise<number> {
@@ -117,9 +117,8 @@ export class FolderVolume implements Volume {
   async prepare(): Promise<void> {
     try {
       const size = sizeOf(this.file);
-      const former = (await readdir(this.#folder)).filter((name) => formerReserveName.test(name));
       const total = size + sizeOf(`${this.file}-purge`);
-      for (const name of former) await rm(join(this.#folder, name));
+      for (const name of await readdir(this.#folder)) if (formerName.test(name)) await rm(join(this.#folder, name));
       const disk = await statfs(this.#folder);
       this.capacity = freeBytesOf(Object.assign(disk, { bavail: disk.blocks }));
       await this.reserve(total);
@@ -154,12 +153,12 @@ export class FolderVolume implements Volume {
 
   async reserve(bytes: number): Promise<void> {
     const size = sizeOf(this.file);
-    if (bytes < size) await this.#shrink(bytes);
-    if (bytes <= size) return;
+    if (bytes <= size) return this.#shrink(bytes);
     await writeFile(this.file, fillerFor(bytes - size), { flag: "a", mode: 0o600 }).catch(() => this.#shrink(size));
   }
 
   async #shrink(bytes: number): Promise<void> {
+    if (bytes >= sizeOf(this.file)) return;
     // At its quota, btrfs can delete a file, but not truncate it.
     const remove = (): Promise<void> => rm(this.file, { force: true });
     await (bytes === 0 ? remove() : truncate(this.file, bytes).catch(remove)).catch(() => {
