@@ -17,13 +17,18 @@ function moduleOf(source: string): string {
   return JSON.stringify(file);
 }
 
-/** Publishes a retained message before or during the shutdown, and checks that it is stored. Returns the output. */
-async function stopWithMessage(yaml: string, moment: "before" | "during"): Promise<string> {
-  const folder = temporaryFolder("deadline");
+/** Starts a broker that keeps acknowledged messages in memory. */
+function startBuffering(folder: string, yaml: string): ReturnType<typeof run> {
   const config = join(temporaryFolder("config"), "akasa.yaml");
   const store = `data_dir: ${folder}\nflush_interval_seconds: 3600\n`;
   writeFileSync(config, `listeners: { mqtt: { addr: "127.0.0.1:0" } }\n${store}${yaml}`);
-  await using broker = run("env", ["AKASA_DURABILITY=interval", process.execPath, akasaMain, "start", "-c", config]);
+  return run("env", ["AKASA_DURABILITY=interval", process.execPath, akasaMain, "start", "-c", config]);
+}
+
+/** Publishes a retained message before or during the shutdown, and checks that it is stored. Returns the output. */
+async function stopWithMessage(yaml: string, moment: "before" | "during"): Promise<string> {
+  const folder = temporaryFolder("deadline");
+  await using broker = startBuffering(folder, yaml);
   const address = /127\.0\.0\.1:\d+/.exec(await broker.line(/listening/))?.[0];
   const client = await connectAsync(`mqtt://${address}`, { reconnectPeriod: 0 });
   client.on("error", () => {});
@@ -43,6 +48,19 @@ scenario("a shutdown that a plugin blocks times out, and first writes the buffer
   const stop = '() => new Promise(() => console.log("plugin is blocked"))';
   const plugin = moduleOf(`export const plugin = { name: "blocked", start() {}, stop: ${stop} };`);
   assert.match(await stopWithMessage(`shutdown_timeout_seconds: 2\nplugins: [${plugin}]\n`, "during"), /timed out/);
+});
+
+scenario("a shutdown while a plugin is starting writes the buffered messages", async () => {
+  const plugin = moduleOf(`export const plugin = { name: "slow", async start({ broker }) {
+    await broker.publish({ topic: "kept", payload: "acknowledged", qos: 1, retain: true });
+    await new Promise(() => console.log("plugin is blocked"));
+  } };`);
+  const folder = temporaryFolder("deadline");
+  await using broker = startBuffering(folder, `plugins: [${plugin}]\n`);
+  await broker.line(/plugin is blocked/);
+  broker.signal("SIGTERM");
+  await broker.finished;
+  assert.match((await collect(exportLines(folder))).join(), /"topic":"kept"/);
 });
 
 scenario("a shutdown ends although a module blocks the event loop", async () => {

@@ -43,11 +43,15 @@ export class ExitDeadline {
     this.#startWatchdog();
   }
 
+  /** Writes the acknowledged messages that are only in memory. Call before an exit without a complete shutdown. */
+  async flush(): Promise<void> {
+    if (this.#lastFlush === null) return;
+    await this.#lastFlush();
+    this.onBuffering(null);
+  }
+
   async #expire(): Promise<void> {
-    if (this.#lastFlush !== null) {
-      await this.#lastFlush();
-      this.onBuffering(null);
-    }
+    await this.flush();
     await Promise.race([Promise.allSettled([this.#onExpired()]), pause(systemClock, logMilliseconds)]);
     process.exit(0);
   }

@@ -47,6 +47,7 @@ async function start(flushPolicy: FlushPolicy) {
     batches,
     pace,
     journal,
+    shard: broker.shard,
     until,
     connect,
     stream: () => broker.stream(),
@@ -70,6 +71,24 @@ async function start(flushPolicy: FlushPolicy) {
 }
 
 const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } };
+
+describe("a shutdown that times out", () => {
+  it("fsyncs the buffered messages", async () => {
+    await using test = await start(interval);
+    test.publisher.publish("a", "1", { retain: true, qos: 1 });
+    await test.until(() => test.publisher.inbox.length === 1);
+    await test.shard.abort();
+    assert.deepEqual([test.batches, await test.afterKill()], [["fsync"], ["a=1"]]);
+  });
+
+  it("refuses messages from the API and from plugins, which it would not write", async () => {
+    await using test = await start(interval);
+    await test.shard.abort();
+    const report = test.shard.actions.publish({ topic: "a", payload: "1", retain: true, qos: 1 });
+    await test.until(() => true);
+    assert.equal((await report).outcome, "refused");
+  });
+});
 
 describe("durability local", () => {
   it("writes a retained QoS 0 message without an fsync, so that it survives kill -9", async () => {

@@ -369,8 +369,10 @@ export class Shard {
   /** Writes all acknowledged data, and acknowledges nothing more. May run before or during {@link stop}. */
   async abort(): Promise<void> {
     if (this.#accepting) this.#disconnectAll();
+    this.actions.stop();
+    this.context.offlinePendingRetained.finishAll();
     this.turn.flush();
-    await this.journal.attempted();
+    await this.journal.attempted("fsync");
     if (isFailing(this.journal.state))
       this.context.dependencies.logger.error("store still failing at shutdown; unwritten data lost");
   }

@@ -308,7 +308,6 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ...tls, clock, logger });
   const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.streams = streams.load;
-  if (buffersEvents(config)) services.onBuffering?.(() => shard.abort());
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
@@ -335,6 +334,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await streams.open();
     await restoreShard(shard, journal, logger);
     await streams.start(config);
+    if (buffersEvents(config)) services.onBuffering?.(() => shard.abort());
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
     await hookSet.start(config, clock, plugins);
     hooksStarted(hooks);

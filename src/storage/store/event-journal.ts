@@ -197,8 +197,9 @@ export class EventJournal implements Journal {
     });
   }
 
-  async attempted(): Promise<boolean> {
+  async attempted(flush?: "fsync"): Promise<boolean> {
     if (this.#isFailing || this.#closing) return false;
+    if (flush === "fsync") this.scheduler.requestFlush();
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#attempting.push(resolve);
     await Promise.race([this.settled(), promise]);

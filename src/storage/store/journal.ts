@@ -78,7 +78,7 @@ export interface Journal {
   /** Resolves when everything recorded so far is durable, or with the level `interval` written. */
   settled(): Promise<void>;
   /** Like {@link settled}, but resolves to false if the store is failing. The write is still retried. */
-  attempted(): Promise<boolean>;
+  attempted(flush?: "fsync"): Promise<boolean>;
   /** Starts committing the turn's events. Called at the end of each turn. */
   commit(): void;
   /** See `Database.hurry`. */

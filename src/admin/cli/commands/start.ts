@@ -121,7 +121,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   });
   if (typeof started === "string") {
     // The store is crash-safe, but the level `interval` may already hold the messages of the first clients.
-    await running[0]?.stop();
+    await (running[0]?.stop() ?? exit.flush());
     logger.info("stopped before it was ready", { signal: started });
     await log.close();
     process.exit(ExitCode.success);
