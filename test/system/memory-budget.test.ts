@@ -17,6 +17,9 @@ max_sessions: 1000000
 max_in_mem_pending_messages: 1000000
 `;
 const quotaExceeded = 0x97;
+const noSubscribers = 0x10;
+/** A full heap is slow, and one response can follow thousands of requests. */
+const slowly = { within: 120_000 } as const;
 const persistent = { cleanStart: false, properties: [[prop.sessionExpiryInterval, 3600]] } as const;
 const deviceId = (device: number): string => `device-${device}`.padEnd(1000, "-");
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
@@ -27,7 +30,11 @@ async function publishAll(client: RawClient, topics: readonly string[], { retain
   const fields = { version: 5, payload: "x".repeat(300), qos: 1, retain } as const;
   client.send(Buffer.concat(topics.map((topic, at) => packets.publish({ ...fields, topic, packetId: at + 1 }))));
   let accepted = 0;
-  for (const _ of topics) if ((await client.take("puback")).reasonCode !== quotaExceeded) accepted++;
+  for (const _ of topics) {
+    const { reasonCode } = await client.take("puback", slowly);
+    if (reasonCode === 0 || (retain && reasonCode === noSubscribers)) accepted++;
+    else assert.equal(reasonCode, quotaExceeded);
+  }
   return accepted;
 }
 
@@ -72,20 +79,27 @@ function stateTopics(round: number): string[] {
 /** Floods a subscriber that has no stored session and acknowledges nothing, and then checks that nothing is lost. */
 async function fillQueue(akasa: AkasaProcess, publisher: RawClient): Promise<void> {
   const slow = await RawClient.connected(targetOf(akasa), 5, { properties: [[prop.receiveMaximum, 100]] });
-  await slow.subscribe("flood", { qos: 1 });
-  let accepted = 0;
+  const flood = `flood/${slow.clientId}`;
+  await slow.subscribe(flood, { qos: 1 });
+  // The SUBACK of a clean session does not wait until the other shards know the subscription.
+  for (let attempt = 0; (await publisher.publishAcked(flood, "x")).reasonCode !== 0; attempt++) {
+    assert.ok(attempt < 1000, "no message reaches the subscriber");
+    await slow.ping();
+  }
+  let accepted = 1;
   for (let last = 100; last === 100; accepted += last) {
     last = await publishAll(
       publisher,
-      range(100).map(() => "flood"),
+      range(100).map(() => flood),
     );
     // A shard reports that it is full only after it has seen the messages.
     await slow.ping();
     assert.ok(accepted < 100_000, "the publisher is never refused");
   }
   await assertServesDefaultClients(akasa);
-  for (; accepted > 0; accepted--) await slow.receive();
-  await slow.disconnect();
+  for (; accepted > 0; accepted--) await slow.receive(slowly);
+  slow.send(packets.disconnect({}));
+  await slow.expectClosed(slowly);
 }
 
 for (const shards of [1, 2]) {
@@ -103,7 +117,7 @@ for (const shards of [1, 2]) {
             "AKASA_DURABILITY=local",
             `NODE_OPTIONS=--max-old-space-size=${process.env["TEST_HEAP_MB"] ?? 44} --max-semi-space-size=4`,
           ],
-          240_000,
+          400_000,
         );
       await using first = await start();
       const publisher = await RawClient.connected(targetOf(first), 5);
@@ -117,12 +131,12 @@ for (const shards of [1, 2]) {
       await using second = await start();
       await assertServesDefaultClients(second);
       const device = await RawClient.connected(targetOf(second), 5, { clientId: deviceId(0), ...persistent });
-      for (const topic of ["all/value", "all/last"]) await device.takePublication(topic);
+      for (const topic of ["all/value", "all/last"]) await device.takePublication(topic, slowly);
       for (const topic of range(rounds).flatMap(stateTopics)) device.publish(topic, "", { retain: true });
       assert.equal(await publishAll(device, ["state/new"], { retain: true }), 1);
       // Another shard may learn of the deletions a moment later.
       for (let attempt = 0; !(await addDevice(second, -1)); attempt++) assert.ok(attempt < 1000, "still refused");
     },
-    { within: 240_000 },
+    { within: 400_000 },
   );
 }
