@@ -66,6 +66,9 @@ const unused: MemorySample = { heapBytes: 0, totalBytes: 0, clients: 0, fleetByt
 const allowancePart = 1 / 32;
 const allowanceBytesMax = 1024 * 1024;
 
+/** Reporting a smaller queue to the other shards would cost about as much memory as it saves. */
+const stoppedQueueBytesMin = 16 * 1024;
+
 /** Adds up the memory of a shard's data, and decides whether the data may grow. */
 export class MemoryLedger {
   /** Bytes of unacknowledged messages that each session may keep without being charged. */
@@ -76,7 +79,7 @@ export class MemoryLedger {
   readonly #measure: () => MemorySample;
   #sampled = unused;
   readonly #charged = { heapBytes: 0, totalBytes: 0 };
-  /** The restored data beyond {@link MemoryUse.state}. */
+  /** The restored data beyond {@link MemoryUse.state}. It shrinks as data is deleted. */
   #waived: MemorySize = unused;
 
   /** @param budget read on each use, because a reload can change it */
@@ -96,6 +99,7 @@ export class MemoryLedger {
   sample(): MemorySize {
     const { heapBytes, totalBytes, clients } = (this.#sampled = this.#measure());
     this.allowanceBytes = Math.floor(Math.min(allowanceBytesMax, (this.#budget.heapBytes * allowancePart) / clients));
+    this.#waived = { heapBytes: this.#stillWaived("heapBytes"), totalBytes: this.#stillWaived("totalBytes") };
     this.charge(0);
     return { heapBytes: heapBytes + this.#charged.heapBytes, totalBytes: totalBytes + this.#charged.totalBytes };
   }
@@ -107,6 +111,11 @@ export class MemoryLedger {
     const heap = this.#sampled.heapBytes + this.#charged.heapBytes - this.#waived.heapBytes + heapBytes;
     const total = this.#sampled.totalBytes + this.#charged.totalBytes - this.#waived.totalBytes + totalBytes;
     return heap * 100 <= budget.heapBytes * use && total * 100 <= budget.totalBytes * use;
+  }
+
+  /** Returns true if the other shards should refuse the publishers of a queue that has these bytes in memory. */
+  stopsQueue(memoryBytes: number): boolean {
+    return this.isShort && memoryBytes >= stoppedQueueBytesMin && !this.hasRoom(MemoryUse.queue);
   }
 
   /** The used part of the budget, by the last sample. */
@@ -123,9 +132,12 @@ export class MemoryLedger {
 
   /** Call after a restore. Data beyond the budget must not lock out the clients that could fetch or delete it. */
   restored(): void {
-    const used = this.sample();
-    const beyond = (part: keyof MemorySize): number =>
-      Math.max(0, used[part] - (this.#budget[part] * MemoryUse.state) / 100);
-    this.#waived = { heapBytes: beyond("heapBytes"), totalBytes: beyond("totalBytes") };
+    this.#waived = unlimited;
+    this.sample();
+  }
+
+  #stillWaived(part: keyof MemorySize): number {
+    const beyond = this.#sampled[part] + this.#charged[part] - (this.#budget[part] * MemoryUse.state) / 100;
+    return Math.min(this.#waived[part], Math.max(0, beyond));
   }
 }

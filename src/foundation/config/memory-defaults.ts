@@ -55,6 +55,8 @@ export function withMemoryDefaults(config: ConfigInput): Config {
 export interface ShardBudget extends MemorySize {
   /** The shards of this process. */
   readonly shards: number;
+  /** The buffers that the other shards of this process may hold. Their gauges also include other nodes. */
+  readonly otherShardsBytesMax: number;
   /** True if the state of all shards must fit into one heap, so that a broker with fewer shards can restore it. */
   readonly fitsOneShard: boolean;
   readonly topicCacheEntries: number;
@@ -71,6 +73,7 @@ export function shardBudget(config: Config): ShardBudget {
     heapBytes: ofShard.heapBytes,
     totalBytes: ofShard.totalBytes + raised("max_retained_bytes") + (raised("max_queued_bytes") + ofSessions) / shards,
     shards,
+    otherShardsBytesMax: shards > 1 ? config.max_queued_bytes + config.max_connect_bytes : 0,
     fitsOneShard: config.max_sessions === defaults.max_sessions && config.max_subscription_bytes === 0,
     topicCacheEntries: Math.min(config.topic_cache_entries, topics),
   };

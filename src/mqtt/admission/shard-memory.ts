@@ -60,7 +60,8 @@ export class ShardMemory {
     const { connections, delayedMessages, otherShards: others } = statistics;
     const heapBytes = this.stateBytes + connections * heapCost.connection + delayedMessages * heapCost.message;
     // One shard may hold all that a broker-wide limit allows, so the shards of a process divide these buffers.
-    const shared = statistics.queuedBytes + others.queuedBytes + statistics.pendingConnectBytesOfAll;
+    const ofOthers = Math.min(this.#budget.otherShardsBytesMax, others.queuedBytes + others.pendingConnectBytes);
+    const shared = statistics.queuedBytes + statistics.pendingConnectBytes + ofOthers;
     return {
       heapBytes,
       totalBytes: heapBytes + statistics.delayedBytes + context.reserve.lentBytes + shared / this.#budget.shards,
@@ -80,13 +81,11 @@ export class ShardMemory {
     return this.#shard.statistics.connections < reserved || this.ledger.admits(MemoryUse.client);
   }
 
-  /** Returns true if there is room for a new session with this Session Expiry Interval. */
-  admitsSession(expirySeconds: number): boolean {
+  /** Returns true if there is room for a session with this Session Expiry Interval, in place of `old`. */
+  admitsSession(expirySeconds: number, old: Session | null): boolean {
+    if (expirySeconds === 0 || old?.outlivesConnection === true) return true;
     // A device should not get a session that has no room for its subscriptions.
-    return (
-      expirySeconds === 0 ||
-      this.ledger.admits(MemoryUse.state, this.#budget.heapBytes / 1000, this.#budget.totalBytes / 1000)
-    );
+    return this.ledger.admits(MemoryUse.state, this.#budget.heapBytes / 1000, this.#budget.totalBytes / 1000);
   }
 
   /** @param filterBytes the size of the session's filters, including the new filter */
@@ -95,8 +94,10 @@ export class ShardMemory {
     return isOrdinary && !outlivesConnection ? this.admitsClient() : this.ledger.admits(MemoryUse.state);
   }
 
-  admitsWill(will: ArmedWill): boolean {
+  /** Returns true if there is room for a will that replaces the will of `old`. */
+  admitsWill(will: ArmedWill, old: Session | null): boolean {
     const bytes = willBytesOf(will);
+    if (bytes <= willBytesOf(old?.will ?? null)) return true;
     if (bytes > ordinaryClient.willBytes) return this.ledger.admits(MemoryUse.window, heapCost.message, bytes);
     // A delayed will outlives its connection.
     return will.delaySeconds === 0 || this.ledger.admits(MemoryUse.client);

@@ -169,7 +169,7 @@ export function refuseForeignSession(): never {
 /** @throws ConnectRefused if the will would exceed the memory limit for all wills */
 export function checkWillSize({ context }: Connection, clientId: string, will: ArmedWill | null): void {
   const { sessions, memory } = context.dependencies;
-  if (will === null || (sessions.hasRoomFor(will, clientId) && memory.admitsWill(will))) return;
+  if (will === null || (sessions.hasRoomFor(will, clientId) && memory.admitsWill(will, sessions.get(clientId)))) return;
   context.statistics.reached(Limit.queuedBytes);
   throw new ConnectRefused(ReasonCode.quotaExceeded, "memory limit for wills reached");
 }
@@ -196,8 +196,7 @@ export function checkSessionCount({ context }: Connection, connect: ConnectParam
   const sessions = dependencies.sessions.size + statistics.otherShards.sessions;
   const old = dependencies.sessions.get(connect.clientId);
   const isOverCount = old === null && sessions >= settings.sessionsMax;
-  if (!isOverCount && (old?.outlivesConnection === true || dependencies.memory.admitsSession(connect.expirySeconds)))
-    return;
+  if (!isOverCount && dependencies.memory.admitsSession(connect.expirySeconds, old)) return;
   statistics.reached(Limit.sessions);
   throw new ConnectRefused(ReasonCode.quotaExceeded, isOverCount ? "session limit reached" : "memory budget used up");
 }

@@ -170,10 +170,7 @@ export class Dispatcher {
       retains = false;
     }
     const mayRefuse = publication.qos > 0 && whenFull !== "take";
-    if (
-      mayRefuse &&
-      (this.#exceedsBudget(topic) || (this.#mayBeFull(publication) && this.#isFullFor(topic, publication)))
-    ) {
+    if (mayRefuse && (this.#exceedsBudget(topic) || this.#isFullFor(topic, publication))) {
       this.#drop(DropReason.queueFull, publication);
       return PublishOutcome.queueRefused;
     }
@@ -295,6 +292,8 @@ export class Dispatcher {
   /** Returns true if queues that have no disk lack the memory for a message, which they could only drop. */
   #exceedsBudget(topic: Topic): boolean {
     const { memory, otherShards } = this.#statistics;
+    // Without the policy `refuse`, other shards report a session only for lack of memory.
+    if (!this.overflow.mayRefuse && this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
     if (!memory.isShort && otherShards.overdrawnShards === 0) return false;
     const { direct, shared, remote } = this.#router.route(topic);
     if (otherShards.overdrawnShards > 0 && remote !== null) return true;
@@ -329,8 +328,8 @@ export class Dispatcher {
   }
 
   #isFullFor(topic: Topic, publication: Publication): boolean {
-    if (this.#isGroupOrRemoteFull(topic, publication)) return true;
-    if (this.fullQueues.isFullElsewhere(topic.name)) return true;
+    if (!this.#mayBeFull(publication)) return false;
+    if (this.#isGroupOrRemoteFull(topic, publication) || this.fullQueues.isFullElsewhere(topic.name)) return true;
     const { direct } = this.#router.route(topic);
     for (let index = 0; index < direct.length; index++) {
       const subscription = direct[index] as Subscription;

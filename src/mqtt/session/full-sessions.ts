@@ -1,4 +1,4 @@
-// With `when_queue_full: refuse`, shards exchange the subscriptions of their full sessions.
+// With `when_queue_full: refuse` or a full memory budget, shards exchange the subscriptions of their full sessions.
 import type { TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
 import { FilterTrie, type TrieNode } from "../router/mod.ts";
 import type { Session } from "./session.ts";

@@ -761,15 +761,17 @@ export class SendQueue {
     const outbox = this.#outbox;
     const policies = this.#policies;
     const otherBytes = (policies?.memoryBytes ?? 0) + (session.durable?.tailBytes ?? 0);
-    // The cost of a connection includes these objects.
-    const ownBytes = session.online ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
+    // The cost of a connection includes these objects. A session that has ended would never release a charge.
+    const isFree = session.online || (session.heapBytes === 0 && session.queued === 0);
+    const ownBytes = isFree ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
     session.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
     if (session.qosMin === 0) session.usage.updateSent(outbox?.sentBytes ?? 0);
     if (this.#lastArrivals !== null && session.queued === 0) this.#lastArrivals = null;
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
-    if (!this.#context.overflow.mayRefuse) return;
-    this.#context.dispatcher.fullQueues.sessions.note(session, this.#refusesAll() ? "full" : "open");
+    const isLong = session.qosMin === 0 && this.#context.statistics.memory.stopsQueue(session.usage.memoryBytes);
+    const isFull = this.#refusesAll() || (isLong && session.heapForMessage > 0);
+    this.#context.dispatcher.fullQueues.sessions.note(session, isFull ? "full" : "open");
   }
 
   /** Gives up the indexes of an offline client's queue, unless the queue needs its objects. See `Session.rest`. */

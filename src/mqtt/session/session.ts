@@ -75,7 +75,7 @@ export class Session implements Receiver {
   lastConnection = "";
   /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
   lostMessages = 0;
-  /** The registry's charge for this session. */
+  /** The registry's charge for this session; 0 once the session has left the registry. */
   heapBytes = 0;
 
   constructor(clientId: string, context: SessionContext) {

@@ -1,7 +1,8 @@
 // Queues and clients when the memory budget is nearly used up. test/system/memory-budget.test.ts fills a real heap.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { PublishPacket } from "../../foundation/protocol/mod.ts";
+import { MemoryLedger, MemoryUse } from "../../foundation/base/mod.ts";
+import type { PublishPacket, TopicName } from "../../foundation/protocol/mod.ts";
 import { DurableBroker } from "../../../test/fixtures/shard/durable-broker.ts";
 import { MemoryBroker, type Shard } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
@@ -135,4 +136,72 @@ it("all memory returns to the budget when the data is gone", async () => {
   await broker.settled();
   await broker.advance(10_001);
   assert.deepEqual(broker.shard.memory.ledger.sample(), before);
+});
+
+it("a message for a session that is ending leaves no charge behind", async () => {
+  await using broker = new MemoryBroker();
+  const publisher = await join(broker, "publisher");
+  const before = broker.shard.memory.ledger.sample();
+  const client = await join(broker, "client");
+  // So many subscriptions are removed in the background.
+  for (let filter = 0; filter < 600; filter++) client.subscribe(`many/${filter}`);
+  while (client.inbox.length < 603) await broker.settled();
+  client.disconnect();
+  publisher.publish("many/599", "x", { qos: 1 });
+  await broker.settled();
+  await broker.advance(20);
+  assert.deepEqual(broker.shard.memory.ledger.sample(), before);
+});
+
+it("a long queue stops only its own publishers on another shard, until its client has emptied it", async () => {
+  await using broker = new MemoryCluster({ shards: 2, seed: 1 });
+  (await join(broker, "device")).disconnect();
+  await join(broker, "bystander");
+  const publisher = await join(broker, "publisher", 1);
+  const publish = async (topic: string): Promise<string> => {
+    await broker.advance(1);
+    publisher.take();
+    publisher.publish(topic, "x".repeat(20_000), { qos: 1 });
+    await broker.settled();
+    return publisher.words().join();
+  };
+  fill(broker.shards[0] as Shard, 0.96);
+  assert.equal(await publish("device"), "puback #3");
+  assert.equal(await publish("device"), "puback #4 0x97");
+  assert.equal(await publish("bystander"), "puback #5");
+  await join(broker, "device");
+  assert.equal(await publish("device"), "puback #6");
+});
+
+it("the queues of larger nodes do not use up the budget of a small node", async () => {
+  await using broker = new MemoryBroker();
+  broker.shard.statistics.otherShards.queuedBytes = 2 ** 50;
+  const device = broker.stream();
+  device.connect("device", persistent);
+  await broker.settled();
+  assert.deepEqual(device.words(), ["connack"]);
+});
+
+it("a device can return with its delayed will when the budget is used up", async () => {
+  await using broker = new MemoryBroker();
+  const will = { topic: "gone" as TopicName, payload: Buffer.from("x"), qos: 0, retain: false } as const;
+  const connect = async (): Promise<string[]> => {
+    const client = broker.stream();
+    client.connect("device", { ...persistent, will: { ...will, properties: { willDelayInterval: 60 } } });
+    await broker.settled();
+    return client.words();
+  };
+  await connect();
+  fill(broker.shard, 1.02);
+  assert.deepEqual(await connect(), ["connack present"]);
+});
+
+it("restored data beyond the budget extends the budget only until it is deleted", () => {
+  const ledger = new MemoryLedger({ heapBytes: 100, totalBytes: 100 });
+  ledger.charge(120);
+  ledger.restored();
+  assert.ok(ledger.admits(MemoryUse.client, 15));
+  ledger.charge(-120);
+  assert.ok(ledger.admits(MemoryUse.client, 100));
+  assert.ok(!ledger.admits(MemoryUse.client, 101));
 });
