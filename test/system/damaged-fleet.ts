@@ -84,7 +84,8 @@ export function fetchQueues(target: Target, first: number, end: number): Promise
     const client = await RawClient.connected(target, 5, persistent(5, deviceId(device), 86_400));
     assert.equal((await client.publishAcked(`to/${device}`, "new")).reasonCode, 0);
     let count = 0;
-    while (String((await client.receive()).payload) !== "new") count++;
+    // The first message may wait for a repair.
+    while (String((await client.receive({ within: 60_000 })).payload) !== "new") count++;
     // QoS 0 waits for as long as the session expects more stored messages.
     client.publish(`to/${device}`, "live", { qos: 0 });
     assert.equal(String((await client.receive()).payload), "live");

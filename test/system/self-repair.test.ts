@@ -1,8 +1,7 @@
 // A standalone broker meets zeroed pages in its checkpoint.
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statfsSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { exportLines, importLines, readRepairReports, repairFolder } from "../../src/storage/archive/mod.ts";
 import { openSqlite } from "../../src/storage/store/mod.ts";
@@ -41,6 +40,13 @@ async function damaged(text: string, type?: string, name?: string): Promise<stri
   const folder = await fleet();
   zero(folder, pageOf(folder, text, type, name));
   return folder;
+}
+
+async function isPresent(running: RunningBroker, device: number): Promise<boolean> {
+  const client = await RawClient.open(running, 5);
+  const { sessionPresent } = await client.connect(persistent(5, deviceId(device), 86_400));
+  client.close();
+  return sessionPresent;
 }
 
 function requireStrace(): void {
@@ -130,7 +136,9 @@ check("a start repairs sessions, subscriptions and retained messages, and names 
 
 check("sessions that are lost under a running broker are stored again", async () => {
   const folder = await fleet();
-  const pages = [deviceId(500), "to/500/#", "queued 1900.1"].map((text) => pageOf(folder, text));
+  const pages = [deviceId(500), "owner 500.", "to/500/#", "to/900/#", "queued 1900.1"].map((text) =>
+    pageOf(folder, text),
+  );
   {
     await using running = await start(folder);
     for (const page of pages) zero(folder, page);
@@ -138,8 +146,29 @@ check("sessions that are lost under a running broker are stored again", async ()
     await logs(running, /store repaired/);
     assert.deepEqual(await fetchQueues(running, 0, 1), [messagesPerDevice]);
   }
+  assert.match((await collect(exportLines(folder))).find((line) => line.includes(deviceId(500))) ?? "", /owner 500/);
   await using running = await start(folder);
   assert.deepEqual(await fetchQueues(running, 500, 501), [messagesPerDevice]);
+  assert.equal(await isPresent(running, 900), true);
+});
+
+for (const kind of ["automatic", "offline"]) {
+  check(`after an ${kind} repair, a client learns once that it must subscribe again, and keeps its queue`, async () => {
+    const folder = await damaged("to/1000/#");
+    if (kind === "offline") await repairFolder(folder, { force: false });
+    await using running = await start(folder, { shards: kind === "offline" ? 1 : 2 });
+    const present = [await isPresent(running, 1000), await isPresent(running, 1000), await isPresent(running, 5)];
+    assert.deepEqual(present, [false, true, true]);
+    const client = await RawClient.connected(running, 5, persistent(5, deviceId(1000)));
+    for (let left = messagesPerDevice; left > 0; left--) assert.equal((await client.receive()).topic, "to/1000");
+  });
+}
+
+check("a session whose owner is lost is resumed only by a client that may make its subscriptions", async () => {
+  const file = join(temporaryFolder("rules"), "access.acl");
+  writeFileSync(file, "deny subscribe to/1000/#\nallow all #\n");
+  await using running = await start(await damaged("owner 1000."), { acl: { file } });
+  assert.deepEqual([await isPresent(running, 1000), await isPresent(running, 1001)], [false, true]);
 });
 
 for (const [name, recover] of Object.entries({
@@ -201,21 +230,47 @@ check("a repair without space stops, and runs once space is freed", async () => 
   assert.equal(lostOf(await fetchQueues(running, 0, 5)), 0);
 });
 
+/** Fails all reads of the checkpoint while FAULT links to it. Detaching strace can break a system call. */
+const failingDisk = `
+#define _GNU_SOURCE
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+static int fails(int file) {
+  struct stat own, bad;
+  if (stat(FAULT, &bad) || fstat(file, &own) || own.st_ino != bad.st_ino || own.st_dev != bad.st_dev) return 0;
+  return errno = EIO;
+}
+ssize_t read(int file, void *to, size_t size) { return fails(file) ? -1 : syscall(SYS_read, file, to, size); }
+ssize_t pread64(int file, void *to, size_t size, off64_t at) {
+  return fails(file) ? -1 : syscall(SYS_pread64, file, to, size, at);
+}
+`;
+
 check("an I/O error pauses delivery, and nothing is skipped or repaired", async () => {
-  requireStrace();
-  const folder = await fleet();
-  const variables = ["AKASA_DURABILITY=local", `AKASA_DATA_DIR=${folder}`];
-  const wrapper = ["env", ...variables, "sh", "-c", 'echo "pid $$"; exec "$@"', "sh"];
-  await using broker = await startAkasaProcess("", wrapper);
-  const pid = (await broker.line(/^pid /)).slice(4);
-  const faults = ["-P", checkpointOf(folder), "-e", "inject=read,pread64:error=EIO", "-o", "/dev/null"];
-  using strace = spawn("strace", ["-f", "-p", pid, ...faults], { timeout: 60_000, killSignal: "SIGKILL" });
-  const [output] = await once(strace.stderr, "data");
-  if (!String(output).includes("attached")) throw new SkipTest("strace is not there, or may not be used");
-  const fetching = fetchQueues({ ...broker, adopt: () => {} }, 1000, 1005);
+  const [folder, tools] = [await fleet(), temporaryFolder("failing-disk")];
+  const [library, fault] = [join(tools, "disk.so"), join(tools, "fault")];
+  const flags = ["-shared", "-fPIC", `-DFAULT="${fault}"`, "-o", library, "-xc", "-"];
+  if (process.platform !== "linux" || spawnSync("gcc", flags, { input: failingDisk }).status !== 0)
+    throw new SkipTest("there is no C compiler (gcc)");
+  const preloaded = `LD_PRELOAD=${process.env["LD_PRELOAD"] ?? ""} ${library}`;
+  const wrapper = ["env", "AKASA_DURABILITY=local", `AKASA_DATA_DIR=${folder}`, preloaded];
+  await using broker = await startAkasaProcess("", wrapper, 120_000);
+  const target = { ...broker, adopt: () => {} };
+  symlinkSync(checkpointOf(folder), fault);
+  // These queues are too far apart to be all in SQLite's cache.
+  const clients = await Promise.all(
+    [100, 1000, 1900].map((device) => RawClient.connected(target, 5, persistent(5, deviceId(device), 86_400))),
+  );
   await broker.line(/store read failed.*EIO/);
-  strace.kill("SIGKILL");
-  assert.equal(lostOf(await fetching), 0);
+  rmSync(fault);
+  for (const client of clients) {
+    for (let sequence = 1; sequence <= messagesPerDevice; sequence++)
+      assert.match(String((await client.receive({ within: 60_000 })).payload), new RegExp(`\\.${sequence} `));
+    await client.disconnect();
+  }
+  assert.equal(lostOf(await fetchQueues(target, 1001, 1005)), 0);
   assert.equal(existsSync(join(folder, "corrupt")), false);
 });
 

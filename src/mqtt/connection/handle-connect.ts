@@ -12,7 +12,14 @@ import {
   isAnnouncement,
   ReasonCode,
 } from "../../foundation/protocol/mod.ts";
-import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
+import {
+  type ArmedWill,
+  ClaimOutcome,
+  DeniedAction,
+  type SessionClaims,
+  takeSubscriptionLoss,
+  willBytesOf,
+} from "../session/mod.ts";
 import { encodeLastConnection, isDeleteOnly } from "../../storage/store/mod.ts";
 import { withCredential } from "./stored-credential.ts";
 import {
@@ -297,7 +304,7 @@ function openSession(
   terms: ConnectParameters & Pick<Claimed, "claimedAt">,
   connack: ConnackPacket,
 ): void {
-  const { sessions, loop, journal, connectionOrder } = connection.context.dependencies;
+  const { sessions, loop, journal, connectionOrder, router } = connection.context.dependencies;
   connection.keepAliveTimeoutMilliseconds = terms.keepAlive * 1500;
   connection.connectedAt = Math.floor(loop.wallTime());
   connection.claimed = null;
@@ -319,7 +326,8 @@ function openSession(
   connection.open(session);
   connection.isBridge = packet.bridge;
   if (connectionOrder.join(connection)) limiterOf(connection);
-  const accepted = { ...connack, sessionPresent: present || connack.sessionPresent };
+  const isIntact = present && !takeSubscriptionLoss(session, router);
+  const accepted = { ...connack, sessionPresent: isIntact || connack.sessionPresent };
   // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.
   if (promises && (!present || journal.admit("replace") === "admitted")) sendConnackWhenStored(connection, accepted);
   else sendPacket(connection, accepted);
@@ -328,7 +336,7 @@ function openSession(
     sessionPresent: accepted.sessionPresent,
   });
   logConnected(connection, present);
-  notifyConnected(connection, session, present);
+  notifyConnected(connection, session, isIntact);
   if (!present) return;
   session.rewind();
   connection.context.streams?.resumed(connection, session);

@@ -39,7 +39,7 @@ export {
   limitNames,
   Statistics,
 } from "./statistics.ts";
-export { hasSubscription, reservationFor, subscribeSession } from "./subscribe-session.ts";
+export { hasSubscription, reservationFor, subscribeSession, takeSubscriptionLoss } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
 export type { DueWill, WillPeers } from "./will-peers.ts";
@@ -54,6 +54,7 @@ export {
 } from "./tenants.ts";
 export { bytesOf as willBytesOf } from "./will.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
+export { recordLeave, recordOpen } from "./session-records.ts";
 export { releaseSession, sessionUser } from "./session-user.ts";
 export { AckTracker } from "./ack-tracker.ts";
 export type { UnstoredPeers } from "./store-admission.ts";

@@ -1,7 +1,7 @@
 import { assert, heapCost, MemoryUse, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
-import { decodeLastConnection, isDeleteOnly } from "../../storage/store/mod.ts";
-import { clientFields, localName } from "../../foundation/protocol/mod.ts";
+import { decodeLastConnection, isDeleteOnly, lostFilterOf, lostUser } from "../../storage/store/mod.ts";
+import { clientFields, localName, type TopicFilter } from "../../foundation/protocol/mod.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
 import { DurableQueue } from "./durable-queue.ts";
@@ -640,10 +640,11 @@ export class SessionRegistry {
 function mayResume(session: Session, { permissions, userName = null }: OpenRequest): boolean {
   if (permissions === null) return true;
   const last = decodeLastConnection(session.lastConnection);
-  // The user of an imported session is unknown.
-  if (last.listener === null || last.userName === userName) return true;
+  // The user of an imported session is unknown. After a repair has lost the user, every client is checked.
+  if (last.releasedTo !== lostUser && (last.listener === null || last.userName === userName)) return true;
   for (const { node, group } of session.subscriptions) {
-    const filter = localName(node.filter);
+    // A lost subscription may have had any filter.
+    const filter = node.filter === lostFilterOf(session.clientId) ? ("#" as TopicFilter) : localName(node.filter);
     // A stream's reader checks its filter, without the position, before each delivery.
     if (filter.startsWith("$stream/") || isReservation(filter)) continue;
     const decision = permissions.maySubscribe({ filter, shareName: group?.shareName ?? null });

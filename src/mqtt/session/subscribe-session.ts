@@ -1,4 +1,5 @@
 import { type FilterTarget, filterText, type SubscriptionOptions } from "../../foundation/protocol/mod.ts";
+import { lostFilterOf } from "../../storage/store/mod.ts";
 import type { Router, Subscription } from "../router/mod.ts";
 import { counterpartOf, isReservation } from "./groups/reservation.ts";
 import type { Session } from "./session.ts";
@@ -45,6 +46,16 @@ export function unsubscribeSession(session: Session, router: Router, subscriptio
   session.subscriptions.delete(subscription);
   const filter = filterText({ filter: node.filter, shareName: group?.shareName ?? null });
   session.durable?.log.unsubscribed(session.durable.session, filter);
+}
+
+/** Returns true once after a repair may have lost subscriptions. CONNACK must then deny that the session is present. */
+export function takeSubscriptionLoss(session: Session, router: Router): boolean {
+  const placeholder = session.subscriptions.get({ filter: lostFilterOf(session.clientId), shareName: null });
+  if (placeholder === null) return false;
+  unsubscribeSession(session, router, placeholder);
+  // [MQTT-3.2.2-5] The client discards its state, so it uses these identifiers for new messages.
+  for (const packetId of session.unreleasedIds()) session.release(packetId);
+  return true;
 }
 
 /** Returns true if subscribing would change nothing. */

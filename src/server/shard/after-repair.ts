@@ -3,20 +3,27 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { FaultLogger, type Logger } from "../../foundation/base/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
-import type { Session } from "../../mqtt/session/mod.ts";
-import { corruptFolder, type Journal } from "../../storage/store/mod.ts";
+import { Connection, describeConnection } from "../../mqtt/connection/mod.ts";
+import { recordLeave, recordOpen, type Session } from "../../mqtt/session/mod.ts";
+import { corruptFolder, encodeLastConnection, type Journal, lostFilterOf } from "../../storage/store/mod.ts";
 
 const sessionsPerCommit = 5000;
 
 /**
- * Records sessions and subscriptions again. If the repair has lost a session that is still in memory, the next start
- * would otherwise delete its queue, including the messages that are acknowledged until then.
+ * Records sessions, their owners and their subscriptions again. If the repair has lost a session that is still in
+ * memory, the next start would otherwise delete its queue, including the messages that are acknowledged until then.
  */
 export async function recordSessionsAgain(sessions: Iterable<Session>, journal: Journal): Promise<void> {
   let count = 0;
-  for (const { clientId, durable, subscriptions } of sessions) {
+  for (const session of sessions) {
+    const { clientId, durable, subscriptions, writer, endsAt, expirySeconds } = session;
     if (durable === null) continue;
     durable.log.session(durable.session, clientId, durable.expirySeconds);
+    if (writer instanceof Connection)
+      recordOpen(session, true, journal, { lastConnection: encodeLastConnection(describeConnection(writer)) });
+    else if (session.lastConnection !== "")
+      recordLeave(session, endsAt === Infinity ? undefined : endsAt - expirySeconds * 1000);
+    durable.log.unsubscribed(durable.session, lostFilterOf(clientId));
     // Retain Handling only matters at the time of the SUBSCRIBE.
     for (const subscription of subscriptions) durable.subscribed(subscription, 0);
     if (++count % sessionsPerCommit === 0) await journal.settled();

@@ -13,7 +13,7 @@ import {
 /** A larger loss is left to the operator, who may prefer a backup. */
 const lostPercentMax = 5;
 
-/** Each repair keeps a copy of the database, so a disk that keeps corrupting data would fill up. */
+/** Each repair keeps a copy of the database, which could fill the disk. The unacknowledged reports are counted. */
 const repairsPerHourMax = 3;
 
 /** Reads wait for an attempt, so a stopped repair is followed by a pause of this multiple of its duration. */
@@ -26,11 +26,11 @@ const confirmationMilliseconds = 60_000;
 /** See docs/internals/store.md. */
 export class SelfRepair implements DamagePolicy {
   tolerance: DamagePolicy["tolerance"] = "blocks";
+  repairs = 0;
   readonly #path: string;
   readonly #logger: Logger;
   readonly #stopping = new AbortController();
   /** Monotonic milliseconds. */
-  readonly #repairedAt: number[] = [];
   #readableAt = -Infinity;
   /** The result of the last attempt, which is repeated until `retryAt`. */
   #failure: { readonly error: unknown; readonly retryAt: number } | null = null;
@@ -39,10 +39,6 @@ export class SelfRepair implements DamagePolicy {
   constructor(path: string, logger: Logger) {
     this.#path = path;
     this.#logger = logger;
-  }
-
-  get repairs(): number {
-    return this.#repairedAt.length;
   }
 
   stop(): void {
@@ -82,17 +78,21 @@ export class SelfRepair implements DamagePolicy {
   }
 
   async #repair(damage: AkasaError): Promise<void> {
-    if (systemClock.now() < (this.#repairedAt.at(-repairsPerHourMax) ?? -Infinity) + 3_600_000)
-      throw new AkasaError("store_damaged", `the store was already repaired ${repairsPerHourMax} times within an hour`);
+    const { readRepairReports, writeRepairReport } = await import("../../storage/archive/mod.ts");
+    const ages = (await readRepairReports(this.#path)).map(({ time }) => systemClock.wallTime() - Date.parse(time));
+    // Like a lack of space, this refusal ends. An unreadable report counts as recent.
+    if (ages.filter((age) => Number.isNaN(age) || age < 3_600_000).length >= repairsPerHourMax)
+      throw new AkasaError("file_unwritable", `the store was repaired ${repairsPerHourMax} times within an hour`);
     if (this.#failure === null)
       this.#logger.error("store has corrupt entries; repairing it", { error: damage.message });
-    const { writeRepairReport } = await import("../../storage/archive/mod.ts");
     const { repairCheckpoint } = await loadCheckpointRepair();
     let lost = "";
     await repairCheckpoint(this.#path, this.#stopping.signal, async (found, folder) => {
       this.#mayUndoPurge = found.mayUndoPurge;
       if (found.mayUndoPurge || found.losses.some(({ kind }) => kind === "deletions"))
         throw new AkasaError("store_damaged", "a repair could bring deleted data back");
+      if (found.mayResumeTenant) throw new AkasaError("store_damaged", "a repair could resume a suspended tenant");
+      if (found.isReplica) throw new AkasaError("store_damaged", "the store belongs to a cluster node");
       const percent = Math.ceil(found.lostShare * 100);
       if (percent > lostPercentMax) {
         const loss = `a repair would lose ${percent} % of the data, and the limit is ${lostPercentMax} %`;
@@ -100,7 +100,7 @@ export class SelfRepair implements DamagePolicy {
       }
       lost = await writeRepairReport(folder, found);
     });
-    this.#repairedAt.push(systemClock.now());
+    this.repairs++;
     [this.tolerance, this.#failure] = ["blocks", null];
     this.#logger.error("store repaired; check the disk", { lost });
   }

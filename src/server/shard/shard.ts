@@ -418,6 +418,7 @@ export class Shard {
     if (this.journal.admit("replace") !== "admitted" || this.journal.isIdle) this.context.resumePausedForStore();
     if (this.journal.isTaken) this.#disconnectDurableClients();
     this.context.denials.flush();
+    this.#followRepairs();
     this.#sweepRetained();
     this.#enforceTenantLocks();
     if (this.mesh !== null) this.mesh.onTick();
@@ -455,14 +456,17 @@ export class Shard {
     this.turn.begin();
   }
 
+  #followRepairs(): void {
+    const { repairs = 0 } = this.journal.statistics;
+    if (repairs <= (this.knownRepairs ?? repairs)) return;
+    this.knownRepairs = repairs;
+    for (const sessions of [this.sessions.local.values(), this.sessions.queues()])
+      void recordSessionsAgain(sessions, this.journal);
+  }
+
   /** Releases everything that waited for the commit. */
   #onCommitted(): void {
-    const { repairs = 0 } = this.journal.statistics;
-    if (repairs > (this.knownRepairs ?? repairs)) {
-      this.knownRepairs = repairs;
-      for (const sessions of [this.sessions.local.values(), this.sessions.queues()])
-        void recordSessionsAgain(sessions, this.journal);
-    }
+    this.#followRepairs();
     this.context.releaseAcks();
     this.context.resumePausedForStore();
     this.sessions.committed();

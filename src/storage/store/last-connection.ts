@@ -85,8 +85,11 @@ export function encodeLastConnection(last: LastConnection): string {
   ]);
 }
 
-/** Replaces a corrupt record. No user has this name, so `session_ownership` admits no client until a release. */
-export const lostConnection: string = encodeLastConnection({ ...unknownConnection, releasedTo: "\0" });
+/** The owner of a session whose record is corrupt. No user has this name, so `session_ownership` admits no client. */
+export const lostUser = "\0";
+
+/** Replaces a corrupt record. */
+export const lostConnection: string = encodeLastConnection({ ...unknownConnection, releasedTo: lostUser });
 
 /** Reads the result of {@link encodeLastConnection}. Returns {@link unknownConnection} for an empty or invalid text. */
 export function decodeLastConnection(encoded: string): LastConnection {

@@ -8,7 +8,7 @@ export {
 } from "./events/event-log.ts";
 export { LastTopic, messageBytesMax, readMessage, writeMessage } from "./events/message-bytes.ts";
 export { damagedStore } from "./events/damaged-store.ts";
-export { isDamage } from "./events/damaged.ts";
+export { isDamage, lostFilterOf } from "./events/damaged.ts";
 export { positionEvent } from "./events/position-event.ts";
 export { type FlushPolicy, localFlushPolicy } from "./flush-policy.ts";
 export {
@@ -106,6 +106,7 @@ export {
   encodeLastConnection,
   type LastConnection,
   lostConnection,
+  lostUser,
   unknownConnection,
 } from "./last-connection.ts";
 export type {

@@ -1,4 +1,4 @@
-import { basename } from "node:path";
+import { basename, join } from "node:path";
 import { type Command, Option } from "commander";
 
 import {
@@ -32,7 +32,8 @@ export function addRepair(program: Command): void {
     .addOption(new Option("--acknowledge", "like --report, and end the problem storeRepaired").conflicts("force"))
     .addHelpText("after", help)
     .action(async (folder: string, { force, report, acknowledge }: Partial<Record<string, true>>) => {
-      becomeOwnerOf(folder);
+      // If FORMAT is lost, only the store may show who owns the data.
+      for (const path of [folder, join(folder, "store"), join(folder, "db")]) becomeOwnerOf(path);
       if (report ?? acknowledge) return printReports(folder, acknowledge ? acknowledgeRepairs : readRepairReports);
       const { losses, orphanedSessions, renamed, originals } = await repairFolder(folder, { force: force === true });
       const lines = losses.map((loss) => describeLoss("file" in loss ? { ...loss, file: basename(loss.file) } : loss));

@@ -6,6 +6,7 @@ import type { DatabaseSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import { assert } from "../../../foundation/base/mod.ts";
 import { damaged, isDamage } from "../events/damaged.ts";
+import { KeySpace } from "../events/store-keys.ts";
 import type { CheckpointStatus } from "./checkpoint.ts";
 import type { Page, ReadRequest } from "./database.ts";
 import { asBuffer } from "./entries.ts";
@@ -134,6 +135,7 @@ export class CheckpointDatabase {
     const unreadableRows = new Set<number>();
     const report: OnCorrupt = (key, omitted, row = 0) => {
       if (tolerance === "blocks") throw corruptRun(key);
+      if (key[0] === KeySpace.retained && this.#reader.header().hasTenantLocks) throw corruptRun(key);
       // An unreadable row never changes, so the totals stay valid. The next start and a repair need them.
       if (isCountedSpace(key[0]) && !unreadableRows.has(row)) this.#totals.discard("corrupt");
       onCorrupt(key, omitted);

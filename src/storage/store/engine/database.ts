@@ -22,7 +22,7 @@ export interface ReadRequest extends KeyRange {
   readonly bytesMax: number;
   /** True to return empty values. Default: false. */
   readonly keysOnly?: boolean;
-  /** True to fail instead of skipping an unreadable row, which a repair may still save. Default: false. */
+  /** True to fail instead of skipping an unreadable row or a corrupt erasure rule. Default: false. */
   readonly needsAllRows?: boolean;
 }
 

@@ -20,6 +20,8 @@ import { isCorruptPage, openSqlite } from "./sqlite.ts";
 
 /** The single row of the table `header`, which every transaction rewrites. */
 export interface CheckpointHeader extends SegmentTotals {
+  /** Set once a retained entry has suspended a tenant. Losing that entry would admit the tenant's clients. */
+  hasTenantLocks?: true;
   /** See `CheckpointStatus`. */
   firstLog: number;
   /** The number of runs in each key space, which reveals a missing row. */
@@ -155,7 +157,8 @@ export class RunReader {
     const [{ last }, space, content] = [run, run.last[0] ?? 0, this.contentOf(run)];
     if (content !== null && runChecksum(last, content) === run.checksum) return content;
     const { onCorrupt, skipsAll = false } = this.#options;
-    const isSkipped = skipsAll || (content === null ? isMessageSpace(space) && !needsAllRows : isSalvageable(space));
+    const isNeeded = needsAllRows && (content === null || space === KeySpace.delivery);
+    const isSkipped = skipsAll || (!isNeeded && (content === null ? isMessageSpace(space) : isSalvageable(space)));
     if (onCorrupt === null || !isSkipped) throw corruptRun(last);
     const saved = content && intactEntries(last, content, isMessageSpace(space) ? "replace" : "omit");
     onCorrupt(last, saved?.omitted ?? 1, run.id);

@@ -40,9 +40,10 @@ export type StoreLoss =
   | { readonly kind: "log"; readonly file: string; readonly bytes: number | null };
 
 /** Yields the readable entries of a store as batches, oldest first, and adds the unreadable parts to `losses`. */
-export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
-  const { header } = yield* salvageCheckpoint(folder, losses, "offline");
-  yield* salvageLog(folder, header, losses);
+export async function* salvage(folder: string, losses: StoreLoss[], ranges: LostRange[] = []): AsyncGenerator<Buffer> {
+  const found = yield* salvageCheckpoint(folder, losses, "offline");
+  for (const range of found.ranges) ranges.push(range);
+  yield* salvageLog(folder, found.header, losses);
 }
 
 /** Like {@link salvage}, for the log that continues a checkpoint. */
@@ -128,7 +129,7 @@ export function* salvageCheckpoint(
   if (header !== null) parts.push(...saved.missing(header));
   const totals = database && header && saved.count === certain ? orNull(() => readTotals(database, header)) : null;
   losses.push(...(totals === null ? parts : withMessages(parts, asBuffer(totals), saved.intact)));
-  return { header, ranges: [...saved.ranges.values()], lostShare: header === null ? 1 : saved.lostShare(header) };
+  return { header, ranges: saved.lostRanges(parts), lostShare: header === null ? 1 : saved.lostShare(header) };
 }
 
 /** Replaces the corrupt parts of queues and bodies with numbers of messages. @param intact entries by key space */
@@ -209,6 +210,17 @@ class SavedRuns {
     return intactOf(values, this.corrupt, this.intact);
   }
 
+  /** A row that is missing from the index too may have had any key of its key space. */
+  lostRanges(losses: readonly StoreLoss[]): LostRange[] {
+    const ranges = [...this.ranges.values()];
+    const unread = [...this.ranges].flatMap(([id, [, last]]) => (this.#ids.has(id) ? [] : last[0]));
+    for (const { space, count } of losses.filter((loss) => loss.kind === "rows")) {
+      if (count > unread.filter((each) => each === space).length)
+        ranges.push([Buffer.of(space), Buffer.of(space, ...Buffer.from("\u{10FFFF}"))]);
+    }
+    return ranges;
+  }
+
   /** See {@link SalvagedCheckpoint.lostShare}. */
   lostShare({ runs }: CheckpointHeader): number {
     const all = [this.#intactRows.values(), Object.values(runs)].map((rows) => [...rows].reduce((a, b) => a + b, 0));
@@ -269,12 +281,15 @@ class RowIds {
   size = 0;
   readonly #words = new Map<number, number>();
 
+  has(id: number): boolean {
+    return ((this.#words.get(Math.floor(id / 30)) ?? 0) & (1 << (id % 30))) !== 0;
+  }
+
   /** Returns false if the set already has the id. */
   add(id: number): boolean {
-    const [index, bit] = [Math.floor(id / 30), 1 << (id % 30)];
-    const word = this.#words.get(index) ?? 0;
-    if ((word & bit) !== 0) return false;
-    this.#words.set(index, word | bit);
+    if (this.has(id)) return false;
+    const index = Math.floor(id / 30);
+    this.#words.set(index, (this.#words.get(index) ?? 0) | (1 << (id % 30)));
     this.size++;
     return true;
   }

@@ -1,4 +1,5 @@
 import { AkasaError, systemCode } from "../../../foundation/base/mod.ts";
+import { qualified, tenantOf, type TopicFilter } from "../../../foundation/protocol/mod.ts";
 
 /** Returns the error for stored data that no version of Akasa could have written. */
 export function damaged(what: string, cause?: unknown): AkasaError {
@@ -18,4 +19,9 @@ export function unlessBadSector<Result>(read: () => Result): Result | null {
     if (systemCode(error) === "EIO") return null;
     throw error;
   }
+}
+
+/** Returns the filter that a repair stores in the place of a session's lost subscriptions. No message matches it. */
+export function lostFilterOf(clientId: string): TopicFilter {
+  return qualified(tenantOf(clientId), "$SYS/lost-subscriptions" as TopicFilter);
 }

@@ -40,13 +40,8 @@ export interface DiskStoreOptions {
   readonly onInterrupted?: (write: InterruptedWrite) => void;
   /** Receives the progress of a migration, and reports of corrupt entries. */
   readonly logger?: Logger;
-  /** Given by a standalone broker, which repairs its store. Default: corrupt messages are skipped. */
+  /** Default: corrupt messages are skipped, and nothing is repaired. */
   readonly policy?: DamagePolicy;
-  /**
-   * Given for a replica, whose peers still have what is corrupt here. The store then skips nothing: a read or a
-   * checkpoint that meets corruption calls this function, and fails.
-   */
-  readonly onDamage?: (error: AkasaError) => void;
   /** The broker's shutdown timeout, of which the last checkpoint may take half. Default: no limit. */
   readonly shutdownSeconds?: number;
 }
@@ -60,13 +55,11 @@ const positionKey = spaceStart(KeySpace.position);
 export class DiskStore implements JournalDatabase, AsyncDisposable {
   readonly path: string;
   readonly database: Database;
-  readonly reportsDamage: boolean;
   readonly policy: DamagePolicy | undefined;
   readonly #lock: Disposable;
 
   private constructor(path: string, database: Database, lock: Disposable, options: DiskStoreOptions) {
     this.path = path;
-    this.reportsDamage = options.onDamage !== undefined;
     this.policy = options.policy;
     this.database = database;
     this.#lock = lock;
@@ -231,17 +224,12 @@ async function removeIfOnlyLock(folder: string): Promise<void> {
 }
 
 async function openCheckpointHost(path: string, options: DiskStoreOptions): Promise<CheckpointHost> {
-  const { onDamage, policy } = options;
+  const { policy } = options;
   if (existsSync(join(path, repairFolder))) await (await import("./repair-checkpoint.ts")).finishRepair(path);
-  const recover = (damage: AkasaError): Promise<void> => {
-    onDamage?.(damage);
-    return Promise.reject(damage);
-  };
   try {
-    const report = corruptionReporter(path, options);
-    return new CheckpointHost(join(path, storeFolder), report, onDamage ? { tolerance: "nothing", recover } : policy);
+    return new CheckpointHost(join(path, storeFolder), corruptionReporter(path, options), policy);
   } catch (error) {
-    if (!isDamage(error) || policy === undefined) throw error;
+    if (!isDamage(error) || policy === undefined || policy.tolerance === "nothing") throw error;
     await policy.recover(error, () => Promise.resolve());
     return openCheckpointHost(path, options);
   }

@@ -4,9 +4,10 @@ import { existsSync } from "node:fs";
 import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { nextTurn, randomToken, syncDirectory } from "../../../foundation/base/mod.ts";
+import { localName, stateTopicOf } from "../../../foundation/protocol/mod.ts";
 import { checkpointFile, createCheckpoint, writeHeader } from "../engine/checkpoint-database.ts";
 import { CheckpointHost } from "../engine/checkpoint-host.ts";
-import { type DatabaseReader, entriesOf, pagesOf } from "../engine/database.ts";
+import { type DatabaseReader, entriesOf, getValue, pagesOf } from "../engine/database.ts";
 import { marginBytes } from "../engine/disk-space.ts";
 import { compareKey, EntryList, keyAfter, ownCopy } from "../engine/entries.ts";
 import { Overlay } from "../engine/overlay.ts";
@@ -16,8 +17,8 @@ import { isJobSpace } from "../engine/runs.ts";
 import { type LostRange, markUpperBounds, salvageCheckpoint, salvageLog, type StoreLoss } from "../engine/salvage.ts";
 import { SegmentWriter } from "../engine/segment-files.ts";
 import { openCheckpoint } from "../engine/sqlite.ts";
-import { damaged } from "../events/damaged.ts";
-import { numberBytes } from "../events/event-type.ts";
+import { damaged, lostFilterOf } from "../events/damaged.ts";
+import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { isFlowSession } from "../events/state-record.ts";
 import { KeySpace, numberKey, spaceName, spaceRange, spaceStart } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
@@ -32,6 +33,10 @@ export interface CheckpointLosses {
   readonly lostShare: number;
   /** True if the rule of an unfinished purge may be lost, so that its messages would be readable again. */
   readonly mayUndoPurge: boolean;
+  /** True if the entry that suspends a tenant may be lost. */
+  readonly mayResumeTenant: boolean;
+  /** True if the store has a position in the log of a cluster. */
+  readonly isReplica: boolean;
   /** The clients that may have lost data, by key space. For retained messages, the topics around each gap. */
   readonly affected: Readonly<Record<string, readonly string[]>>;
 }
@@ -60,6 +65,8 @@ export async function repairCheckpoint(
     adoptSegments(folder, staging, header);
     if (found.losses.some((loss) => !("space" in loss) || loss.space >= KeySpace.destination))
       await writeFile(join(folder, catalogMarker), "");
+    // A full disk must fail the repair before its commit point.
+    await mkdir(join(path, corruptFolder), { recursive: true, mode: 0o700 });
     for (const each of [folder, staging, path]) await syncDirectory(each);
     // This is the commit point.
     await rename(join(folder, checkpointFile), join(staging, storeFolder, checkpointFile));
@@ -75,6 +82,8 @@ export async function finishRepair(path: string): Promise<boolean> {
   if (!existsSync(join(originals, checkpointFile)))
     return rm(staging, { recursive: true, force: true }).then(() => false);
   if (existsSync(join(staging, checkpointFile))) {
+    // If only the next rename survived a power failure, the write-ahead log would be discarded with the repair.
+    for (const each of [originals, folder]) await syncDirectory(each);
     if (existsSync(join(folder, wal))) await rename(join(folder, wal), join(originals, wal));
     for (const each of [originals, folder]) await syncDirectory(each);
     await rename(join(staging, checkpointFile), join(folder, checkpointFile));
@@ -105,18 +114,27 @@ async function copyCheckpoint(
   const { header, ranges, lostShare } = row.value;
   if (header === null) throw damaged("the header of the database is unreadable, so the loss is unknown");
   const lacks = (...spaces: number[]): boolean => losses.some((loss) => "space" in loss && spaces.includes(loss.space));
-  if (lacks(KeySpace.presence)) await target.apply((await lostPresences(target)).bytes);
-  await target.finish(header.firstLog);
   const table = new RecentChanges();
   for await (const batch of salvageLog(folder, header, [])) table.apply(batch);
+  const current = new Overlay(target, { tables: [table], generation: 0 });
+  if (lacks(KeySpace.presence, KeySpace.subscription)) await target.apply((await placeholders(current, ranges)).bytes);
+  await target.finish(header.firstLog);
   const isChanged = ([start, last]: LostRange): boolean =>
     table.seek(start) !== noNode && compareKey(table.bytes, table.entryOf(table.seek(start)), last) <= 0;
   if (ranges.some(isChanged)) markUpperBounds(losses, table.bytes.subarray(0, table.length));
   if (lacks(KeySpace.session) && !lacks(KeySpace.presence)) losses = await withSessions(losses, target);
-  if (lacks(KeySpace.queueMessage, KeySpace.deadLetter))
-    losses = await withJobs(losses, new Overlay(target, { tables: [table], generation: 0 }));
+  if (lacks(KeySpace.queueMessage, KeySpace.deadLetter)) losses = await withJobs(losses, current);
   const mayUndoPurge = lacks(KeySpace.delivery) && (lacks(KeySpace.destination) || (await hasPurged(target)));
-  return { header, losses, lostShare, mayUndoPurge, affected: await affectedBy(ranges, target) };
+  const mayResumeTenant =
+    header.hasTenantLocks === true &&
+    ranges.some(([start, last]) => start.compare(stateKey("\x7F")) < 0 && last.compare(stateKey("\0")) > 0);
+  const isReplica = lacks(KeySpace.position) || (await getValue(current, spaceStart(KeySpace.position))) !== null;
+  const affected = await affectedBy(ranges, current);
+  return { header, losses, lostShare, mayUndoPurge, mayResumeTenant, isReplica, affected };
+}
+
+function stateKey(tenant: string): Buffer {
+  return Buffer.of(KeySpace.retained, ...Buffer.from(stateTopicOf(tenant)));
 }
 
 /** Makes the new checkpoint the owner of the existing segments. */
@@ -157,17 +175,36 @@ function sessionKey(key: Buffer): Buffer {
   return Buffer.of(KeySpace.session, ...key.subarray(1, 1 + numberBytes));
 }
 
-/** Returns substitutes for the lost records that name the owners of sessions. Any user could take these sessions. */
-export async function lostPresences(database: DatabaseReader): Promise<EntryList> {
-  const batch = new EntryList();
+/**
+ * Returns placeholders for what sessions have lost, in key order. Without them, any user could take a session whose
+ * owner is lost, and a client would never learn that it must subscribe again.
+ */
+export async function placeholders(database: DatabaseReader, ranges: readonly LostRange[]): Promise<EntryList> {
+  const [batch, subscriptions] = [new EntryList(), new EntryList()];
+  const gaps = ranges.filter(([, last]) => last[0] === KeySpace.subscription);
+  const unsubscribed = new Set(Object.values(await affectedBy(gaps, database)).flat());
   for await (const sessions of sessionsIn(database)) {
     const stored = await database.getMany(sessions.map(({ session }) => numberKey(KeySpace.presence, session)));
-    for (const { session } of sessions.filter(({ clientId }, at) => stored[at] === null && !isFlowSession(clientId))) {
+    for (const [at, { session, clientId }] of sessions.entries()) {
       const key = numberKey(KeySpace.presence, session);
-      batch.put(key, sealValue(key, newPresence(session, 0)));
+      if (stored[at] === null && !isFlowSession(clientId)) batch.put(key, sealValue(key, newPresence(session, 0)));
+      // The broker's own sessions get no CONNACK.
+      if (unsubscribed.has(clientId) && !localName(clientId).startsWith("$"))
+        subscriptions.put(...subscriptionEntry(session, Buffer.from(lostFilterOf(clientId))));
     }
   }
+  batch.copy(subscriptions.bytes, 0, subscriptions.length);
   return batch;
+}
+
+/** Returns a stored subscription whose options (1 byte) and identifier (4 bytes) are 0. */
+function subscriptionEntry(session: number, filter: Buffer): [key: Buffer, value: Buffer] {
+  const key = Buffer.concat([numberKey(KeySpace.subscription, session), filter]);
+  const event = Buffer.concat([Buffer.alloc(eventHead + numberBytes + 5), filter]);
+  event[0] = EventType.subscribed;
+  event.writeUInt32BE(event.length - eventHead, 1);
+  event.writeUIntBE(session, eventHead, numberBytes);
+  return [key, sealValue(key, event)];
 }
 
 /** Exact numbers of jobs replace the numbers of corrupt parts, unless the counters of a queue may be lost too. */

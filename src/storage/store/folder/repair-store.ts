@@ -1,17 +1,16 @@
 // Builds a new store from the readable parts of a damaged store, and keeps the damaged files.
-import { existsSync, type Stats } from "node:fs";
-import { chown, mkdir, mkdtemp, readdir, rename, rm, stat } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError, silentLogger, syncDirectory, systemClock } from "../../../foundation/base/mod.ts";
 import { EntryList } from "../engine/entries.ts";
-import { salvage, type StoreLoss } from "../engine/salvage.ts";
+import { type LostRange, salvage, type StoreLoss } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
 import { repairCatalog } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
 import {
   corruptFolder,
-  formatFile,
   isLevelFormat,
   levelFolder,
   prepareDataFolder,
@@ -19,7 +18,7 @@ import {
   writeFormat,
 } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
-import { finishRepair, lostPresences, withJobs } from "./repair-checkpoint.ts";
+import { finishRepair, placeholders, withJobs } from "./repair-checkpoint.ts";
 import { lockStore } from "./store-lock.ts";
 
 /** The data directory in which the new store is built. */
@@ -53,18 +52,15 @@ export async function repairStore(path: string, { force }: { readonly force: boo
     if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
     if (!existsSync(join(path, damaged)))
       throw new AkasaError("usage", `${path}: has no store, so nothing can be saved`);
-    const result = await rebuild(path, isOld ? salvageOld : (_, losses) => salvage(folder, losses), { force });
+    const result = await rebuild(path, { force, isOld });
     const corrupt = join(path, corruptFolder);
     await mkdir(corrupt, { recursive: true, mode: 0o700 });
     const originals = await mkdtemp(join(corrupt, "repair-"));
-    const owner = await stat(join(path, damaged));
-    await keepOwner(owner, [corrupt, staged, ...(await readdir(staged)).map((name) => join(staged, name))]);
     if (isOld) await rm(folder, { recursive: true });
     else await rename(folder, join(originals, storeFolder));
     await rename(staged, folder);
     // This is the commit point for an older format, as in a migration.
     await writeFormat(path);
-    await keepOwner(owner, [join(path, formatFile)]);
     if (isOld) await rename(join(path, levelFolder), join(originals, levelFolder));
     for (const each of [originals, path]) await syncDirectory(each);
     return { ...result, originals };
@@ -84,9 +80,7 @@ async function isOldFormat(path: string): Promise<boolean> {
   return version === null ? existsSync(join(path, levelFolder, "CURRENT")) : isLevelFormat(version);
 }
 
-/** Yields the readable entries of a data directory as batches, oldest first. */
-type Salvage = (path: string, losses: StoreLoss[]) => AsyncGenerator<Buffer>;
-
+/** Like {@link salvage}, for formats 1 to 3. */
 async function* salvageOld(path: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
   const { salvageDatabase } = await import("../leveldb/salvage-database.ts");
   yield* salvageDatabase(path, join(path, stagingFolder, "original"), losses);
@@ -94,8 +88,7 @@ async function* salvageOld(path: string, losses: StoreLoss[]): AsyncGenerator<Bu
 
 async function rebuild(
   path: string,
-  read: Salvage,
-  { force }: { readonly force: boolean },
+  { force, isOld }: { readonly force: boolean; readonly isOld: boolean },
 ): Promise<Omit<RepairResult, "originals">> {
   using _ = await lockStore(join(path, storeFolder), "exclusive");
   await finishRepair(path);
@@ -104,8 +97,9 @@ async function rebuild(
   const writer = new StoreWriter(store, { storeBytesMax: Infinity }, { pace: systemClock, logger: silentLogger });
   try {
     const losses: StoreLoss[] = [];
+    const ranges: LostRange[] = [];
     const batch = new EntryList();
-    for await (const entries of read(path, losses)) {
+    for await (const entries of isOld ? salvageOld(path, losses) : salvage(join(path, storeFolder), losses, ranges)) {
       batch.copy(entries, 0, entries.length);
       await store.database.write(batch, "later");
       batch.clear();
@@ -119,7 +113,7 @@ async function rebuild(
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }
     const counted = await withJobs(losses, store.database);
-    if (losses.length > 0) await store.database.write(await lostPresences(store.database), "later");
+    if (losses.length > 0) await store.database.write(await placeholders(store.database, ranges), "later");
     const renamed = await repairCatalog(store.database);
     // This proves that a broker can start on the result.
     const { orphans } = await writer.restore();
@@ -128,10 +122,4 @@ async function rebuild(
   } finally {
     await writer.close();
   }
-}
-
-/** The broker's user could not open files that root has created. */
-async function keepOwner({ uid, gid }: Stats, files: readonly string[]): Promise<void> {
-  if (process.getuid?.() !== 0) return;
-  for (const file of files) await chown(file, uid, gid);
 }

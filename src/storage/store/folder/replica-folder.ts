@@ -21,20 +21,24 @@ const completeFolder = "replacement";
 const originalsFolder = join(corruptFolder, "replica");
 
 /**
- * Opens the store of a cluster node, which skips no corrupt data.
+ * Opens the store of a cluster node, which skips no corrupt data, because its peers still have that data.
  * @param options `onDamage` is called whenever the open store meets corruption
  * @throws AkasaError like {@link DiskStore.open}; `store_damaged` also if an earlier run has found corruption
  */
 export async function openReplica(
   path: string,
-  options: DiskStoreOptions & Required<Pick<DiskStoreOptions, "onDamage">>,
+  { onDamage, ...options }: Omit<DiskStoreOptions, "policy"> & { readonly onDamage: (error: Error) => void },
 ): Promise<DiskStore> {
   await finishReplacement(path);
   const refuseIfMarked = (): void => {
     if (existsSync(join(path, storeFolder, corruptionMarker))) throw damagedStore(path, "it is marked as corrupt");
   };
   refuseIfMarked();
-  const store = await DiskStore.open(path, options);
+  const recover = (damage: Error): Promise<void> => {
+    onDamage(damage);
+    return Promise.reject(damage);
+  };
+  const store = await DiskStore.open(path, { ...options, policy: { tolerance: "nothing", recover } });
   try {
     // A migration may have set the marker.
     refuseIfMarked();

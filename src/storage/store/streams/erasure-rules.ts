@@ -26,9 +26,10 @@ export class ErasureRules {
     this.#id = id;
   }
 
-  /** @throws AkasaError `store_damaged` */
-  async load(database: Database): Promise<void> {
-    const entries = await readEntries(database, { ...rangeOf(KeySpace.delivery, this.#id), gte: this.#keyOf(1) });
+  /** @throws AkasaError `store_damaged`, also if the stream has had `rules` and a rule may be lost */
+  async load(database: Database, { rules }: { readonly rules: number }): Promise<void> {
+    const range = { ...rangeOf(KeySpace.delivery, this.#id), gte: this.#keyOf(1) };
+    const entries = await readEntries(database, { ...range, needsAllRows: rules > 0 });
     this.all = entries.map(([key, stored]) => readJson(key, stored) as ErasureRule);
   }
 

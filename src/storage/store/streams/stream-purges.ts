@@ -33,7 +33,7 @@ export class StreamPurges {
 
   async load(database: Database): Promise<void> {
     const { tail } = this.#blocks;
-    await this.rules.load(database);
+    await this.rules.load(database, tail.erasure);
     const rules = this.rules.all.at(-1)?.number ?? 0;
     // A repair may have lost the counter, and a purge must still apply.
     if (rules > tail.erasure.rules) tail.counters.erasure = { ...tail.erasure, rules, gapsEnd: tail.counters.next };

@@ -6,8 +6,7 @@ export interface JournalDatabase {
   /** The data directory, for error messages. */
   readonly path: string;
   readonly database: Database;
-  /** True if the owner learns of corruption, and closes the store. Readers wait until then. Default: false. */
-  readonly reportsDamage?: boolean;
+  /** If it tolerates `nothing`, the owner closes a corrupt store. Readers wait until then. */
   readonly policy?: DamagePolicy | undefined;
   close(): Promise<void>;
 }

@@ -178,7 +178,7 @@ export class StoreWriter {
     this.#logger = logger;
     this.time = services.time ?? new StoreTime(pace);
     // A replica gets the missing records from its cluster.
-    this.statistics.lostBytes = store.reportsDamage === true ? 0 : (database.lostBytes ?? 0);
+    this.statistics.lostBytes = store.policy?.tolerance === "nothing" ? 0 : (database.lostBytes ?? 0);
     database.limitTo(limits.storeBytesMax);
     const warn = (message: string, error: unknown): void => {
       // The cause has been logged if the store rejects writes.
@@ -429,7 +429,7 @@ export class StoreWriter {
         return await read();
       } catch (error) {
         if (this.#isClosed) throw error;
-        const isReported = isFailing(this.state) || (this.#store.reportsDamage === true && isDamage(error));
+        const isReported = isFailing(this.state) || (this.#store.policy?.tolerance === "nothing" && isDamage(error));
         if (error instanceof AkasaError && !isReported) throw damagedStore(this.#store.path, error.message, error);
         if (!isLogged && !isReported) {
           this.#logger.error("store read failed; delivery paused, retrying", { error: errorDetail(error) });
@@ -599,7 +599,7 @@ export class StoreWriter {
 
   #measure(): void {
     // A replica replaces its corrupt store.
-    const corrupt = this.#database.isCorrupt === true && this.#store.reportsDamage !== true ? 1 : 0;
+    const corrupt = this.#database.isCorrupt === true && this.#store.policy?.tolerance !== "nothing" ? 1 : 0;
     const [known, storeBytes, repairs] = [this.statistics, this.#database.bytes, this.#store.policy?.repairs ?? 0];
     const isChanged =
       known.storeBytes !== storeBytes || corrupt !== (known.corrupt ?? 0) || repairs > (known.repairs ?? 0);
