@@ -1,5 +1,4 @@
 import type { Clock, Logger } from "../../foundation/base/mod.ts";
-import type { Flows } from "../../processing/flow/mod.ts";
 import { mayPublish } from "../../mqtt/connection/mod.ts";
 import type {
   HookBroker,
@@ -17,7 +16,6 @@ import {
   publishInOrder,
   sessionKeyOf,
   ShardOperations,
-  type StepTimes,
   subscribeEntry,
 } from "../operations/mod.ts";
 import { isReservedTopic, isTopicName } from "../../foundation/protocol/mod.ts";
@@ -47,7 +45,6 @@ export class BrokerActions extends ClientMethods implements HookBroker {
   readonly call: CallOperation;
   readonly #shard: Shard;
   readonly #operations: ShardOperations;
-  readonly #isAlone: boolean;
 
   constructor(shard: Shard, settings: ActionSettings, clock: Clock) {
     super();
@@ -56,7 +53,6 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     this.logger = shard.hooks.logger;
     this.clock = clock;
     const { mesh } = shard;
-    this.#isAlone = mesh === null;
     this.#operations = new ShardOperations({
       context: shard.context,
       atTurnEnd: (step) => shard.atTurnEnd(step),
@@ -71,45 +67,13 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     this.call = this.#operations.call;
   }
 
+  /** For the shard. An accessor, so that the copies of this object for tenants lack it. */
+  get operations(): ShardOperations {
+    return this.#operations;
+  }
+
   get hasShards(): boolean {
-    return !this.#isAlone;
-  }
-
-  /** How long management operations have blocked this shard. */
-  get steps(): StepTimes {
-    return this.#operations.steps;
-  }
-
-  /** The flows of this shard, once they are open. */
-  get flows(): Flows | null {
-    return this.#operations.flows;
-  }
-
-  set flows(flows: Flows | null) {
-    this.#operations.flows = flows;
-  }
-
-  /** See `OperationShard.openFlows`. */
-  get openFlows(): ShardOperations["openFlows"] {
-    return this.#operations.openFlows;
-  }
-
-  set openFlows(open: ShardOperations["openFlows"]) {
-    this.#operations.openFlows = open;
-  }
-
-  /** See `OperationShard.streams`. */
-  get streams(): ShardOperations["streams"] {
-    return this.#operations.streams;
-  }
-
-  set streams(load: ShardOperations["streams"]) {
-    this.#operations.streams = load;
-  }
-
-  /** See `OperationShard.onFlowAssignment`. */
-  set onFlowAssignment(handle: ShardOperations["onFlowAssignment"]) {
-    this.#operations.onFlowAssignment = handle;
+    return this.#shard.mesh !== null;
   }
 
   publish(message: OutgoingMessage): Promise<PublishReport> {
@@ -181,28 +145,13 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     if (!isTopicName(topic) || isReservedTopic(topic)) return clientId === "" && isTopicName(topic);
     if (clientId === "") return true;
     const here = mayPublish(this.#shard.context, sessionKeyOf({ clientId, tenant }), topic);
-    if (here !== null || this.#isAlone) return here ?? false;
+    if (here !== null || !this.hasShards) return here ?? false;
     return this.call("mayPublish", { clientId, tenant, topic }).then((result) => result === true);
-  }
-
-  /** Completes the actions that waited for a journal commit. */
-  onCommitted(): void {
-    this.#operations.onCommitted();
   }
 
   /** Reports the streams and queues with this shard's readers and workers. Null if the broker has never had any. */
   async readDestinations(): Promise<DestinationStats | null> {
     if (this.#shard.context.streams === null) return null;
     return (await this.#operations.streamOperations()).reports.stats();
-  }
-
-  /** See `ShardOperations.stopConsumers`. */
-  stopConsumers(): void {
-    this.#operations.stopConsumers();
-  }
-
-  /** Stops accepting actions and rejects the pending ones. */
-  stop(): void {
-    this.#operations.stop();
   }
 }

@@ -34,7 +34,7 @@ export async function coordinateFlows(
     assign: (assignment) => actions.call("assignFlows", assignment),
     committed: async () => journal.admit("add") === "admitted" && (await journal.attempted()),
   });
-  actions.flows = coordinator.flows;
+  actions.operations.flows = coordinator.flows;
   return () => coordinator.stop();
 }
 
@@ -45,16 +45,16 @@ export function acceptFlows(shard: Shard, dependencies: FlowsDependencies, node:
     const opened = new (await import("../../processing/flow/mod.ts")).FlowRunner(
       placementOf(shard, dependencies, node),
     );
-    shard.actions.flows = opened.flows;
+    shard.actions.operations.flows = opened.flows;
     return opened;
   };
-  shard.actions.onFlowAssignment = async ({ folder }: FlowAssignment): Promise<SlotReport> => {
+  shard.actions.operations.onFlowAssignment = async ({ folder }: FlowAssignment): Promise<SlotReport> => {
     if (folder.flows.length > 0) runner ??= open();
     const flows = (await runner)?.assign(folder) ?? { running: [], held: [] };
     return { node: node.name, isHome: node.isHome, files: flowFilesIn(dependencies.directory), ...flows };
   };
   return async () => {
-    shard.actions.onFlowAssignment = null;
+    shard.actions.operations.onFlowAssignment = null;
     await (await runner)?.stop();
   };
 }

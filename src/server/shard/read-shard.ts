@@ -1,8 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { AuthenticationCounters } from "../../security/authentication/mod.ts";
 import { type Clock, FaultLogger } from "../../foundation/base/mod.ts";
-import type { HookRunner } from "../../mqtt/hooks/mod.ts";
-import type { Journal } from "../../storage/store/mod.ts";
 import type { Transport } from "../../network/transport/mod.ts";
 import { listTenants } from "../operations/mod.ts";
 import type { BrokerGauges, BrokerStats } from "./broker-reading.ts";
@@ -14,8 +12,6 @@ import type { Shard } from "./shard.ts";
 /** The components that {@link readShard} collects statistics from. */
 export interface ShardDependencies {
   readonly shard: Shard;
-  readonly journal: Journal;
-  readonly hooks: HookRunner;
   readonly counters: AuthenticationCounters;
   readonly listeners: readonly OpenListener[];
   readonly transport: Pick<Transport, "waited">;
@@ -24,7 +20,7 @@ export interface ShardDependencies {
 
 /** Returns a snapshot of one shard's statistics. */
 export function readShard(sources: ShardDependencies, queued: QueuedTotals): BrokerStats {
-  const { shard, journal, hooks, counters, clock, transport } = sources;
+  const { shard, counters, clock, transport } = sources;
   const { otherShards: _, ...statistics } = structuredClone(shard.statistics);
   const gauges = gaugesOf(sources);
   const { connections, messagesPublished, messagesDelivered } = statistics;
@@ -40,9 +36,9 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
     statistics,
     gauges,
     authentication: structuredClone(counters),
-    journal: { ...journal.statistics },
-    hooks: structuredClone(hooks.statistics),
-    flows: sources.shard.actions.flows?.read() ?? [],
+    journal: { ...shard.journal.statistics },
+    hooks: structuredClone(shard.hooks.statistics),
+    flows: shard.actions.operations.flows?.read() ?? [],
     queued,
     shards: [
       {
@@ -57,14 +53,15 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
         loopDelayMax: shard.lateness.max(clock.now()),
       },
     ],
-    steps: shard.actions.steps.read(),
+    steps: shard.actions.operations.steps.read(),
     eventsDropped: 0,
     shardCrashes: 0,
   };
 }
 
 /** Returns a shard's gauges. */
-export function gaugesOf({ shard, journal, listeners, clock, hooks: { logger } }: ShardDependencies): BrokerGauges {
+export function gaugesOf({ shard, listeners, clock }: ShardDependencies): BrokerGauges {
+  const { journal, hooks } = shard;
   return {
     sessions: shard.sessions.size,
     subscriptions: shard.router.subscriptionCount,
@@ -76,7 +73,7 @@ export function gaugesOf({ shard, journal, listeners, clock, hooks: { logger } }
     storeBytes: journal.statistics.storeBytes,
     storeRefuses: journal.admit("add") !== "admitted",
     storeAlmostFull: journal.state === "almost_full",
-    faults: logger instanceof FaultLogger ? logger.faults : [],
+    faults: hooks.logger instanceof FaultLogger ? hooks.logger.faults : [],
     refusals: shard.refusals.current,
     listeners: listeners.map((listener) => readListener(listener, clock.wallTime())),
   };

@@ -1,9 +1,8 @@
 import { type Config, completeConfig } from "../../foundation/config/mod.ts";
-import { eventData, type HookBroker, type HookRunner } from "../../mqtt/hooks/mod.ts";
+import { eventData, type HookBroker } from "../../mqtt/hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import type { TransportChoice } from "../../network/transport/mod.ts";
 import type { Broker, BrokerListener, OneShard } from "./start-shard.ts";
-import type { BrokerActions } from "./broker-actions.ts";
 import { withDeprecatedAliases } from "./broker-reading.ts";
 import type { CertificateService } from "./certificate-service.ts";
 import { BrokerMethods } from "./client-methods.ts";
@@ -12,7 +11,6 @@ import type { HookSet } from "./hook-set.ts";
 import type { OperatorBans } from "./kept-bans.ts";
 import type { BrokerState, Lifetime } from "./lifetime.ts";
 import type { ListenerSet } from "./listener-set.ts";
-import type { OpenListener } from "./open-listeners.ts";
 import type { StreamsLoader } from "./open-streams.ts";
 import { countQueued, noneQueued, type QueuedTotals } from "./queued-totals.ts";
 import { readShard, type ShardDependencies } from "./read-shard.ts";
@@ -20,24 +18,20 @@ import type { Logger } from "../../foundation/base/mod.ts";
 import { NodePlugins } from "../plugins/mod.ts";
 
 /** The components of a {@link RunningShard}. */
-export interface RunningShardDependencies {
+export interface RunningShardDependencies extends ShardDependencies {
   readonly applyConfig: (config: Config) => Promise<void>;
   readonly attachWebSocket: Broker["attachWebSocket"];
-  readonly actions: BrokerActions;
   readonly lifetime: Lifetime;
-  readonly sources: ShardDependencies;
-  readonly listeners: readonly OpenListener[];
   readonly listenerSet: Pick<ListenerSet, "suspend" | "resume" | "acceptPort">;
   readonly logger: Logger;
   readonly choice: TransportChoice;
-  readonly hooks: HookRunner;
   readonly hookSet: HookSet;
   readonly bans: OperatorBans | null;
   readonly streams: StreamsLoader;
   readonly certificates: CertificateService | null;
-  /** Reloads the user, key and rule files that have changed. */
   /** Updates the faults for the repairs of the store. */
   readonly readRepairs: () => Promise<void>;
+  /** Reloads the user, key and rule files that have changed. */
   readonly reloadFiles: () => Promise<unknown>;
 }
 
@@ -56,11 +50,11 @@ export class RunningShard extends BrokerMethods implements OneShard {
 
   constructor(dependencies: RunningShardDependencies) {
     super();
-    const { actions, choice, sources, logger } = dependencies;
+    const { shard, choice, clock, logger } = dependencies;
     this.#dependencies = dependencies;
-    this.nodeId = actions.nodeId;
-    this.call = actions.call;
-    this.plugins = new NodePlugins({ broker: this, clock: sources.clock, logger, accept: this.acceptPort });
+    this.nodeId = shard.actions.nodeId;
+    this.call = shard.actions.call;
+    this.plugins = new NodePlugins({ broker: this, clock, logger, accept: this.acceptPort });
     this.transport = { name: choice.name, wanted: choice.wanted, reason: choice.reason };
   }
 
@@ -76,14 +70,14 @@ export class RunningShard extends BrokerMethods implements OneShard {
   }
 
   drain(): boolean {
-    return this.#dependencies.sources.shard.mesh?.claims.drain() ?? true;
+    return this.#dependencies.shard.mesh?.claims.drain() ?? true;
   }
 
   readonly moveClients: OneShard["moveClients"] = async (step) => {
-    const { sources, listenerSet } = this.#dependencies;
+    const { shard, listenerSet } = this.#dependencies;
     const { drainShard } = await import("./drain-shard.ts");
     if (step?.isRebalance !== true) await (step === null ? listenerSet.resume() : listenerSet.suspend());
-    return drainShard(sources.shard, step);
+    return drainShard(shard, step);
   };
 
   async setClusterBans(text: string): Promise<void> {
@@ -101,42 +95,43 @@ export class RunningShard extends BrokerMethods implements OneShard {
 
   readonly attachWebSocket: Broker["attachWebSocket"] = (...args) => this.#dependencies.attachWebSocket(...args);
 
-  readonly publish: HookBroker["publish"] = (message) => this.#dependencies.actions.publish(message);
+  readonly publish: HookBroker["publish"] = (message) => this.#dependencies.shard.actions.publish(message);
 
-  readonly subscribe: HookBroker["subscribe"] = (...args) => this.#dependencies.actions.subscribe(...args);
+  readonly subscribe: HookBroker["subscribe"] = (...args) => this.#dependencies.shard.actions.subscribe(...args);
 
-  readonly mayPublish: HookBroker["mayPublish"] = (...args) => this.#dependencies.actions.mayPublish(...args);
+  readonly mayPublish: HookBroker["mayPublish"] = (...args) => this.#dependencies.shard.actions.mayPublish(...args);
 
   readonly stats: Broker["stats"] = () => this.read();
 
   readonly read: Broker["read"] = async () => {
-    const { sessions, actions } = this.#dependencies.sources.shard;
-    return this.readWith(await countQueued(sessions.queues(), (step) => actions.steps.time("read", step)));
+    const { sessions, actions } = this.#dependencies.shard;
+    const { steps } = actions.operations;
+    return this.readWith(await countQueued(sessions.queues(), (step) => steps.time("read", step)));
   };
 
   async readWith(queued: QueuedTotals): ReturnType<Broker["read"]> {
-    const { sources } = this.#dependencies;
-    const { actions } = sources.shard;
+    const { actions } = this.#dependencies.shard;
     await this.#dependencies.readRepairs();
     const destinations = await actions.readDestinations();
     const certificates = await this.#dependencies.certificates?.read();
-    const own = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
+    const own = actions.operations.steps.time("read", () =>
+      withDeprecatedAliases(readShard(this.#dependencies, queued)),
+    );
     const stats = certificates === undefined ? own : { ...own, certificates };
     return destinations === null ? stats : { ...stats, destinations };
   }
 
-  readonly readCounters: OneShard["readCounters"] = () =>
-    Promise.resolve(readShard(this.#dependencies.sources, noneQueued));
+  readonly readCounters: OneShard["readCounters"] = () => Promise.resolve(readShard(this.#dependencies, noneQueued));
 
   readonly on: Broker["on"] = (point, listener) => ({
-    [Symbol.dispose]: this.#dependencies.hooks.listen(point, (event) => listener(eventData(point, event))),
+    [Symbol.dispose]: this.#dependencies.shard.hooks.listen(point, (event) => listener(eventData(point, event))),
   });
 
   readonly reloadHooks: Broker["reloadHooks"] = (modules, plugins) => {
-    const { hookSet, sources } = this.#dependencies;
+    const { hookSet, shard } = this.#dependencies;
     const reload = (): Promise<void> => hookSet.reload(modules, plugins);
     // With several shards, the supervisor runs the services.
-    return sources.shard.mesh === null ? this.plugins.reload(plugins, reload) : reload();
+    return shard.mesh === null ? this.plugins.reload(plugins, reload) : reload();
   };
 
   readonly request: Broker["request"] = (request) => this.plugins.request(request);
@@ -144,9 +139,9 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly acceptPort: OneShard["acceptPort"] = (...args) => this.#dependencies.listenerSet.acceptPort(...args);
 
   readonly reload: Broker["reload"] = async () => {
-    const { listeners, reloadFiles, sources } = this.#dependencies;
+    const { listeners, reloadFiles, shard } = this.#dependencies;
     await Promise.all([...listeners.map((listener) => listener.reload()), reloadFiles()]);
-    sources.shard.context.rechecks?.sourcesSettled();
+    shard.context.rechecks?.sourcesSettled();
   };
 
   readonly stop: Broker["stop"] = () => this.plugins.stop(() => this.#dependencies.lifetime.end());

@@ -40,9 +40,8 @@ import {
   isSharedJournal,
   type Journal,
   MemoryJournal,
-  MemoryRetainedStore,
+  RetainedStore,
   type PublicationTopic,
-  type RetainedStore,
   isFailing,
 } from "../../storage/store/mod.ts";
 import { recordSessionsAgain } from "./after-repair.ts";
@@ -159,7 +158,7 @@ export class Shard {
 
     // Messages: routing, retained messages and delayed messages.
     const router = new Router(settings.router);
-    const retained = new MemoryRetainedStore(settings.retained, ({ topic }) => this.clearRetained(topic), {
+    const retained = new RetainedStore(settings.retained, ({ topic }) => this.clearRetained(topic), {
       // The mesh recognizes the retained messages that no commit orders by object identity.
       keepsIdentity: ({ durable }) => services.carrier !== undefined && !(durable && isSharedJournal(journal)),
       memory: memory.ledger,
@@ -369,7 +368,7 @@ export class Shard {
   /** Writes all acknowledged data, and acknowledges nothing more. May run before or during {@link stop}. */
   async abort(): Promise<void> {
     if (this.#accepting) this.#disconnectAll();
-    this.actions.stop();
+    this.actions.operations.stop();
     this.context.offlinePendingRetained.finishAll();
     this.turn.flush();
     await this.journal.attempted("fsync");
@@ -470,7 +469,7 @@ export class Shard {
     this.context.releaseAcks();
     this.context.resumePausedForStore();
     this.sessions.committed();
-    this.actions.onCommitted();
+    this.actions.operations.onCommitted();
     this.context.streams?.onCommitted();
     this.turn.begin();
   }

@@ -1,46 +1,32 @@
 import {
-  type Admission,
   type AdmissionReporter,
   type Ban,
   type ConnectionLimiter,
   packRates,
   type Replaced,
   unpackRates,
-  type ShardMemory,
 } from "../../mqtt/admission/mod.ts";
-import type { Loop } from "../../foundation/base/mod.ts";
-import type { ConnectionOrder, LeftoverReport } from "../../mqtt/connection/mod.ts";
+import type { ConnectionDependencies, LeftoverReport } from "../../mqtt/connection/mod.ts";
 import type { LimitReceiver, LimitUpdates } from "../../mqtt/mesh/mod.ts";
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
-import type { Router } from "../../mqtt/router/mod.ts";
 import {
-  type Dispatcher,
   type FullQueues,
   isAtFlowQuota,
   isReservedClientId,
   type Session,
-  type SessionRegistry,
-  type Statistics,
   type Tenant,
   type TenantGauge,
   tenantGauges,
   willBytesOf,
 } from "../../mqtt/session/mod.ts";
-import type { Journal } from "../../storage/store/mod.ts";
 
 /** Dependencies of {@link SharedLimits}. */
-export interface SharedLimitsDependencies {
+export interface SharedLimitsDependencies extends Pick<
+  ConnectionDependencies,
+  "statistics" | "sessions" | "dispatcher" | "journal" | "router" | "admission" | "memory" | "connectionOrder" | "loop"
+> {
   readonly limitUpdates: LimitUpdates;
-  readonly statistics: Statistics;
-  readonly sessions: SessionRegistry;
   readonly fullQueues: FullQueues;
-  readonly dispatcher: Pick<Dispatcher, "recordsUserNames">;
-  readonly journal: Journal;
-  readonly router: Router;
-  readonly admission: Admission;
-  readonly memory: ShardMemory;
-  readonly connectionOrder: ConnectionOrder;
-  readonly loop: Loop;
 }
 
 /** Kinds of updates: shard gauges, listener connections, offences, active bans, rates and full queues. */
@@ -103,28 +89,23 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
 
   constructor(dependencies: SharedLimitsDependencies) {
     this.#dependencies = dependencies;
-    const { limitUpdates, admission, loop } = dependencies;
+    const { limitUpdates, admission } = dependencies;
     limitUpdates.receiver = this;
     admission.rates.hasOthers = true;
     dependencies.statistics.tenants.changed = this.#changedTenants;
-    admission.rates.onSet = (key, rates) => {
-      limitUpdates.broadcast(Kind.ratesSet, `${packRates(rates)}${separator}${key}`, 0);
-      loop.wake();
-    };
+    admission.rates.onSet = (key, rates) => this.#sendNow(Kind.ratesSet, `${packRates(rates)}${separator}${key}`);
   }
 
   failedLogin(network: string): void {
-    this.#sendOffence(Kind.failedLogin, network);
+    this.#sendNow(Kind.failedLogin, network, 1);
   }
 
   opened(clientId: string): void {
-    this.#sendOffence(Kind.opened, clientId);
+    this.#sendNow(Kind.opened, clientId, 1);
   }
 
   departed(clientId: string, debts: string): void {
-    const { limitUpdates, loop } = this.#dependencies;
-    limitUpdates.broadcast(Kind.clientDebts, `${debts}${separator}${clientId}`, 0);
-    loop.wake();
+    this.#sendNow(Kind.clientDebts, `${debts}${separator}${clientId}`);
   }
 
   /** Sends what the claiming shard needs to check its quotas, ahead of the response to its claim. */
@@ -140,18 +121,15 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
 
   /** Reports leftover input. The end is sent once the next connection's messages cannot overtake that input. */
   leftover({ event, clientId, number }: LeftoverReport): void {
-    const { limitUpdates, sessions, loop } = this.#dependencies;
-    const send = (kind: number): void => {
-      limitUpdates.broadcast(kind, `${number}${separator}${clientId}`, 0);
-      loop.wake();
-    };
-    if (event === "begun") send(Kind.leftoverBegun);
-    else sessions.wills.afterSettling(clientId, () => send(Kind.leftoverEnded));
+    const name = `${number}${separator}${clientId}`;
+    if (event === "begun") this.#sendNow(Kind.leftoverBegun, name);
+    else this.#dependencies.sessions.wills.afterSettling(clientId, () => this.#sendNow(Kind.leftoverEnded, name));
   }
 
-  #sendOffence(kind: number, name: string): void {
+  /** Sends an update, and starts the turn that flushes it. */
+  #sendNow(kind: number, name: string, value = 0): void {
     const { limitUpdates, loop } = this.#dependencies;
-    limitUpdates.broadcast(kind, name, 1);
+    limitUpdates.broadcast(kind, name, value);
     loop.wake();
   }
 

@@ -307,18 +307,18 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const tls = { ticketSecret, acme: acmeFilesOf(config) };
   const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ...tls, clock, logger });
   const streams = new StreamsLoader(shard, random, services.node ?? null);
-  actions.streams = streams.load;
+  actions.operations.streams = streams.load;
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
     rechecks.close();
     await Promise.all([listenerSet.close(), certificates?.close()]);
-    actions.stopConsumers();
+    actions.operations.stopConsumers();
     streams.stop();
     await stopFlows?.();
     await shard.stop(timeoutMilliseconds);
     if (buffersEvents(config)) services.onBuffering?.(null);
-    actions.stop();
+    actions.operations.stop();
     await hookSet.stop();
     transport.close();
     authenticators.close();
@@ -354,7 +354,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     systemTopics?.stop();
     return stopAll(config.shutdown_timeout_seconds * 1000);
   });
-  const sources = { shard, journal, hooks, counters, listeners: listenerSet.open, transport, clock };
+  const sources = { shard, counters, listeners: listenerSet.open, transport, clock };
   const read = async (): Promise<SystemStats> => {
     const queued = await countQueued(shard.sessions.queues());
     services.onStatistics?.(() => running.readWith(queued));
@@ -371,16 +371,16 @@ export async function startShard(config: Config, services: OneShardDependencies 
   };
   const reloadFiles = async (): Promise<unknown> => {
     await hookSet.scanRules();
-    if (config.flows_dir !== null && mayHaveFlows(config.flows_dir)) await actions.openFlows();
-    const flows = actions.flows?.loadChanges();
+    if (config.flows_dir !== null && mayHaveFlows(config.flows_dir)) await actions.operations.openFlows();
+    const flows = actions.operations.flows?.loadChanges();
     const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
     const users = authenticators.reload().then(() => void rechecks.lookUpAll());
     return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
-  const parts = { actions, lifetime, sources, listenerSet, choice, hooks, hookSet, bans, streams };
+  const parts = { ...sources, lifetime, listenerSet, choice, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
   const calls = { applyConfig, reloadFiles, attachWebSocket, readRepairs: repairFaults(config, journal, logger) };
-  const running = new RunningShard({ ...parts, ...calls, listeners: listenerSet.open, logger, certificates });
+  const running = new RunningShard({ ...parts, ...calls, logger, certificates });
   return running;
 }
 
@@ -474,7 +474,8 @@ async function openFlows(
     commit: (work: () => void) => actions.commit(work),
     retainedSourceCheck: () => shard.context.retainedSourceCheck(),
   };
-  const { streams } = actions;
+  const { operations } = actions;
+  const { streams } = operations;
   // A file in a directory without a store would keep a store from being created there.
   const hasStore = shard.journal.log !== null && existsSync(join(dataDirectory, formatFile));
   const crashFile = hasStore ? join(dataDirectory, `FLOWS-${(mesh?.shard ?? 0) % Number(shards)}`) : undefined;
@@ -495,16 +496,16 @@ async function openFlows(
   if (node !== null || (mesh !== null && sessions.has(placementsClientId))) {
     stop = await (await import("./cluster-flows.ts")).coordinateFlows(shard, dependencies, node);
   } else if (isManaged && directory !== null && sessions.size === 0 && !mayHaveFlows(directory)) {
-    const deferred = new DeferredFlows({ ...dependencies, directory }, (flows) => (actions.flows = flows));
-    actions.openFlows = deferred.open;
+    const deferred = new DeferredFlows({ ...dependencies, directory }, (flows) => (operations.flows = flows));
+    operations.openFlows = deferred.open;
     stop = () => deferred.stop();
   } else {
     // Loaded on demand, so that a broker without flows does not load the expression engine.
     const flows = new (await import("../../processing/flow/mod.ts")).Flows(dependencies);
-    actions.flows = flows;
+    operations.flows = flows;
     stop = () => flows.stop();
   }
-  await actions.flows?.streamsOpened();
+  await operations.flows?.streamsOpened();
   // Commit the message numbers that the flows reserve. While the disk is full, flows get no messages.
   await settledUnlessFull(shard.journal);
   return stop;

@@ -10,8 +10,8 @@ import {
 } from "../../foundation/base/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import { PortCarrier } from "../../mqtt/mesh/mod.ts";
-import { type OneShardDependencies, startShard, sharedJournal, type StoreConnection } from "../shard/mod.ts";
-import type { FromThread, ThreadCalls, ThreadData, ToThread } from "./shard-thread-message.ts";
+import { type OneShardDependencies, startShard, sharedJournal } from "../shard/mod.ts";
+import type { FromThread, ThreadData, ToThread } from "./shard-thread-message.ts";
 import { ShardCalls } from "./thread-calls.ts";
 
 /** The inputs of a shard thread. */
@@ -35,18 +35,13 @@ export async function runShardThread(
   const preparing = Promise.withResolvers<PrepareMessage>();
   const starting = Promise.withResolvers<Config>();
   const stopping = Promise.withResolvers<void>();
-  const running = Promise.withResolvers<ThreadCalls>();
-  let listener: StoreConnection | null = null;
-  const store = (): Pick<OneShardDependencies, "openJournal"> => {
-    const opened = listener;
-    if (opened === null) return {};
-    return { openJournal: (config, { clock }) => sharedJournal(opened, config, clock) };
-  };
+  const running = Promise.withResolvers<ShardCalls>();
+  let store: Pick<OneShardDependencies, "openJournal"> = {};
   supervisor.on("message", (message: ToThread) => {
     if (message.kind === "uplink") carrier.uplink = message.port;
     if (message.kind === "join") carrier.join(message.shard, message.end);
     if (message.kind === "leave") carrier.leave(message.shard, message.end);
-    if (message.kind === "store") listener = message;
+    if (message.kind === "store") store = { openJournal: (config, { clock }) => sharedJournal(message, config, clock) };
     if (message.kind === "prepare") preparing.resolve(message);
     if (message.kind === "start") starting.resolve(message.config);
     if (message.kind === "call") void running.promise.then((calls) => answer(calls, message, post));
@@ -62,7 +57,7 @@ export async function runShardThread(
         return Promise.race([starting.promise, stopped]);
       };
       const broker = await startShard(config, {
-        ...store(),
+        ...store,
         ...services,
         logger: new FaultLogger(logger),
         carrier,
@@ -92,7 +87,7 @@ type PrepareMessage = Extract<ToThread, { kind: "prepare" }>;
 type Call = Extract<ToThread, { kind: "call" }>;
 
 async function answer(
-  calls: ThreadCalls,
+  calls: ShardCalls,
   { id, name, words }: Call,
   post: (message: FromThread) => void,
 ): Promise<void> {

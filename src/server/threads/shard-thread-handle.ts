@@ -7,7 +7,8 @@ import {
   type AkasaErrorCode,
 } from "../../foundation/base/mod.ts";
 import { PendingCalls } from "../../foundation/async/mod.ts";
-import type { FromThread, ThreadCalls, ThreadData, ThreadStarted, ToThread } from "./shard-thread-message.ts";
+import type { FromThread, ThreadData, ThreadStarted, ToThread } from "./shard-thread-message.ts";
+import type { ShardCalls } from "./thread-calls.ts";
 
 /** A notification from a shard thread. */
 export type ThreadEvent = Extract<FromThread, { kind: "message" | "event" }>;
@@ -96,14 +97,14 @@ export class ShardThread {
    * Calls a method on the shard.
    * @throws ShardGone if the shard exits first
    */
-  call<Name extends keyof ThreadCalls>(
+  call<Name extends keyof ShardCalls>(
     name: Name,
-    ...words: Parameters<ThreadCalls[Name]>
-  ): ReturnType<ThreadCalls[Name]> {
+    ...words: Parameters<ShardCalls[Name]>
+  ): ReturnType<ShardCalls[Name]> {
     const answer = this.#running
       ? this.#calls.call((id) => this.send({ kind: "call", id, name, words }))
       : Promise.reject(new ShardGone());
-    return answer as ReturnType<ThreadCalls[Name]>;
+    return answer as ReturnType<ShardCalls[Name]>;
   }
 
   /** Shuts the shard down cleanly. */

@@ -1,20 +1,12 @@
 import type { MessagePort } from "node:worker_threads";
 import type { LogFields, AkasaErrorCode } from "../../foundation/base/mod.ts";
 import type { PortEnd, ShardEnd } from "../../mqtt/mesh/mod.ts";
-import type { Config, HookReference } from "../../foundation/config/mod.ts";
-import type { ObservingPoint, SubscribeOptions } from "../../mqtt/hooks/mod.ts";
-import type { OperationName } from "../operations/mod.ts";
-import type {
-  Broker,
-  BrokerListener,
-  BrokerStats,
-  DrainProgress,
-  DrainStep,
-  StoreConnection,
-  ShardNode,
-} from "../shard/mod.ts";
+import type { Config } from "../../foundation/config/mod.ts";
+import type { ObservingPoint } from "../../mqtt/hooks/mod.ts";
+import type { Broker, BrokerListener, StoreConnection, ShardNode } from "../shard/mod.ts";
 import type { PlainEvent } from "./plain-event.ts";
 import type { PlainMessage } from "./plain-message.ts";
+import type { ShardCalls } from "./thread-calls.ts";
 
 /** Startup data of a shard thread. */
 export interface ThreadData {
@@ -29,29 +21,6 @@ export interface ThreadData {
 export interface ThreadStarted {
   readonly listeners: readonly BrokerListener[];
   readonly transport: Broker["transport"];
-}
-
-/** The calls that the supervisor can make on a shard. The supervisor assigns subscription IDs. */
-export interface ThreadCalls {
-  /** Does nothing. The response shows that the shard's event loop is alive. */
-  respond(): Promise<void>;
-  read(): Promise<BrokerStats>;
-  /** Like `read`, but without queue totals, which require a scan of all sessions. */
-  readCounters(): Promise<BrokerStats>;
-  reload(): Promise<void>;
-  setClusterBans(text: string): Promise<void>;
-  setClusterNodes(names: readonly string[]): Promise<void>;
-  drain(): Promise<boolean>;
-  moveClients(step: DrainStep | null): Promise<DrainProgress>;
-  applyConfig(config: Config): Promise<readonly BrokerListener[]>;
-  reloadHooks(modules?: readonly HookReference[], plugins?: readonly HookReference[]): Promise<void>;
-  subscribe(subscription: number, filter: string, options?: SubscribeOptions): Promise<void>;
-  acceptPort(port: MessagePort, listener: string, address: string): Promise<void>;
-  unsubscribe(subscription: number): Promise<void>;
-  /** Calls an operation for the whole broker. */
-  operate(name: OperationName, words: unknown): Promise<unknown>;
-  /** Starts or stops forwarding the events of an observer hook to the supervisor. */
-  listen(point: ObservingPoint, wanted: boolean): Promise<void>;
 }
 
 /** A message from the supervisor to a shard thread. */
@@ -73,7 +42,7 @@ export type ToThread =
     }
   /** Makes the shard open its listeners. */
   | { readonly kind: "start"; readonly config: Config }
-  | { readonly kind: "call"; readonly id: number; readonly name: keyof ThreadCalls; readonly words: readonly unknown[] }
+  | { readonly kind: "call"; readonly id: number; readonly name: keyof ShardCalls; readonly words: readonly unknown[] }
   | { readonly kind: "stop" };
 
 /** A message from a shard thread to the supervisor. */

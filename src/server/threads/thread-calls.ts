@@ -1,10 +1,10 @@
 import type { Config } from "../../foundation/config/mod.ts";
 import type { LocalSubscription, ObservingPoint, SubscribeOptions } from "../../mqtt/hooks/mod.ts";
-import type { OperationArgs } from "../operations/mod.ts";
+import type { OperationArgs, OperationName } from "../operations/mod.ts";
 import type { Broker, OneShard, BrokerStats } from "../shard/mod.ts";
 import { plainEvent } from "./plain-event.ts";
 import { plainMessage } from "./plain-message.ts";
-import type { FromThread, ThreadCalls } from "./shard-thread-message.ts";
+import type { FromThread } from "./shard-thread-message.ts";
 
 /** The bounded queue through which a shard sends notifications to the supervisor. */
 export interface EventQueue {
@@ -17,8 +17,8 @@ export interface EventQueue {
 /** Estimated size of a message or event without its payload. */
 const eventBytes = 512;
 
-/** Implements the supervisor's calls inside the shard thread. */
-export class ShardCalls implements ThreadCalls {
+/** The calls that the supervisor can make on a shard, inside its thread. The supervisor assigns subscription IDs. */
+export class ShardCalls {
   readonly #broker: OneShard;
   readonly #queue: EventQueue;
   readonly #waiting: Int32Array;
@@ -36,21 +36,23 @@ export class ShardCalls implements ThreadCalls {
     this.#waiting = new Int32Array(queue.eventBytesWaiting);
   }
 
-  readonly respond: ThreadCalls["respond"] = () => Promise.resolve();
-  readonly read: ThreadCalls["read"] = async () => this.#withDropped(await this.#broker.read());
-  readonly readCounters: ThreadCalls["readCounters"] = async () => this.#withDropped(await this.#broker.readCounters());
-  readonly reload: ThreadCalls["reload"] = () => this.#broker.reload();
-  readonly setClusterBans: ThreadCalls["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
-  readonly setClusterNodes: ThreadCalls["setClusterNodes"] = (names) => this.#broker.setClusterNodes(names);
-  readonly drain: ThreadCalls["drain"] = () => Promise.resolve(this.#broker.drain());
-  readonly moveClients: ThreadCalls["moveClients"] = (step) => this.#broker.moveClients(step);
-  readonly applyConfig: ThreadCalls["applyConfig"] = (config) => {
+  /** Does nothing. The response shows that the shard's event loop is alive. */
+  readonly respond = (): Promise<void> => Promise.resolve();
+  readonly read = async (): Promise<BrokerStats> => this.#withDropped(await this.#broker.read());
+  readonly readCounters: OneShard["readCounters"] = async () => this.#withDropped(await this.#broker.readCounters());
+  readonly reload: OneShard["reload"] = () => this.#broker.reload();
+  readonly setClusterBans: OneShard["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
+  readonly setClusterNodes: OneShard["setClusterNodes"] = (names) => this.#broker.setClusterNodes(names);
+  readonly drain = (): Promise<boolean> => Promise.resolve(this.#broker.drain());
+  readonly moveClients: OneShard["moveClients"] = (step) => this.#broker.moveClients(step);
+  readonly applyConfig = (config: Config): Promise<Broker["listeners"]> => {
     this.#onConfig(config);
     return this.#broker.applyConfig(config);
   };
-  readonly reloadHooks: ThreadCalls["reloadHooks"] = (...args) => this.#broker.reloadHooks(...args);
-  readonly acceptPort: ThreadCalls["acceptPort"] = (...args) => this.#broker.acceptPort(...args);
-  readonly operate: ThreadCalls["operate"] = (name, words) =>
+  readonly reloadHooks: OneShard["reloadHooks"] = (...args) => this.#broker.reloadHooks(...args);
+  readonly acceptPort: OneShard["acceptPort"] = (...args) => this.#broker.acceptPort(...args);
+  /** Calls an operation for the whole broker. */
+  readonly operate = (name: OperationName, words: unknown): Promise<unknown> =>
     this.#broker.call(name, words as OperationArgs<typeof name>);
 
   async subscribe(subscription: number, filter: string, options?: SubscribeOptions): Promise<void> {
@@ -67,6 +69,7 @@ export class ShardCalls implements ThreadCalls {
     return Promise.resolve();
   }
 
+  /** Starts or stops forwarding the events of an observer hook to the supervisor. */
   listen(point: ObservingPoint, wanted: boolean): Promise<void> {
     this.#listening.get(point)?.[Symbol.dispose]();
     this.#listening.delete(point);

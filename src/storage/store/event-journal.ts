@@ -47,6 +47,8 @@ export class EventJournal implements Journal {
   onCommitted: () => void = () => {};
   // The store responds to each kind of request with the type that `ReadStreams` names.
   readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest);
+  /** Converts a stored timestamp to this process's monotonic clock. */
+  readonly monotonicOf = (stored: number): number => this.log.time.monotonicOf(stored);
   protected readonly bodyNumbers: BodyNumbers;
   /** Like {@link committed}, but only for the events of this shard's log. */
   protected ownCommitted = 0;
@@ -64,7 +66,6 @@ export class EventJournal implements Journal {
   #writing: EventSegment | null = null;
   #closing = false;
   #idle: () => void = () => {};
-  readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
   /** Number of segments submitted to the sink. */
   #segments = 0;
   /** Callers of {@link settled}. Each waits until the segment with this number is written. */
@@ -178,7 +179,7 @@ export class EventJournal implements Journal {
     // The requested messages may still be in memory.
     if (this.#buffers) await this.attempted();
     const values = await this.#sink.readQueue(request);
-    return new StoredPage(values, this.#monotonicOf, () => this.#sink.recycle(values));
+    return new StoredPage(values, this.monotonicOf, () => this.#sink.recycle(values));
   }
 
   /** Returns a large range of body numbers that none of the entries recorded so far has. Scans the whole store. */
@@ -268,11 +269,6 @@ export class EventJournal implements Journal {
     this.#closing = true;
     scheduler.close();
     await this.#sink.close();
-  }
-
-  /** Converts a stored timestamp to this process's monotonic clock. */
-  monotonicOf(stored: number): number {
-    return this.log.time.monotonicOf(stored);
   }
 
   #settle(): void {

@@ -1,11 +1,5 @@
 /** State that outlives a connection or a restart: publications, retained messages and the durable journal. */
-export {
-  type ForwardedContent,
-  type DelayedKey,
-  EventLog,
-  type QueuedEntry,
-  durableHandle,
-} from "./events/event-log.ts";
+export { EventLog, durableHandle } from "./events/event-log.ts";
 export { LastTopic, messageBytesMax, readMessage, writeMessage } from "./events/message-bytes.ts";
 export { damagedStore } from "./events/damaged-store.ts";
 export { isDamage, lostFilterOf } from "./events/damaged.ts";
@@ -46,10 +40,9 @@ export {
 export { DiskStore, type DiskStoreOptions } from "./folder/disk-store.ts";
 export { holdsStore, markCorrupt, openReplica, StoreReplacement } from "./folder/replica-folder.ts";
 export { CorruptSnapshot, endsSnapshot, verifiedEntries } from "./writer/snapshot-entries.ts";
-export { LocalJournal, type LocalJournalDependencies } from "./writer/local-journal.ts";
+export { LocalJournal } from "./writer/local-journal.ts";
 export type { QueuedMessage } from "./writer/read-all-queues.ts";
 export { type EntryVisitor, type LastNumbers, type LogPosition, noEntries, type PageRead } from "./writer/restore.ts";
-export type { LocalJournalLimits } from "./writer/store-writer.ts";
 export {
   noListener,
   type StoreEntries,
@@ -57,9 +50,8 @@ export {
   StoreWriter,
   type TurnEvents,
 } from "./writer/store-writer.ts";
-export type { PackedValues } from "./packed-values.ts";
 export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
-export type { SharedJournal, SharedJournalDependencies } from "./ports/shared-journal.ts";
+export type { SharedJournal } from "./ports/shared-journal.ts";
 export type { SessionDirectory } from "./writer/session-directory.ts";
 export { inboxBodyBytes, withInboxBodies } from "./writer/inbox-bodies.ts";
 export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
@@ -84,20 +76,18 @@ export {
   LivePublication,
   messageMemoryBytes,
   Publication,
-  type PublicationParts,
   type PublicationTopic,
 } from "./publication.ts";
 export {
-  MemoryRetainedStore,
   type RetainedCursor,
   type RetainedLimits,
   type RetainedPage,
-  type RetainedRefusal,
-  type RetainedStore,
+  RetainedStore,
+  type TenantLock,
 } from "./retained.ts";
 export { EventType, formatVersion, ForwardedContentKind, messageLayout } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
-export { packValues } from "./packed-values.ts";
+export { type PackedValues, packValues } from "./packed-values.ts";
 export { decodeAuthor, decodeSender, encodeAuthor, encodeSender } from "./message-author.ts";
 export {
   decodeLastConnection,
@@ -153,7 +143,6 @@ export {
   skipFlowNumbersIfCopied,
   withSkippedNumbers,
 } from "./folder/flow-numbers.ts";
-export type { TenantLock } from "./retained.ts";
 export {
   isSharedJournal,
   loadCheckpointRepair,

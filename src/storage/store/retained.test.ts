@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { collectGarbage } from "../../../test/kit/collect-garbage.ts";
 import { type TopicFilter, topicMatches, topicName } from "../../foundation/protocol/mod.ts";
 import { messageMemoryBytes, Publication } from "./publication.ts";
-import { levelBytes, MemoryRetainedStore, packedFromCount, type RetainedCursor } from "./retained.ts";
+import { levelBytes, RetainedStore, packedFromCount, type RetainedCursor } from "./retained.ts";
 
 const unlimited = { messagesMax: Infinity, bytesMax: Infinity };
 
@@ -21,8 +21,8 @@ function message(topic: string, payload = "x", expirySeconds = -1): Publication 
   });
 }
 
-function storeOf(topics: readonly string[]): MemoryRetainedStore {
-  const store = new MemoryRetainedStore(unlimited);
+function storeOf(topics: readonly string[]): RetainedStore {
+  const store = new RetainedStore(unlimited);
   for (const topic of topics) store.set(message(topic));
   return store;
 }
@@ -37,7 +37,7 @@ function walk(cursor: RetainedCursor, steps = 3): Publication[] {
   return met;
 }
 
-function topicsOf(store: MemoryRetainedStore, filter: string): string[] {
+function topicsOf(store: RetainedStore, filter: string): string[] {
   return walk(store.match(filter as TopicFilter))
     .map(({ topic }) => topic.name)
     .toSorted();
@@ -75,7 +75,7 @@ test("wildcards in the first level skip topics that begin with '$', and only tho
 });
 
 test("no more messages are kept than allowed, but those that are there can be replaced", () => {
-  const store = new MemoryRetainedStore({ messagesMax: 2, bytesMax: Infinity });
+  const store = new RetainedStore({ messagesMax: 2, bytesMax: Infinity });
   assert.deepEqual(
     ["a", "b", "c", "a"].map((topic) => store.set(message(topic, "new"))),
     [null, null, "too_many_messages", null],
@@ -86,7 +86,7 @@ test("no more messages are kept than allowed, but those that are there can be re
 
 test("no more bytes are kept than allowed, and the old message stays if the new one is too large", () => {
   const small = message("a", "x".repeat(10));
-  const store = new MemoryRetainedStore({
+  const store = new RetainedStore({
     messagesMax: 10,
     bytesMax: small.storedBytes + messageMemoryBytes + levelBytes + 50,
   });
@@ -114,7 +114,7 @@ test("a filter with as many levels as there can be is walked along", () => {
 });
 
 test("a limit of zero keeps nothing", () => {
-  const store = new MemoryRetainedStore({ messagesMax: 0, bytesMax: 0 });
+  const store = new RetainedStore({ messagesMax: 0, bytesMax: 0 });
   assert.equal(store.set(message("a")), "too_many_messages");
 });
 
@@ -172,7 +172,7 @@ test("a sweep forgets what has expired, also below '$', and keeps the rest", () 
 });
 
 test("a sweep runs in steps, and keeps messages that are set again meanwhile", () => {
-  const store = new MemoryRetainedStore(unlimited);
+  const store = new RetainedStore(unlimited);
   for (let index = 0; index < 10_000; index++) store.set(message(`a/${index}`, "x", 10));
   const step = store.sweep(20_000);
   assert.ok(step !== null);
@@ -216,7 +216,7 @@ test("a filter finds exactly the topics that match it, whatever came and went be
       fc.array(change, { maxLength: 40 }),
       fc.array(arbitraryFilter, { maxLength: 5 }),
       (changes, filters) => {
-        const store = new MemoryRetainedStore(unlimited);
+        const store = new RetainedStore(unlimited);
         const model = new Map<string, Publication>();
         for (const { topic, deleted } of changes) {
           const next = message(topic, String(model.size));
@@ -269,7 +269,7 @@ test("a walk meets once whatever stays, though messages come and go between its 
 });
 
 test("a retained message does not keep in memory a longer topic that began like its own and is deleted", () => {
-  const store = new MemoryRetainedStore(unlimited);
+  const store = new RetainedStore(unlimited);
   collectGarbage();
   const before = process.memoryUsage().heapUsed;
   for (let index = 0; index < 100; index++) {
@@ -288,8 +288,8 @@ test("a retained message does not keep in memory a longer topic that began like 
 function largeStore(
   options = { keepsIdentity: (): boolean => false },
   onExpired?: (message: Publication) => void,
-): MemoryRetainedStore {
-  const store = new MemoryRetainedStore(unlimited, onExpired, options);
+): RetainedStore {
+  const store = new RetainedStore(unlimited, onExpired, options);
   for (let index = 0; index < packedFromCount; index++) store.set(message(`other/${index}`));
   return store;
 }
@@ -364,7 +364,7 @@ test("a small message in a large store takes less than 450 bytes of heap, even a
 });
 
 test("a topic that was deleted since its position was cached gets its next message", () => {
-  const store = new MemoryRetainedStore(unlimited);
+  const store = new RetainedStore(unlimited);
   const cache = { retainedLevel: null };
   const [first, second] = [message("a/b"), message("a/b")];
   store.set(first, cache);

@@ -37,60 +37,6 @@ export interface RetainedUsage {
 /** Why the clients of a tenant are refused. It is the payload of the tenant's state topic; see `stateTopicOf`. */
 export type TenantLock = "suspended" | "deleting";
 
-/** The retained messages (MQTT 5.0 section 3.3.1.3): at most one per topic. */
-export interface RetainedStore {
-  /** Messages held. */
-  readonly count: number;
-  /** Memory used by the messages, including {@link levelBytes} for each topic level. */
-  readonly bytes: number;
-  /** The heap that the messages really take. */
-  readonly heapBytes: number;
-  /** Usage by tenant. Tenants without retained messages are absent. */
-  readonly tenants: ReadonlyMap<string, Readonly<RetainedUsage>>;
-  /** The tenants that are not active. Every change replaces the map. */
-  readonly lockedTenants: ReadonlyMap<string, TenantLock>;
-  /** Always empty with one shard. */
-  readonly undelivered: UndeliveredChanges;
-  /**
-   * Replaces the topic's message with a lasting copy. Returns null, or the reason for a rejection, in which case the
-   * old message stays.
-   */
-  set(message: Publication, cache?: RetainedCache): RetainedRefusal | null;
-  /**
-   * Adds a message accepted in an earlier run, raising the byte limit if necessary: the counted size depends on the
-   * version, and the default limit depends on the machine's memory.
-   */
-  restore(message: Publication): RetainedRefusal | null;
-  /** Replaces the topic's message regardless of limits, because another shard accepted it and all shards must agree. */
-  adopt(message: Publication, isLive?: boolean): void;
-  /** Like {@link adopt} for a live message, but stores a copy in the smallest form. Reads may return another object. */
-  adoptCopy(message: Publication): void;
-  /** Removes the topic's message; true if there was one. */
-  delete(topic: TopicName): boolean;
-  /** The topic's message. */
-  get(topic: TopicName): Publication | null;
-  /**
-   * Iterates over the matching messages. The caller may pause between calls of `next()` while messages change. A
-   * message that exists during the whole iteration is returned exactly once.
-   */
-  match(filter: TopicFilter): RetainedCursor;
-  /** Like {@link match}, for a new subscription: never returns a value that is still to be delivered live. */
-  replay(filter: TopicFilter): RetainedCursor;
-  /**
-   * Returns up to `limit` matching messages after a topic (null: from the start). Paging is stateless and returns each
-   * unchanged message once. A short page is not necessarily the last.
-   * @param filter null matches all topics, including those that begin with `$`
-   */
-  page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage;
-  /** Walks over all messages, including those whose topics begin with `$`. */
-  all(): RetainedCursor;
-  /**
-   * Returns a function that removes messages expired at `now` (monotonic milliseconds), one step per call, and returns
-   * true after the last step. Returns null if no message can have expired.
-   */
-  sweep(now: number): (() => boolean) | null;
-}
-
 /** Remembers where one topic is in one store, so that its next message needs no lookup. Only the store reads it. */
 export interface RetainedCache {
   retainedLevel: object | null;
@@ -281,10 +227,13 @@ const pageStepsMax = 8192;
 /** Topics that one step of {@link RetainedStore.sweep} visits. */
 const sweptPerStep = 1024;
 
-/** The retained messages in memory, as a tree of topic levels. */
-export class MemoryRetainedStore implements RetainedStore {
+/** The retained messages (MQTT 5.0 section 3.3.1.3), at most one per topic, as a tree of topic levels in memory. */
+export class RetainedStore {
+  /** Usage by tenant. Tenants without retained messages are absent. */
   readonly tenants: Map<string, RetainedUsage> = new Map();
+  /** The tenants that are not active. Every change replaces the map. */
   lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
+  /** Always empty with one shard. */
   readonly undelivered: UndeliveredChanges = new UndeliveredChanges({
     current: (topic) => ({ message: this.get(topic), number: this.#levelOf(topic)?.number ?? 0 }),
     renumber: (topic) => {
@@ -293,6 +242,7 @@ export class MemoryRetainedStore implements RetainedStore {
       return ++this.#lastNumber;
     },
   });
+  /** The heap that the messages really take. */
   heapBytes = 0;
   readonly #memory: MemoryLedger;
   readonly #root = makeLevel("");
@@ -326,14 +276,20 @@ export class MemoryRetainedStore implements RetainedStore {
     this.#onExpired = onExpired;
   }
 
+  /** Messages held. */
   get count(): number {
     return this.#count - this.lockedTenants.size;
   }
 
+  /** Memory used by the messages, including {@link levelBytes} for each topic level. */
   get bytes(): number {
     return this.#bytes;
   }
 
+  /**
+   * Replaces the topic's message with a lasting copy. Returns null, or the reason for a rejection, in which case the
+   * old message stays.
+   */
   set(message: Publication, cache: RetainedCache = { retainedLevel: null }): RetainedRefusal | null {
     const { name } = message.topic;
     // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
@@ -373,6 +329,10 @@ export class MemoryRetainedStore implements RetainedStore {
     return bytes - memoryBytes(old) + missing * levelBytes > bytesMax ? "too_many_bytes" : null;
   }
 
+  /**
+   * Adds a message accepted in an earlier run, raising the byte limit if necessary: the counted size depends on the
+   * version, and the default limit depends on the machine's memory.
+   */
   restore(message: Publication): RetainedRefusal | null {
     const { name } = message.topic;
     const isLimited = !isStateTopic(name);
@@ -382,10 +342,12 @@ export class MemoryRetainedStore implements RetainedStore {
     return null;
   }
 
+  /** Replaces the topic's message regardless of limits, because another shard accepted it and all shards must agree. */
   adopt(message: Publication, isLive = true): void {
     this.#put(message.topic.name, message, this.#openLevel(message.topic.name), isLive);
   }
 
+  /** Like {@link adopt} for a live message, but stores a copy in the smallest form. Reads may return another object. */
   adoptCopy(message: Publication): void {
     this.#put(message.topic.name, this.#smallest(message));
   }
@@ -459,6 +421,7 @@ export class MemoryRetainedStore implements RetainedStore {
     return path;
   }
 
+  /** The topic's message. */
   get(topic: TopicName): Publication | null {
     const message = this.#find(topic);
     return message === null ? null : unpacked(message, this.#slab);
@@ -477,6 +440,7 @@ export class MemoryRetainedStore implements RetainedStore {
     return level;
   }
 
+  /** Removes the topic's message; true if there was one. */
   delete(topic: TopicName): boolean {
     const parts = topic.split("/");
     const path = this.#pathOf(parts);
@@ -494,16 +458,26 @@ export class MemoryRetainedStore implements RetainedStore {
     return true;
   }
 
+  /**
+   * Iterates over the matching messages. The caller may pause between calls of `next()` while messages change. A
+   * message that exists during the whole iteration is returned exactly once.
+   */
   match(filter: TopicFilter): RetainedCursor {
     return new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
   }
 
+  /** Like {@link match}, for a new subscription: never returns a value that is still to be delivered live. */
   replay(filter: TopicFilter): RetainedCursor {
     const cursor = new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
     cursor.undelivered = this.undelivered;
     return cursor;
   }
 
+  /**
+   * Returns up to `limit` matching messages after a topic (null: from the start). Paging is stateless and returns each
+   * unchanged message once. A short page is not necessarily the last.
+   * @param filter null matches all topics, including those that begin with `$`
+   */
   page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage {
     const walk = new OrderedWalk(this.#root, filter?.split("/") ?? [], after);
     const messages: Publication[] = [];
@@ -516,10 +490,15 @@ export class MemoryRetainedStore implements RetainedStore {
     return { messages, next: walk.topic };
   }
 
+  /** Walks over all messages, including those whose topics begin with `$`. */
   all(): RetainedCursor {
     return new LevelCursor(this.#root, null, this.#lastNumber, this.#slab);
   }
 
+  /**
+   * Returns a function that removes messages expired at `now` (monotonic milliseconds), one step per call, and returns
+   * true after the last step. Returns null if no message can have expired.
+   */
   sweep(now: number): (() => boolean) | null {
     if (this.#expiring === 0) return null;
     const cursor = new LevelCursor(this.#root, null, this.#lastNumber, this.#slab);

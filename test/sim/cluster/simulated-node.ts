@@ -267,7 +267,7 @@ export class NodeRun {
     const rounds = isFirst ? await this.#retryUntilAvailable(() => this.#etcd.assign(slots, index, state)) : null;
     if (rounds !== null) {
       await follow();
-      const isMoving = await writer.hasMarks();
+      const isMoving = await writer.local.hasMarks();
       const first = isMoving ? slots : this.homeSlots;
       store.beginning = first.length;
       if (!isMoving) await store.follow();

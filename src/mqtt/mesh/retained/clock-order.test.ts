@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { topicName } from "../../../foundation/protocol/mod.ts";
 import { publicationOf } from "../../../../test/fixtures/session/test-publication.ts";
-import { MemoryRetainedStore } from "../../../storage/store/mod.ts";
+import { RetainedStore } from "../../../storage/store/mod.ts";
 import { ClockOrder } from "./clock-order.ts";
 
 function shardAt(time: number) {
-  const retained = new MemoryRetainedStore({ messagesMax: 1, bytesMax: 400 });
+  const retained = new RetainedStore({ messagesMax: 1, bytesMax: 400 });
   const order = new ClockOrder(retained, () => time);
   return {
     order,

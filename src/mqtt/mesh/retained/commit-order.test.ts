@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { topicName } from "../../../foundation/protocol/mod.ts";
 import { publicationOf } from "../../../../test/fixtures/session/test-publication.ts";
-import { MemoryRetainedStore } from "../../../storage/store/mod.ts";
+import { RetainedStore } from "../../../storage/store/mod.ts";
 import { CommitOrder } from "./commit-order.ts";
 
 test("a snapshot replaces the durable messages, and keeps unstored messages and previews", () => {
-  const retained = new MemoryRetainedStore({ messagesMax: 10, bytesMax: 10_000 });
+  const retained = new RetainedStore({ messagesMax: 10, bytesMax: 10_000 });
   const order = new CommitOrder({ retained, isDurable: (topic) => topic !== "unstored" });
   const topics = ["changed", "deleted", "unstored", "previewed"];
   for (const topic of topics) retained.set(publicationOf(topic, "old", 1));
@@ -19,7 +19,7 @@ test("a snapshot replaces the durable messages, and keeps unstored messages and 
 });
 
 test("in a store that packs messages, a rejected preview restores the committed message", () => {
-  const retained = new MemoryRetainedStore({ messagesMax: Infinity, bytesMax: Infinity });
+  const retained = new RetainedStore({ messagesMax: Infinity, bytesMax: Infinity });
   const order = new CommitOrder({ retained, isDurable: () => true });
   for (let index = 0; index < 5000; index++) retained.set(publicationOf(`other/${index}`, "x", 1));
   const [topic, first] = [topicName("state"), publicationOf("state", "first", 1)];

@@ -80,6 +80,7 @@ export class ReplicatedWriter implements SharedWriter {
   /** Header of the latest record received from each node, by node index. */
   readonly heads: Map<number, RecordHead> = new Map();
   readonly directory: SessionDirectory;
+  readonly local: SharedWriter["local"];
   readonly #options: ReplicatedWriterOptions;
   /** The values of {@link given} that the database contains. */
   #last: Pick<LastNumbers, "lastSession" | "lastBody"> = { lastSession: 0, lastBody: 0 };
@@ -102,6 +103,7 @@ export class ReplicatedWriter implements SharedWriter {
 
   private constructor(options: ReplicatedWriterOptions, directory: SessionDirectory) {
     this.#options = options;
+    this.local = options.replica;
     this.#own = new OwnRecords(options, {
       answered: () => this.#commitWithoutDisk(),
       state: () => this.listener.state(),
@@ -151,43 +153,18 @@ export class ReplicatedWriter implements SharedWriter {
     this.#position = position?.position ?? 0;
   }
 
-  get time(): StoreWriter["time"] {
-    return this.#options.replica.time;
-  }
-
-  resumeTime(): Promise<void> {
-    return this.#options.replica.resumeTime();
-  }
-
-  discardTime(): Promise<void> {
-    return this.#options.replica.discardTime();
-  }
-
-  resetTime(): Promise<void> {
-    return this.#options.replica.resetTime();
-  }
-
   get statistics(): JournalStatistics {
-    return this.#options.replica.statistics;
+    return this.local.statistics;
   }
 
   get state(): StoreState {
-    const { state } = this.#options.replica;
+    const { state } = this.local;
     return this.#closed || this.#own.isQuorumLost ? withoutQuorum(state) : state;
-  }
-
-  get ledger(): SharedWriter["ledger"] {
-    return this.#options.replica.ledger;
-  }
-
-  /** A node accepts only what its own replica can apply. A record that fits no replica would block all deletions. */
-  get roomBytes(): number {
-    return this.#options.replica.roomBytes;
   }
 
   /** True while writes to the local disk fail, regardless of the quorum. */
   get storeFails(): boolean {
-    return isFailing(this.#options.replica.state);
+    return isFailing(this.local.state);
   }
 
   /** The log position that this node has applied. */
@@ -246,43 +223,25 @@ export class ReplicatedWriter implements SharedWriter {
   }
 
   async restore(visitor: EntryVisitor, onPage: PageRead = () => {}): Promise<LastNumbers> {
-    return this.#options.replica.scan(visitor, onPage);
+    return this.local.scan(visitor, onPage);
   }
 
   async scan(visitor: EntryVisitor, onPage: PageRead): Promise<LastNumbers> {
     // A successor must see everything that its predecessor on another node recorded.
     await this.current();
-    return this.#options.replica.scan(visitor, onPage);
-  }
-
-  hasMarks(): Promise<boolean> {
-    return this.#options.replica.hasMarks();
-  }
-
-  presences(visit: (session: number, slot: number | null) => void): Promise<void> {
-    return this.#options.replica.presences(visit);
+    return this.local.scan(visitor, onPage);
   }
 
   async readQueue(request: QueueRequest): Promise<PackedValues> {
     // The queue of a session from another node must include everything recorded there.
     await this.current();
-    return this.#options.replica.readQueue(request);
+    return this.local.readQueue(request);
   }
 
   async readStreams(request: StreamRequest): Promise<StreamResponse> {
     // While the disk is failing, this node's own commits complete without being applied.
     if (request.consistency === "all" || (request.consistency === "own" && this.storeFails)) await this.current();
-    return this.#options.replica.readStreams(request);
-  }
-
-  readForwardedPage(
-    ...request: Parameters<SharedWriter["readForwardedPage"]>
-  ): ReturnType<SharedWriter["readForwardedPage"]> {
-    return this.#options.replica.readForwardedPage(...request);
-  }
-
-  readRetainedPage(after: Buffer | null): ReturnType<SharedWriter["readRetainedPage"]> {
-    return this.#options.replica.readRetainedPage(after);
+    return this.local.readStreams(request);
   }
 
   async close(): Promise<void> {
@@ -292,7 +251,7 @@ export class ReplicatedWriter implements SharedWriter {
     this.#resume?.();
     // Wake up callers that are waiting for a commit.
     this.listener.state();
-    await this.#options.replica.close({ hasLog: true });
+    await this.local.close({ hasLog: true });
   }
 
   /** Queues a log record for applying. The next record is delivered when the promise resolves. */

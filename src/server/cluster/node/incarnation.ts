@@ -307,7 +307,7 @@ export class Incarnation {
    * over after a wait. Otherwise this node would keep applying expiry and retention by its wrong clock.
    */
   async #awaitClock(): Promise<void> {
-    const writer = this.data.kind === "storing" ? this.data.writer : null;
+    const writer = this.data.kind === "storing" ? this.data.writer.local : null;
     let waits = 0;
     await waitUntilJoinable(this.#options, async () => {
       const now = await this.#read();
@@ -330,7 +330,7 @@ export class Incarnation {
     logger.info("no other node is running; taking over all sessions", { nodes: state.list.length });
     await this.#applyLog(writer);
     // An interrupted handoff involves two slots, and resolving it requires both to be restored here.
-    const isMoving = await writer.hasMarks();
+    const isMoving = await writer.local.hasMarks();
     this.first = isMoving ? slots : this.homeSlots;
     // Not the current slot count: another node may have joined in the meantime and own its slot.
     store.beginning = this.first.length;

@@ -18,7 +18,7 @@ import type { ClusterVersions } from "../lifecycle/version-negotiation.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { ListedNode, NodeList } from "./node-list.ts";
 import { fenceOperation } from "../log/fence.ts";
-import type { Refusal } from "./refusal.ts";
+import type { RefusedNode } from "../../shard/mod.ts";
 import { homesOf, type SlotHomes, slotsMax } from "./slot-homes.ts";
 
 /** The etcd entry of a running node. */
@@ -100,7 +100,7 @@ export interface ClusterState {
   /** The versions in use, with the revision of their latest change. Absent until a node has negotiated them. */
   readonly versions?: (ClusterVersions & { readonly revision: number }) | undefined;
   /** Recent join failures, each with the revision at which it was reported. */
-  readonly refusals: readonly (Refusal & { readonly revision: number })[];
+  readonly refusals: readonly (RefusedNode & { readonly revision: number })[];
 }
 
 /** Options of a {@link Membership}. */
@@ -403,6 +403,6 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     bansRevision: Number(bans[0]?.mod_revision ?? 0),
     configRevision: config && Number(config.mod_revision),
     versions: versions && { ...(valueOf(versions) as ClusterVersions), revision: Number(versions.mod_revision) },
-    refusals: refusals.map((entry) => ({ ...(valueOf(entry) as Refusal), revision: Number(entry.mod_revision) })),
+    refusals: refusals.map((entry) => ({ ...(valueOf(entry) as RefusedNode), revision: Number(entry.mod_revision) })),
   };
 }

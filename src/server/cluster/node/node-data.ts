@@ -96,14 +96,10 @@ export async function storageData(joining: StorageOptions, parts: StorageParts):
   for (;;) {
     if (health.state !== "intact") await repairReplica(copying);
     try {
-      const { replica, writer } = await openWriter(copying, onDamage);
+      const writer = await openWriter(copying, onDamage);
       isOpen = health.state === "intact";
       if (isOpen)
-        return serve(
-          new Server(writer, slotsMax, parts.lease, parts.slots),
-          { replica, writer },
-          { ...copying, onDamage },
-        );
+        return serve(new Server(writer, slotsMax, parts.lease, parts.slots), writer, { ...copying, onDamage });
       await writer.close();
     } catch (error) {
       if (!isDamage(error) || !holdsStore(folder)) throw error;
@@ -112,16 +108,10 @@ export async function storageData(joining: StorageOptions, parts: StorageParts):
   }
 }
 
-/** The local database, and the writer that applies the log to it. */
-interface Writers {
-  readonly replica: StoreWriter;
-  readonly writer: ReplicatedWriter;
-}
-
 async function openWriter(
   options: StorageOptions & StorageParts & { readonly folder: string },
   onDamage: (error: Error) => void,
-): Promise<Writers> {
+): Promise<ReplicatedWriter> {
   const { config, folder, clock, logger, membership, relay, log, protocol, onGone, state } = options;
   const database = await openReplica(folder, { logger, onDamage, shutdownSeconds: config.shutdown_timeout_seconds });
   await catchUp({ ...options, database }).catch(async (error: unknown) => {
@@ -131,14 +121,16 @@ async function openWriter(
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
   const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger, protocol };
   const isExternal = (config.cluster?.etcd.length ?? 0) > 0;
-  const writer = await ReplicatedWriter.open({ ...common, isExternal, onFenced: () => onGone(fenced) }, folder);
-  return { replica, writer };
+  return ReplicatedWriter.open({ ...common, isExternal, onFenced: () => onGone(fenced) }, folder);
 }
 
 /** Yields a snapshot, and fails instead of yielding a corrupt value, so that this node repairs its store. */
-async function* verifiedSnapshot(replica: StoreWriter, onDamage: (error: Error) => void): AsyncGenerator<StoreEntries> {
+async function* verifiedSnapshot(
+  writer: ReplicatedWriter,
+  onDamage: (error: Error) => void,
+): AsyncGenerator<StoreEntries> {
   try {
-    for await (const page of replica.copy()) yield verifiedEntries(page, "reject");
+    for await (const page of writer.local.copy()) yield verifiedEntries(page, "reject");
   } catch (error) {
     if (error instanceof CorruptSnapshot) onDamage(error);
     throw error;
@@ -147,7 +139,7 @@ async function* verifiedSnapshot(replica: StoreWriter, onDamage: (error: Error) 
 
 function serve(
   store: StoreServer,
-  { replica, writer }: Writers,
+  writer: ReplicatedWriter,
   {
     relay,
     health,
@@ -161,7 +153,7 @@ function serve(
     // A stateless node repeats an unanswered read on another node, but would take a failed read for a loss.
     send: (to, message) => (health.state === "intact" ? relay.fromReplica(to, message) : undefined),
   });
-  relay.onCopy = () => verifiedSnapshot(replica, onDamage);
+  relay.onCopy = () => verifiedSnapshot(writer, onDamage);
   relay.onToReplica = (from, message) => service.take(from, message);
   return {
     kind: "storing",

@@ -1,32 +1,23 @@
+// A machine's failure to join is published in etcd, so that operators see it on the running nodes.
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { encoded, Prefix, putOf } from "../etcd/etcd-keys.ts";
-
-/** A machine's failure to join, published in etcd so that operators see it on the running nodes. */
-export interface Refusal {
-  /** The node name that the machine tried to join as. */
-  readonly name: string;
-  /** The machine's host name. */
-  readonly host: string;
-  readonly reason: string;
-  /** Milliseconds since 1970. */
-  readonly time: number;
-}
+import type { RefusedNode } from "../../shard/mod.ts";
 
 /** How long a report is kept. */
 const rememberedSeconds = 600;
 
 /** Publishes a join failure. @throws EtcdUnavailable, EtcdError */
-export async function noteRefusal(client: EtcdClient, refusal: Refusal): Promise<void> {
+export async function noteRefusal(client: EtcdClient, refusal: RefusedNode): Promise<void> {
   const grant = await client.call("/v3/lease/grant", { TTL: `${rememberedSeconds}` });
   const { ID } = grant as { readonly ID: string };
   await client.call("/v3/kv/txn", { success: [putOf(keyOf(refusal), refusal, ID)] });
 }
 
 /** Deletes a report after the machine has joined. @throws EtcdUnavailable, EtcdError */
-export async function forgetRefusal(client: EtcdClient, of: Pick<Refusal, "name" | "host">): Promise<void> {
+export async function forgetRefusal(client: EtcdClient, of: Pick<RefusedNode, "name" | "host">): Promise<void> {
   await client.call("/v3/kv/deleterange", { key: encoded(keyOf(of)) });
 }
 
-function keyOf({ name, host }: Pick<Refusal, "name" | "host">): string {
+function keyOf({ name, host }: Pick<RefusedNode, "name" | "host">): string {
   return `${Prefix.refused}${name} ${host}`;
 }

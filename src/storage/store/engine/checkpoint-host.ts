@@ -136,12 +136,14 @@ export class CheckpointHost implements Checkpoint {
     return page;
   }
 
-  getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
-    return this.#getMany(0, keys);
+  async getMany(keys: readonly Buffer[], snapshot = 0): Promise<(Buffer | null)[]> {
+    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encodeKeys(keys) })));
   }
 
-  readTotals(keys: Buffer | null): Promise<Buffer | null> {
-    return this.#readTotals(0, keys);
+  async readTotals(keys: Buffer | null, snapshot = 0): Promise<Buffer | null> {
+    if (this.status.bytes < totalsBytesMin) return null;
+    const totals = await this.#call({ kind: "totals", snapshot, keys });
+    return totals && asBuffer(totals);
   }
 
   async begin(transactionBytes: number): Promise<void> {
@@ -183,8 +185,8 @@ export class CheckpointHost implements Checkpoint {
     await this.#call({ kind: "openSnapshot", snapshot });
     const reader: CheckpointReader = {
       read: (request) => this.#read(snapshot, request),
-      getMany: (keys) => this.#getMany(snapshot, keys),
-      readTotals: (keys) => this.#readTotals(snapshot, keys),
+      getMany: (keys) => this.getMany(keys, snapshot),
+      readTotals: (keys) => this.readTotals(keys, snapshot),
     };
     const close = async (): Promise<void> => {
       await this.#call({ kind: "closeSnapshot", snapshot }).catch(() => {
@@ -230,16 +232,6 @@ export class CheckpointHost implements Checkpoint {
     const request = { ...wanted, gte: ownCopy(wanted.gte), lt: ownCopy(wanted.lt) };
     const { bytes, count, next } = await this.#call({ kind: "read", snapshot, request });
     return { bytes: asBuffer(bytes), count, next: next === null ? null : asBuffer(next) };
-  }
-
-  async #getMany(snapshot: number, keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
-    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encodeKeys(keys) })));
-  }
-
-  async #readTotals(snapshot: number, keys: Buffer | null): Promise<Buffer | null> {
-    if (this.status.bytes < totalsBytesMin) return null;
-    const totals = await this.#call({ kind: "totals", snapshot, keys });
-    return totals && asBuffer(totals);
   }
 
   async #call<Call extends CheckpointCall>(

@@ -39,12 +39,11 @@ export function positionOfReplica(path: string): Promise<LogPosition | null> {
 
 /** Returns true if only messages are corrupt. Reads the whole store. */
 export async function canSalvage(path: string): Promise<boolean> {
-  const entries = await readOrNull(path, async (database) => {
-    let count = 0;
-    for await (const page of readablePages(database)) count += page.length;
-    return count;
+  const isReadable = await readOrNull(path, async (database) => {
+    for await (const _ of readablePages(database));
+    return true;
   });
-  return entries !== null;
+  return isReadable ?? false;
 }
 
 /** Reads a store without changing it. Returns null if more than messages is corrupt. */

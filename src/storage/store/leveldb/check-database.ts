@@ -6,12 +6,10 @@ import { checkFile, findManifest, hasItsLog, logsOf, readIfThere, tableNumber } 
 import { readLog } from "./log-records.ts";
 import type { Manifest } from "./manifest.ts";
 import { checkTable } from "./table-blocks.ts";
+import type { InterruptedWrite } from "../engine/log-records.ts";
 
 /** A torn write: the file's last record is incomplete because the process or machine crashed. */
-export interface InterruptedWrite {
-  readonly file: string;
-  /** Size of the incomplete record. */
-  readonly bytes: number;
+interface TornWrite extends InterruptedWrite {
   /** Set if valid but unsynced records follow. The file must be cut to this size, or LevelDB would apply them. */
   readonly truncateTo?: number;
 }
@@ -22,12 +20,12 @@ export interface InterruptedWrite {
  * @returns torn writes, which are not corruption because they were never acknowledged
  * @throws AkasaError `store_damaged` with the file name, `file_unreadable`
  */
-export async function checkDatabase(folder: string): Promise<readonly InterruptedWrite[]> {
+export async function checkDatabase(folder: string): Promise<readonly TornWrite[]> {
   const found = await findManifest(folder);
   // Opening the database reports the missing manifest.
   if (found === null) return [];
   const { path, bytes, manifest } = found;
-  const interrupted: InterruptedWrite[] = [];
+  const interrupted: TornWrite[] = [];
   checkLogScan(path, bytes, manifest.reading, interrupted);
   const files = await readdir(folder);
   for (const log of logsOf(files, manifest)) {
@@ -53,7 +51,7 @@ function checkLogScan(
   path: string,
   bytes: Buffer,
   { damagedAt, interruptedAt, hasUnsyncedTail = false }: Manifest["reading"],
-  interrupted: InterruptedWrite[],
+  interrupted: TornWrite[],
 ): void {
   if (damagedAt >= 0) throw damagedStore(path, `the record at byte ${damagedAt} is corrupt`);
   if (interruptedAt < 0) return;

@@ -22,15 +22,15 @@ export class Owners {
   async read(writer: SharedWriter): Promise<void> {
     // During a handoff, a session's messages may be recorded for both its old and its new shard. In that case one shard
     // restores everything, so that it can record the outcome in one batch.
-    this.#restoresOnFirstShard = await writer.hasMarks();
-    await writer.presences((session, shardIndex) => {
+    this.#restoresOnFirstShard = await writer.local.hasMarks();
+    await writer.local.presences((session, shardIndex) => {
       if (shardIndex !== null) this.#bySession.set(session, this.#restoresOnFirstShard ? 0 : shardIndex);
     });
   }
 
   /** Like {@link read}, for a node whose peers already run shards: no session changes its owner. */
   async follow(writer: SharedWriter): Promise<LastNumbers> {
-    await writer.presences((session, shardIndex) => {
+    await writer.local.presences((session, shardIndex) => {
       if (shardIndex !== null) this.#bySession.set(session, shardIndex);
     });
     const ofSession: EntryVisitor["ofSession"] = (...entry) => void this.ofEntry(...entry);

@@ -2,7 +2,7 @@
 // order. `RetainedFollower` is the shard's side.
 import { EventType } from "../events/event-type.ts";
 import { eventEnd } from "../events/stored-event.ts";
-import type { SharedWriter } from "./shared-writer.ts";
+import type { StoreWriter } from "../writer/store-writer.ts";
 import {
   type FromStore,
   pagesPerRequest,
@@ -37,12 +37,12 @@ const pageBytesMax = 1024 * 1024;
 
 /** Sends the committed changes of retained messages to all shards of a store. */
 export class RetainedFeed {
-  readonly #store: Pick<SharedWriter, "readRetainedPage">;
+  readonly #store: Pick<StoreWriter, "readRetainedPage">;
   readonly #followers = new Map<Port, Follower>();
   /** The changes in the batch that is being written. */
   #batch: Buffer[] = [];
 
-  constructor(store: Pick<SharedWriter, "readRetainedPage">) {
+  constructor(store: Pick<StoreWriter, "readRetainedPage">) {
     this.#store = store;
   }
 

@@ -74,7 +74,6 @@ export class SharedJournal extends EventJournal {
   #asking = true;
   #hasSteps = false;
   readonly #shardIndex: number;
-  readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
   readonly #topics = new LastTopic();
   #reader: ForwardedReader | null = null;
   /** Null unless the store passes on live messages. */
@@ -94,10 +93,7 @@ export class SharedJournal extends EventJournal {
     this.#sink = sink;
     this.#lease = lease;
     this.#port = port;
-    this.retainedChanges = new RetainedFollower(
-      () => port.send({ kind: "retainedChanges" }),
-      (stored) => this.monotonicOf(stored),
-    );
+    this.retainedChanges = new RetainedFollower(() => port.send({ kind: "retainedChanges" }), this.monotonicOf);
     this.log.shardIndex = shardIndex;
     this.#shardIndex = shardIndex;
     const fsync = flushPolicy?.fsyncsAcknowledged ?? true;
@@ -303,7 +299,7 @@ export class SharedJournal extends EventJournal {
   #takePart({ values, queues, marks, forwardedMessages }: Extract<FromStore, { kind: "part" }>): void {
     const visitor = this.#visitor as StoreVisitor;
     try {
-      for (const value of unpackValues(values)) visitEntry(readSingleEvent(value), visitor, this.#monotonicOf);
+      for (const value of unpackValues(values)) visitEntry(readSingleEvent(value), visitor, this.monotonicOf);
       for (const queue of queues) visitor.queue(queue);
       for (const mark of marks) visitor.mark?.(mark);
       if (forwardedMessages !== null) this.#restoreInbox(forwardedMessages, visitor);
@@ -332,7 +328,7 @@ export class SharedJournal extends EventJournal {
       const shardIndex = page.shardIndexes[index] as number;
       const number = page.numbers[index] as number;
       if (shardIndex === this.#shardIndex) this.#taken = Math.max(this.#taken, number);
-      visitForwarded({ shardIndex, number, value }, visitor, this.#monotonicOf);
+      visitForwarded({ shardIndex, number, value }, visitor, this.monotonicOf);
     }
   }
 
@@ -356,7 +352,7 @@ export class SharedJournal extends EventJournal {
 
   #takeOther(number: number, value: Buffer): void {
     const entry = { shardIndex: this.#shardIndex, number, value };
-    visitForwarded(entry, { forwarded: this.onForwarded }, this.#monotonicOf, this.#topics);
+    visitForwarded(entry, { forwarded: this.onForwarded }, this.monotonicOf, this.#topics);
   }
 
   /** Delivers the live pages that no written entry precedes. */

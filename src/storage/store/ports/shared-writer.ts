@@ -4,25 +4,10 @@ import type { StoreWriter, TurnEvents } from "../writer/store-writer.ts";
 /** Commits the events of several shards: a database, or a replicated log backed by a database. */
 export interface SharedWriter extends Pick<
   StoreWriter,
-  | "statistics"
-  | "time"
-  | "directory"
-  | "current"
-  | "resumeTime"
-  | "state"
-  | "listener"
-  | "scan"
-  | "hasMarks"
-  | "presences"
-  | "readQueue"
-  | "readStreams"
-  | "readForwardedPage"
-  | "readRetainedPage"
-  | "close"
+  "directory" | "current" | "state" | "listener" | "scan" | "readQueue" | "readStreams" | "close"
 > {
-  /** See `StoreWriter.roomBytes`. Default: unlimited. */
-  readonly roomBytes?: number;
-  readonly ledger?: StoreWriter["ledger"];
+  /** The writer of this node's database, for what need not wait for a replicated log. */
+  readonly local: Omit<StoreWriter, "write">;
   /** Absent in a cluster, where only the replicated log can order messages. */
   reserveForwarded?(count: number): number;
   readonly hasRedirects?: boolean;

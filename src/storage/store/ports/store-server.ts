@@ -93,7 +93,7 @@ export class StoreServer implements SharedStore {
     this.#shardCount = shardCount;
     this.#indexCount = indexCount;
     this.#owners = new Owners(shardCount);
-    this.#retained = new RetainedFeed(writer);
+    this.#retained = new RetainedFeed(writer.local);
     writer.listener = {
       submitted: ({ events, shardIndex }) => {
         this.#owners.note(events, shardIndex);
@@ -110,7 +110,7 @@ export class StoreServer implements SharedStore {
 
   /** Statistics of the whole store. Each shard's journal counts only its own share. */
   get statistics(): JournalStatistics {
-    return this.#writer.statistics;
+    return this.#writer.local.statistics;
   }
 
   /** The largest session and body numbers that this server has seen. */
@@ -138,9 +138,9 @@ export class StoreServer implements SharedStore {
     const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false, recent };
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
-    if (this.#writer.ledger !== undefined) port.send({ kind: "ledger", ledger: this.#writer.ledger });
+    if (this.#writer.local.ledger !== undefined) port.send({ kind: "ledger", ledger: this.#writer.local.ledger });
     // The other shards now have a smaller part of the room.
-    if ((this.#writer.roomBytes ?? roomBytesMax) < roomBytesMax) this.#broadcastState();
+    if (this.#writer.local.condition.roomBytes < roomBytesMax) this.#broadcastState();
     else this.#sendState(client);
   }
 
@@ -329,9 +329,11 @@ export class StoreServer implements SharedStore {
   }
 
   #sendState({ port }: Client): void {
-    const { state, statistics, roomBytes = roomBytesMax } = this.#writer;
+    const { state, local } = this.#writer;
+    // A node accepts only what its own replica can apply. A record that fits no replica would block all deletions.
+    const { roomBytes } = local.condition;
     const room = roomBytes < roomBytesMax ? { roomBytes: Math.floor(roomBytes / Math.max(1, this.#clients.size)) } : {};
-    const { storeBytes, lostBytes = 0, corrupt = 0, repairs = 0 } = statistics;
+    const { storeBytes, lostBytes = 0, corrupt = 0, repairs = 0 } = local.statistics;
     const loss = {
       ...(lostBytes > 0 && { lostBytes }),
       ...(corrupt > 0 && { corrupt }),
@@ -382,7 +384,7 @@ export class StoreServer implements SharedStore {
     try {
       const response = await this.#writer.readStreams(isBehind ? { ...request, consistency: "all" } : request);
       if (client.isGone) return;
-      const { steps } = this.#writer.time;
+      const { steps } = this.#writer.local.time;
       if (client.steps !== steps) client.port.send({ kind: "clockSteps", steps });
       client.steps = steps;
       client.port.send({ kind: "streams", id, response });
@@ -394,7 +396,7 @@ export class StoreServer implements SharedStore {
   async #readForwardedPage({ port, shardIndex, recent }: Client, after: number): Promise<void> {
     try {
       const request = { shardIndex, after, ...pageLimits };
-      const page = recent?.take(after) ?? pageOf(await this.#writer.readForwardedPage(request));
+      const page = recent?.take(after) ?? pageOf(await this.#writer.local.readForwardedPage(request));
       port.send({ kind: "forwardedMessages", page }, [page.values.buffer]);
     } catch {
       // The store has been closed. The forwarded messages are delivered after the next startup.
@@ -416,7 +418,7 @@ export class StoreServer implements SharedStore {
     const parts = this.#asked.map((client) => new PartWriter(client));
     try {
       await this.#owners.read(this.#writer);
-      await this.#writer.resumeTime();
+      await this.#writer.local.resumeTime();
       for (const client of this.#asked) this.#sendTime(client);
       const found = await this.#writer.restore(this.#spread(parts), () => flush(parts));
       this.#owners.found(found);
@@ -457,7 +459,7 @@ export class StoreServer implements SharedStore {
   }
 
   #sendTime({ port }: Client): void {
-    port.send({ kind: "time", ahead: this.#writer.time.ahead, gaps: this.#writer.time.gaps });
+    port.send({ kind: "time", ahead: this.#writer.local.time.ahead, gaps: this.#writer.local.time.gaps });
   }
 
   /** @param lastForwarded the restore has included all forwarded messages up to this number; 0 for a later shard */

@@ -67,10 +67,9 @@ export class QueueIndexer {
 
   /** Indexes the stored messages that fit. */
   async fill(): Promise<void> {
-    const source = this.#source;
     while (this.index.end < Infinity && this.#hasRoom()) {
-      await (this.#filling ??= source
-        .between(() => this.#step(source.database))
+      await (this.#filling ??= this.#source
+        .between(() => this.#step())
         .finally(() => {
           this.#filling = null;
           this.#overlapping = null;
@@ -86,13 +85,13 @@ export class QueueIndexer {
     return true;
   }
 
-  async #step(database: Database): Promise<void> {
+  async #step(): Promise<void> {
     const { index } = this;
     const overlapping = (this.#overlapping = new Map<number, TopicName | null>());
     const found = new Map<number, TopicName | null>();
     let end = Infinity;
     const range = { ...rangeOf(KeySpace.queueMessage, this.#id, index.end), limit: messagesPerStep };
-    for await (const page of pagesOf(database, range)) {
+    for await (const page of pagesOf(this.#source.database, range)) {
       for (const [key, stored] of entriesOf(page).filter(hasOffset)) {
         found.set(offsetOf(key), topicIn(contentOf(key, stored)));
         if (found.size >= messagesPerStep) end = offsetOf(key) + 1;

@@ -1,6 +1,6 @@
-import type { Clock, Logger } from "../../../foundation/base/mod.ts";
+import type { Logger } from "../../../foundation/base/mod.ts";
 import { CommitClaim } from "../engine/commit-claim.ts";
-import { EventJournal } from "../event-journal.ts";
+import { EventJournal, type JournalDependencies } from "../event-journal.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import { readSingleEvent } from "../events/queue-entry.ts";
@@ -13,11 +13,8 @@ import type { EntryVisitor, PageRead } from "./restore.ts";
 import { type LocalJournalLimits, StoreWriter } from "./store-writer.ts";
 
 /** Dependencies of a {@link LocalJournal}. */
-export interface LocalJournalDependencies {
-  readonly clock: Clock;
+export interface LocalJournalDependencies extends Omit<JournalDependencies, "time"> {
   readonly logger: Logger;
-  /** Clock for disk waits, which must continue when a test has stopped `clock`. Default: `clock`. */
-  readonly pace?: Clock;
   /** Default: the policy of the level `local`. */
   readonly flushPolicy?: FlushPolicy;
 }
@@ -51,7 +48,7 @@ export class LocalJournal extends EventJournal {
    * @param onRead called after each page with its number of entries; the scan waits for the result
    */
   async restore(visitor: StoreVisitor, onRead: PageRead = () => {}): Promise<void> {
-    const monotonicOf = (wall: number): number => this.monotonicOf(wall);
+    const { monotonicOf } = this;
     const entries: EntryVisitor = {
       ofSession: (_, bytes, start, end) => visitEntry(readEvent(bytes, start, end), visitor, monotonicOf),
       queue: (queue) => visitor.queue(queue),

@@ -119,11 +119,6 @@ export async function scan(
   return reading;
 }
 
-/** Returns true if a session handoff between shards was in progress. */
-export function hasMarks(database: Database): Promise<boolean> {
-  return hasAny(database, KeySpace.mark);
-}
-
 /** Returns true if a forwarded message is undelivered, or two shards may have recorded it for the same session. */
 export async function hasForwarded(database: Database): Promise<boolean> {
   if (await hasAny(database, KeySpace.forwarded)) return true;
@@ -151,7 +146,8 @@ function markOf(key: Buffer, value: Buffer): SessionMark {
   };
 }
 
-async function hasAny(database: Database, space: KeySpace): Promise<boolean> {
+/** Returns true if a key space has an entry. */
+export async function hasAny(database: Database, space: KeySpace): Promise<boolean> {
   return (await firstKey(database, spaceRange(space))) !== null;
 }
 

@@ -5,10 +5,11 @@ import {
   type Clock,
   errorDetail,
   type Logger,
+  pause,
   Semaphore,
   type Timer,
 } from "../../../foundation/base/mod.ts";
-import { conditionOf, healthy, isFailing, roomBytesMax, type StoreCondition, type StoreState } from "../admission.ts";
+import { conditionOf, healthy, isFailing, type StoreCondition, type StoreState } from "../admission.ts";
 import { allKeys, type Database, type Entry, entriesOf, type Flush, pagesOf } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
 import { applyEvents } from "../events/apply-events.ts";
@@ -32,8 +33,8 @@ import { readQueue } from "./read-queue.ts";
 import {
   deleteBodies,
   type EntryVisitor,
+  hasAny,
   hasForwarded,
-  hasMarks,
   type LastNumbers,
   noEntries,
   type PageRead,
@@ -139,10 +140,11 @@ export class StoreWriter {
   directory: SessionDirectory | null = null;
   /** Time base of stored timestamps. Valid after {@link restore}. */
   readonly time: StoreTime;
-  /** See `StoreCondition.roomBytes`. All shards share this room. */
-  roomBytes: number = roomBytesMax;
+  /** All shards share its room. */
   condition: StoreCondition = healthy;
   readonly ledger: Database["ledger"];
+  /** See `SharedWriter.local`. */
+  readonly local: StoreWriter = this;
   /** The stored time record; null until it has been read or written. */
   #timeMark: TimeMark | null = null;
   /** See `TimeMark.bound`. */
@@ -165,7 +167,7 @@ export class StoreWriter {
   /** True if the store was a replica and the next write detaches it from its log. */
   #leavesLog = false;
   /** Reads that wait for the store to recover. */
-  #readers: (() => void)[] = [];
+  readonly #readers: (() => void)[] = [];
 
   constructor(store: JournalDatabase, limits: LocalJournalLimits, services: WriterDependencies) {
     const { database } = store;
@@ -250,6 +252,7 @@ export class StoreWriter {
   /** Returns a visitor that also rebuilds the session directory, the redirects and the will fences. */
   #tracking(visitor: EntryVisitor): EntryVisitor {
     return {
+      ...visitor,
       ofSession: (session, bytes, start, end) => {
         this.directory?.restore(bytes, start, end);
         visitor.ofSession(session, bytes, start, end);
@@ -259,10 +262,6 @@ export class StoreWriter {
         this.#target.willFences?.added(entry.shardIndex, entry.number, entry.value);
         visitor.forwarded(entry);
       },
-      queue: (queue) => visitor.queue(queue),
-      retained: (...retained) => visitor.retained(...retained),
-      mark: (mark) => visitor.mark(mark),
-      delayed: (shardIndex, value) => visitor.delayed(shardIndex, value),
     };
   }
 
@@ -339,7 +338,7 @@ export class StoreWriter {
 
   /** Returns true if a session handoff between shards was in progress. */
   hasMarks(): Promise<boolean> {
-    return this.#guarded(() => hasMarks(this.#database));
+    return this.#guarded(() => hasAny(this.#database, KeySpace.mark));
   }
 
   /** Returns true if a message forwarded between shards is undelivered. */
@@ -530,20 +529,20 @@ export class StoreWriter {
         this.listener.failing();
       }
       // A closed database rejects the next attempt.
-      await new Promise<void>((resolve) => void this.#pace.after(retryMilliseconds, resolve));
+      await pause(this.#pace, retryMilliseconds);
     }
   }
 
   /** Returns true if the state or the room has changed. */
   #updateHealth(): boolean {
     const before = this.#health;
-    const roomBefore = this.roomBytes;
+    const roomBefore = this.condition.roomBytes;
     this.statistics.folderLost = this.#database.problem?.kind === "folder_lost" ? 1 : 0;
-    this.roomBytes = roundedRoom(this.#database.roomBytes);
+    const roomBytes = roundedRoom(this.#database.roomBytes);
     const failure = this.#commit.phase === "idle" ? null : this.#commit.failure;
     this.#health = healthOf(this.#database, failure, this.statistics.storeBytes, this.#limits.storeBytesMax);
-    this.condition = conditionOf(this.#health.state, this.roomBytes);
-    if (this.#health.cause === before.cause) return this.roomBytes !== roomBefore || this.state !== before.state;
+    this.condition = conditionOf(this.#health.state, roomBytes);
+    if (this.#health.cause === before.cause) return roomBytes !== roomBefore || this.state !== before.state;
     logHealth(this.#logger, before, this.#health);
     if (before.cause === "commit") this.#wakeReaders();
     return true;
@@ -584,9 +583,7 @@ export class StoreWriter {
   }
 
   #wakeReaders(): void {
-    const readers = this.#readers;
-    this.#readers = [];
-    for (const wake of readers) wake();
+    for (const wake of this.#readers.splice(0)) wake();
   }
 
   async #maintain(): Promise<void> {
