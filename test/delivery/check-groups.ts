@@ -65,7 +65,8 @@ class Job {
       if (this.#exceedsWindow(delivery)) return "window";
       const first = this.#deliveries[index - 1];
       // The broker cannot recognize a QoS 1 message that its publisher repeats.
-      if (first === undefined || (this.#message.qos === 1 && this.#message.resentAt !== null)) continue;
+      if (first === undefined || (this.#message.qos === 1 && delivery.at > (this.#message.firstResentAt ?? Infinity)))
+        continue;
       if (this.#sessionOf(first) === session && mayRepeat(trace, first, delivery)) continue;
       // A crash can undo the move to a member, except for a stored QoS 2 delivery, which waits for its commit.
       const isStored = first.qos === 2 && first.connection.options.expirySeconds > 0;

@@ -105,7 +105,7 @@ export function* checkDeliveries(broker: ReferenceBroker): Generator<Violation> 
 export function mayRepeat(trace: Trace, first: Delivery, again: Delivery): boolean {
   const { isWill, resentAt, sentAt } = first.message as Message;
   // The broker cannot recognize a QoS 1 message that its publisher repeats.
-  if (first.message?.qos === 1 && resentAt !== null) return true;
+  if (first.message?.qos === 1 && again.at > (first.message.firstResentAt ?? Infinity)) return true;
   if (first.connection === again.connection) return false;
   const hasCrashed = trace.had(["crash"], sentAt, again.at);
   // The crash has undone the routing, which only stored QoS 2 deliveries wait for.

@@ -53,7 +53,13 @@ export function mayDrop(broker: ReferenceBroker, session: Session, message: Mess
         )
       );
     case "session_ended":
-      return at >= session.end.from;
+      // A client notices only afterwards that the broker has closed its connection.
+      return (
+        at >=
+        (session.connections.at(-1)?.end === "closed by broker"
+          ? trace.settledBefore(session.end.from)
+          : session.end.from)
+      );
     case "queue_full":
       return mayBeFull(broker, session, message, at);
     case "replaced":

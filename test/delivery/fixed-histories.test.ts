@@ -255,6 +255,59 @@ history("a job and the member's own copy of the message have the same turn", {},
   repeat(2, publish("job/0", { qos: 2 })),
 ]);
 
+const bound = { shared_subscription_mode: "HashTopicName", max_in_db_pending_messages: 0 } as const;
+
+history(
+  "the only worker's bound job does not pass another group's backlog",
+  { ...bound, max_in_mem_pending_messages: 2, when_queue_full: "refuse" },
+  [
+    subscriber("a", "$share/other/job/0", slow),
+    subscribe("a", "$share/other/job/1"),
+    settle,
+    repeat(4, publish("job/0"), settle),
+    { do: "acknowledge", client: "a" },
+    settle,
+    publish("job/1"),
+  ],
+);
+
+history("a will that has waited for a retained replay is not dropped for its age", {}, [
+  publish("job/0", { retain: true }),
+  subscriber("a", "t/0", slow),
+  connect("p", { will: { topic: "t/1", qos: 0 } }),
+  repeat(3, publish("t/0")),
+  settle,
+  subscribe("a", "+/1"),
+  connect("p"),
+  repeat(2, wait),
+]);
+
+test("a job that its member cannot receive does not circle between two shards", async () => {
+  for (const topic of ["job/0", "job/1"]) {
+    const steps: Step[] = [
+      connect("p"),
+      ...subscriber("a", pool, { shard: 0, smallPackets: true }),
+      ...subscriber("b", pool, { ...slow, smallPackets: true }),
+      ...subscriber("c", pool, { ...slow, shard: 0 }),
+      { do: "disconnect", client: "c" },
+      settle,
+      ...repeat(2, publish(topic), publish(topic, { size: "large" }), settle),
+      connect("a", { shard: 0, smallPackets: true }),
+    ];
+    const setup = { shards: 2, durable: false, settings: bound, schedule: 1 };
+    assert.deepEqual(violationsOf(await runHistory({ setup, steps })), []);
+  }
+});
+
+test("a crash of two shards does not restore a session that an acknowledged Clean Start has discarded", async () => {
+  const clean = connect("a", { cleanStart: true, expirySeconds: 0 });
+  const steps: Step[] = [...subscriber("a", "t/0"), clean, subscribe("a", "t/1"), { do: "crash" }];
+  for (let schedule = 1; schedule <= 4; schedule++) {
+    const { connections } = await runHistory({ setup: { shards: 2, durable: true, settings: {}, schedule }, steps });
+    assert.equal(connections.at(-1)?.sessionPresent, false);
+  }
+});
+
 test("the retained value of a broadcast does not pass a new subscriber's older live message", async () => {
   const retained = publish("t/0", { retain: true });
   const steps = [

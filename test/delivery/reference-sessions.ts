@@ -67,6 +67,18 @@ export function* checkSessions(trace: Trace): Generator<Violation> {
   for (const { connection, filter, sentAt, acknowledgedAt, isRefused } of trace.changes) {
     const settledAt = trace.settledAfter(sentAt);
     if (connection.leftAt <= settledAt || trace.had(storeFaults, sentAt, settledAt)) continue;
+    // A request follows an earlier request that waits for the store, and polls the store once a second.
+    const waits = (earlier: (typeof trace.changes)[number]): boolean =>
+      earlier.connection === connection &&
+      earlier.sentAt < sentAt &&
+      earlier.acknowledgedAt > sentAt &&
+      trace.had(storeFaults, earlier.sentAt, sentAt);
+    if (
+      !isRefused &&
+      Math.min(acknowledgedAt, connection.leftAt) <= trace.settledAfter(sentAt + 1000) &&
+      trace.changes.some(waits)
+    )
+      continue;
     if (isRefused || (acknowledgedAt > settledAt && !trace.mayDelayResponse(connection, sentAt, settledAt)))
       yield { rule: "no-suback", detail: `${connection.options.client} for ${filter}` };
   }

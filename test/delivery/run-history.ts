@@ -119,7 +119,8 @@ class HistoryRun {
 
   async #settle(): Promise<void> {
     const { trace } = this;
-    const { length } = trace.messages;
+    const lastResent = (): number => Math.max(...trace.messages.map(({ resentAt }) => resentAt ?? 0));
+    const [length, resentBefore] = [trace.messages.length, lastResent()];
     const rate = trace.setup.settings.max_messages_per_second;
     if (rate !== undefined) {
       const since = trace.settledBefore(Infinity);
@@ -133,8 +134,8 @@ class HistoryRun {
       events = trace.log.length;
       if (events > 100_000) throw new Error("the broker never stops sending");
       await this.#broker.advance(silenceMilliseconds);
-      // An acknowledgement may have opened a publisher's window.
-      if (rate !== undefined && trace.messages.length > length) return this.#settle();
+      // An acknowledgement may have opened a publisher's window, and a CONNACK starts its resends.
+      if (rate !== undefined && (trace.messages.length > length || lastResent() > resentBefore)) return this.#settle();
     }
     if (this.#broker.database.state !== "failing") trace.settled.push(trace.record("settled"));
   }

@@ -212,6 +212,7 @@ export class ScriptedClient {
       else if (message.qos === 1 && this.connection.options.window === undefined) this.#session.sent.delete(packetId);
       else {
         message.resentAt = this.#record(`> m${message.id} dup`);
+        message.firstResentAt ??= message.resentAt;
         this.#output.push(packets.publish({ version: this.#version, ...fieldsOf(message), packetId, dup: true }));
       }
     }

@@ -34,6 +34,8 @@ export interface Message extends Content {
   sentAt: number;
   /** When the message was last repeated on a later connection; null if never. */
   resentAt: number | null;
+  /** When the message was first repeated; absent if never. */
+  firstResentAt?: number;
   acknowledgedAt: number;
   refusedAt: number;
 }

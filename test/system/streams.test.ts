@@ -163,6 +163,28 @@ describe("a stream", () => {
     }
   });
 
+  for (const filter of ["$stream/telemetry", "$queue/jobs"])
+    it(`alternates ${filter} with a long session queue at a Receive Maximum of 1`, async () => {
+      await using broker = await durableBrokers({ streams, queues: { jobs: streams.telemetry } })();
+      const client = await subscribed(broker, filter, persistent("both", 1));
+      await client.subscribe("plain", { qos: 1 });
+      const own = numbers(100, 300);
+      await publishAll(
+        await RawClient.connected(broker, 5),
+        own.map((text) => ["plain", text]),
+      );
+      await fill(broker, 0, 5);
+      const received = await payloads(client, 205);
+      assert.deepEqual(
+        received.slice(0, 190).filter((text) => !own.includes(text)),
+        numbers(0, 5),
+      );
+      assert.deepEqual(
+        received.filter((text) => own.includes(text)),
+        own,
+      );
+    });
+
   it("continues at the oldest message when retention has overtaken a reader", async () => {
     await using broker = await durableBrokers({ streams: { telemetry: { filter: "plant/#", max_messages: 300 } } })();
     await (await subscribed(broker, "$stream/telemetry", persistent("slow"))).disconnect();

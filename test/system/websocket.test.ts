@@ -196,7 +196,7 @@ scenario("what strangers send of a message that does not end counts among unfini
   client.send(packets.publish({ version: 4, topic: "t", payload: "x".repeat(100_000), qos: 1, packetId: 1 }));
   await Promise.all([once(stranger, "close"), once(client, "message")]);
   const { statistics } = await running.broker.read();
-  assert.deepEqual([statistics.limitsReached[Limit.connectBytes], statistics.pendingConnectBytes], [1, 0]);
+  assert.deepEqual([statistics.limitsReached[Limit.unfinishedConnects], statistics.pendingConnectBytes], [1, 0]);
 });
 
 scenario("a message in very many small fragments is refused with the close code for that", async () => {

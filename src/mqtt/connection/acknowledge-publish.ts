@@ -1,7 +1,7 @@
 import { PacketType, ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Delayed } from "../hooks/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import { AckTracker, DelayOutcome, DropReason, dropUnhandled, PublishOutcome, type Session } from "../session/mod.ts";
+import { AckTracker, DropReason, dropUnhandled, PublishOutcome, type Session } from "../session/mod.ts";
 import { commitDelayMillisecondsMax, type Journal, type Publication } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { closeOnError } from "./close.ts";
@@ -176,9 +176,9 @@ export function delayAndAcknowledge(
   const cannotStore = cannotRecordId(journal, session, origin);
   const kept = publication.keep();
   connection.context.rechecks?.delayedSenders.record(connection, kept);
-  const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);
-  if (outcome === DelayOutcome.full) refuseForNow(connection, origin, delayedFull);
-  else if (outcome === DelayOutcome.storeRefused) refuseForNow(connection, origin, storeRefusal(connection));
+  const outcome = cannotStore ? "storeRefused" : delayed.add(kept, topic, delay.seconds, delay);
+  if (outcome === "full") refuseForNow(connection, origin, delayedFull);
+  else if (outcome === "storeRefused") refuseForNow(connection, origin, storeRefusal(connection));
   else acknowledgePublish(connection, session, origin, ReasonCode.success);
 }
 

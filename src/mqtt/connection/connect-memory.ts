@@ -32,6 +32,6 @@ export function reserveConnectBytes(
     statistics.pendingConnectBytes + statistics.otherShards.pendingConnectBytes > settings.pendingConnectBytesMax;
   if (!full && unread <= connectSizeMax + trailingBytesMax) return true;
   statistics.connectionsRefused++;
-  statistics.reached(full ? Limit.connectBytes : Limit.packetSize);
+  statistics.reached(full ? Limit.unfinishedConnects : Limit.packetSize);
   return false;
 }

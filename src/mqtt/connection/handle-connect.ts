@@ -14,7 +14,7 @@ import {
 } from "../../foundation/protocol/mod.ts";
 import {
   type ArmedWill,
-  ClaimOutcome,
+  type ClaimOutcome,
   DeniedAction,
   type SessionClaims,
   takeSubscriptionLoss,
@@ -279,17 +279,17 @@ function* claimSession(
   const [outcome, claimedAt = 0] = yield* awaitResult<[ClaimOutcome, number | undefined]>((resume) =>
     claims.claim(client, (result, timestamp) => resume([result, timestamp])),
   );
-  if (outcome === ClaimOutcome.foreign) refuseForeignSession();
+  if (outcome === "foreign") refuseForeignSession();
   // A superseded claim has not learned whose session it is. The will of a CONNECT that has waited is out of date.
-  if (outcome === ClaimOutcome.superseded && (checksSessionUser || client.arrivedAt !== undefined)) refuseSuperseded();
-  if (outcome === ClaimOutcome.unavailable) {
+  if (outcome === "superseded" && (checksSessionUser || client.arrivedAt !== undefined)) refuseSuperseded();
+  if (outcome === "unavailable") {
     throw new ConnectRefused(ReasonCode.serverUnavailable, "the session is temporarily unavailable");
   }
   // [MQTT-3.1.4-3] The client has since connected to another shard, so this older connection is accepted and then taken
   // over. Its will is published, and the session stays where it is. If the session has already arrived here, the other
   // shard will claim it, so it must not be ended.
   const { sessions } = connection.context.dependencies;
-  return { isOnOtherShard: outcome === ClaimOutcome.superseded && sessions.get(clientId) === null, claimedAt };
+  return { isOnOtherShard: outcome === "superseded" && sessions.get(clientId) === null, claimedAt };
 }
 
 function refuseSuperseded(): never {
@@ -304,7 +304,7 @@ function openSession(
   terms: ConnectParameters & Pick<Claimed, "claimedAt">,
   connack: ConnackPacket,
 ): void {
-  const { sessions, loop, journal, connectionOrder, router } = connection.context.dependencies;
+  const { sessions, loop, journal, connectionOrder } = connection.context.dependencies;
   connection.keepAliveTimeoutMilliseconds = terms.keepAlive * 1500;
   connection.connectedAt = Math.floor(loop.wallTime());
   connection.claimed = null;
@@ -326,7 +326,7 @@ function openSession(
   connection.open(session);
   connection.isBridge = packet.bridge;
   if (connectionOrder.join(connection)) limiterOf(connection);
-  const isIntact = present && !takeSubscriptionLoss(session, router);
+  const isIntact = present && !takeSubscriptionLoss(session);
   const accepted = { ...connack, sessionPresent: isIntact || connack.sessionPresent };
   // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.
   if (promises && (!present || journal.admit("replace") === "admitted")) sendConnackWhenStored(connection, accepted);

@@ -366,7 +366,7 @@ test("incomplete CONNECTs of many clients use bounded memory, and other clients 
     assert.ok(statistics.pendingConnectBytes <= 65_536);
   }
   assert.ok(pendingConnections.filter(({ closed }) => closed).length > 20);
-  assert.equal(reached(broker, "connectBytes"), pendingConnections.filter(({ closed }) => closed).length);
+  assert.equal(reached(broker, "unfinishedConnects"), pendingConnections.filter(({ closed }) => closed).length);
   client.publish("a", "x", { qos: 1 });
   await broker.settled();
   assert.deepEqual(client.words(), ["connack", "puback #1 0x10"]);
@@ -393,7 +393,7 @@ test("CONNECTs that wait for their password check count among the bytes of pendi
   }
   const waiting = clients.filter(({ closed }) => !closed);
   assert.equal(waiting.length, 5);
-  assert.equal(reached(broker, "connectBytes"), 15);
+  assert.equal(reached(broker, "unfinishedConnects"), 15);
   for (const answer of answers) answer();
   await broker.settled();
   assert.deepEqual(

@@ -49,6 +49,8 @@ export interface StreamSubscriptions {
 /** The stream readers and queue workers of one connection. */
 export interface Consumers {
   readonly inflight: number;
+  /** Returns true if the session's queue has to leave them a window of one message. A pump follows their turn. */
+  claimsTurn(): boolean;
   start(): void;
   /** Continues, because the client can take more messages. */
   pump(): void;

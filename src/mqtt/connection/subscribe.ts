@@ -103,7 +103,7 @@ export function subscribe(
   }
   if (needsRoom && !admitsSubscription(connection, session, local.filter)) return ReasonCode.quotaExceeded;
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
-  const subscription = subscribeSession(session, dependencies.router, wanted);
+  const subscription = subscribeSession(session, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);
   if (isConsumer) streams.subscribed(connection, session, subscription, start);
   else if (isNew) warnOfMissingDestination(connection, local.filter);

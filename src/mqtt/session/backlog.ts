@@ -2,7 +2,8 @@
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
-import { OutState, type StoredName } from "./outbox.ts";
+import type { Arrival } from "./newest-values.ts";
+import { type Outbox, OutState, type StoredName } from "./outbox.ts";
 import type { Session } from "./session.ts";
 
 /** Identifies an unsent message. Sequence numbers grow along a queue, with gaps, and never change. */
@@ -44,25 +45,43 @@ export class Backlog {
     this.session = session;
   }
 
+  protected get outbox(): Outbox {
+    return this.session.queue.openOutbox();
+  }
+
   /** The sequence number of the message that was added last. */
   get last(): number {
-    return this.session.queue.openOutbox().name.sequence;
+    return this.outbox.name.sequence;
   }
 
   /** Adds a message at the end. Returns false if the store cannot take the message. */
   add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const { session } = this;
+    return this.#append(publication, subscription, retain);
+  }
+
+  #append(publication: Publication, subscription: Subscription, retain: boolean): true {
+    const { session, outbox } = this;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
-    const outbox = session.queue.openOutbox();
     outbox.enqueue(session.keep(publication), subscription, qos, retain);
     outbox.arrived(session.queue.arrivalOf(publication, subscription));
     return true;
   }
 
+  /** Returns true if a message can be put before the unsent message at this position of the outbox. */
+  hasPlaceBefore(position: number): boolean {
+    return position >= 0 && this.outbox.state(position) === OutState.queued;
+  }
+
+  /** Puts a job in such a place. */
+  insert(position: number, publication: Publication, subscription: Subscription, retain: boolean): void {
+    const passed = this.outbox.sequence(position);
+    this.#append(publication, subscription, retain);
+    this.outbox.moveLastBefore(passed);
+  }
+
   /** Puts a message in the place of an entry. Returns false, and changes nothing, if that place cannot hold it. */
-  replace({ sequence }: BacklogEntry, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const { session } = this;
-    const outbox = session.queue.openOutbox();
+  replace({ sequence }: BacklogEntry, { publication, subscription, retain }: Arrival): boolean {
+    const { session, outbox } = this;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
     outbox.replace(outbox.positionOf(sequence), session.keep(publication), subscription, { qos, retain });
     return true;
@@ -74,14 +93,12 @@ export class Backlog {
   }
 
   remove({ sequence }: BacklogEntry): void {
-    const outbox = this.session.queue.openOutbox();
-    outbox.remove(outbox.positionOf(sequence));
+    this.outbox.remove(this.outbox.positionOf(sequence));
   }
 
   /** Returns the message if it is in memory, and otherwise null. */
   peek({ sequence }: BacklogEntry): Publication | null {
-    const outbox = this.session.queue.openOutbox();
-    return outbox.publication(outbox.positionOf(sequence));
+    return this.outbox.publication(this.outbox.positionOf(sequence));
   }
 
   /** Reads the start of a range. Only one deferred read may run at a time. */
@@ -92,7 +109,8 @@ export class Backlog {
     for (let position = outbox.seek(after + 1); position <= outbox.last; position++) {
       const sequence = outbox.sequence(position);
       if (sequence > last) break;
-      if (outbox.state(position) !== OutState.queued) continue;
+      // An inserted job shares the sequence number of the message before it, which a policy would remove instead.
+      if (outbox.state(position) !== OutState.queued || sequence === outbox.sequenceBefore(position)) continue;
       const publication = outbox.publication(position) as Publication;
       const options = outbox.subscription(position);
       const storedBytes = publication.queuedBytes(options.identifiers);

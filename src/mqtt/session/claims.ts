@@ -19,20 +19,14 @@ export interface ClaimingClient {
   readonly userName?: string | null | undefined;
 }
 
-/** The result of a session claim. */
-export const ClaimOutcome = {
-  /** The session is on this shard, or does not exist. */
-  granted: 0,
-  /** The client has since connected to another shard, which now owns the session. */
-  superseded: 1,
-  /** The session could not be located in time, and must not be lost. */
-  unavailable: 2,
-  /** The session belongs to another user, and is unchanged. */
-  foreign: 3,
-} as const;
-
-/** One of {@link ClaimOutcome}'s values. */
-export type ClaimOutcome = (typeof ClaimOutcome)[keyof typeof ClaimOutcome];
+/**
+ * The result of a session claim.
+ * * `granted`: the session is on this shard, or does not exist.
+ * * `superseded`: the client has since connected to another shard, which now owns the session.
+ * * `unavailable`: the session could not be located in time, and must not be lost.
+ * * `foreign`: the session belongs to another user, and is unchanged.
+ */
+export type ClaimOutcome = "granted" | "superseded" | "unavailable" | "foreign";
 
 /** Ensures that only one shard owns a client's session. Not used with a single shard. */
 export interface SessionClaims {

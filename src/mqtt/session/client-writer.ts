@@ -55,7 +55,7 @@ export interface ClientWriter {
   /** The buffer of {@link holdLive}. Call `leave` before the session loses this writer. */
   readonly live?: { leave(session: Session): void } | null;
   /** The client's subscriptions to streams and work queues, and the number of their unacknowledged messages. */
-  readonly consumers?: { readonly inflight: number } | null;
+  readonly consumers?: { readonly inflight: number; claimsTurn(): boolean } | null;
   /** Pumps the session in a later turn, when output space or data from the store is available. */
   pumpLater(): void;
   /** Sends PUBREL. */

@@ -33,18 +33,13 @@ export interface DelayGuard {
   release(message: Publication): void;
 }
 
-/** The result of scheduling a delayed message. */
-export const DelayOutcome = {
-  /** Scheduled. For a durable message, the journal's ticket indicates when it is committed. */
-  taken: 0,
-  /** A limit is reached. */
-  full: 1,
-  /** The message is durable, and the store is failing or full. */
-  storeRefused: 2,
-} as const;
-
-/** One of {@link DelayOutcome}'s values. */
-export type DelayOutcome = (typeof DelayOutcome)[keyof typeof DelayOutcome];
+/**
+ * The result of scheduling a delayed message.
+ * * `taken`: for a durable message, the journal's ticket indicates when it is committed.
+ * * `full`: a limit is reached.
+ * * `storeRefused`: the message is durable, and the store is failing or full.
+ */
+type DelayOutcome = "taken" | "full" | "storeRefused";
 
 interface DelayedMessage extends HeapItem {
   readonly publication: Publication;
@@ -102,7 +97,7 @@ export class DelayedMessages implements WheelEntry {
   /** Schedules a message, which may be the live publication, for `seconds` from now. `topic` is a topic table entry. */
   add(live: Publication, topic: Topic, seconds: number, limits: DelayLimits): DelayOutcome {
     const { journal, levels, loop } = this.#dependencies;
-    if (!this.#hasRoomFor(live.keptBytes, topic, limits)) return DelayOutcome.full;
+    if (!this.#hasRoomFor(live.keptBytes, topic, limits)) return "full";
     const publication = live.keep();
     publication.durable = levels.isDurable(topic);
     const { log } = journal;
@@ -110,11 +105,11 @@ export class DelayedMessages implements WheelEntry {
     const stored = publication.durable && log !== null ? { shardIndex: log.shardIndex ?? 0, number: order } : null;
     if (stored !== null && journal.admit("add", admissionBytes(publication)) !== "admitted") {
       dropMessage(this.#dependencies, DropReason.storeRefused, null, publication);
-      return DelayOutcome.storeRefused;
+      return "storeRefused";
     }
     if (stored !== null) log?.delayed(stored, log.time.now() + seconds * 1000, publication);
     this.#enqueue({ publication, due: loop.now() + seconds * 1000, order, stored });
-    return DelayOutcome.taken;
+    return "taken";
   }
 
   #hasRoomFor(bytes: number, topic: Topic, limits: DelayLimits): boolean {

@@ -308,17 +308,10 @@ export class Dispatcher {
 
   /** Returns false if no queue can refuse the message, which saves the route lookup. */
   #mayBeFull(publication: Publication): boolean {
-    if (this.overflow.refuses(publication)) return true;
-    return this.fullQueues.any || this.#isMemoryFull(publication) || this.#mayExceedFlowQuota(publication);
-  }
-
-  #mayExceedFlowQuota({ topic }: Publication): boolean {
-    return this.#dependencies.settings.tenants?.limitsFlows === true && isQualified(topic.name);
-  }
-
-  /** Without a store all queues are in memory, so a message that does not fit would be lost. */
-  #isMemoryFull(publication: Publication): boolean {
-    return this.#journal.log === null && !hasQueueRoom(this.#dependencies, publication.keptBytes);
+    if (this.overflow.refuses(publication) || this.fullQueues.any) return true;
+    // Without a store all queues are in memory, so a message that does not fit would be lost.
+    if (this.#journal.log === null && !hasQueueRoom(this.#dependencies, publication.keptBytes)) return true;
+    return this.#dependencies.settings.tenants?.limitsFlows === true && isQualified(publication.topic.name);
   }
 
   #isGroupOrRemoteFull(topic: Topic, publication: Publication): boolean {

@@ -1,6 +1,5 @@
 // The stored queue of an offline client while it has no `SendQueue`. See docs/internals/delivery.md.
-import type { Excess } from "./queue-policies.ts";
-import type { SessionContext } from "./session-context.ts";
+import { type Excess, joinExcess } from "./queue-policies.ts";
 import type { Session } from "./session.ts";
 import type { Sweepable } from "./sweep-scheduler.ts";
 
@@ -10,8 +9,8 @@ export function mayBeDormant(session: Session): boolean {
 }
 
 /** A send queue reports to other shards that it refuses messages, and leaves places for the jobs of groups. */
-export function prefersSendQueue({ subscriptions }: Session, { overflow }: SessionContext): boolean {
-  return overflow.mayRefuse || subscriptions.hasShared;
+export function prefersSendQueue({ subscriptions, context }: Session): boolean {
+  return context.overflow.mayRefuse || subscriptions.hasShared;
 }
 
 /** A returning client waits at most this many ticks for the removal of replaced values. */
@@ -22,42 +21,46 @@ export class DeferredSweep implements Sweepable {
   deadline: number = Infinity;
   heapIndex = 0;
   /** The provisional messages of the dormant queue. */
-  excess: Excess | null = null;
+  #excess: Excess | null = null;
   /** True while the queue may have values that newer values replace. */
-  hasReplaced = false;
+  #hasReplaced = false;
   readonly #session: Session;
-  readonly #context: SessionContext;
 
-  constructor(session: Session, context: SessionContext) {
+  constructor(session: Session) {
     this.#session = session;
-    this.#context = context;
+  }
+
+  /** Notes a message that has entered the dormant queue. */
+  add({ excess, mayReplace }: { readonly excess: Excess | null; readonly mayReplace: boolean }): void {
+    this.#excess = joinExcess(this.#excess, excess);
+    this.#hasReplaced ||= mayReplace;
   }
 
   sweep(): void {
     const { queue } = this.#session;
-    if (this.excess === null) queue.reclaim();
-    else queue.policies.trim(this.excess);
-    this.excess = null;
+    if (this.#excess === null) queue.reclaim();
+    else queue.policies.trim(this.#excess);
+    this.#excess = null;
     this.#finishLater(0);
   }
 
   /** Returns true if the connected client has to wait for this sweep, which then skips its turn. */
   holdsClient(): boolean {
-    if (this.hasReplaced && this.deadline < Infinity) {
-      this.#context.sweeps.deadlines.set(this, Infinity);
+    if (this.#hasReplaced && this.deadline < Infinity) {
+      this.#session.context.sweeps.deadlines.set(this, Infinity);
       this.sweep();
     }
-    return this.hasReplaced;
+    return this.#hasReplaced;
   }
 
   #finishLater(ticks: number): void {
     const session = this.#session;
-    this.#context.sweeps.postpone(() => {
+    this.#session.context.sweeps.postpone(() => {
       const isBusy = session.online
-        ? this.hasReplaced && ticks < heldTicksMax && session.reclaim()
+        ? this.#hasReplaced && ticks < heldTicksMax && session.reclaim()
         : session.rest() === "busy";
       if (isBusy) return this.#finishLater(ticks + 1);
-      this.hasReplaced = false;
+      this.#hasReplaced = false;
       return session.writer?.pumpLater();
     });
   }

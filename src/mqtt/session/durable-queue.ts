@@ -1,4 +1,4 @@
-import type { Qos } from "../../foundation/protocol/mod.ts";
+import { filterText, type Qos } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import {
   type EventLog,
@@ -8,14 +8,13 @@ import {
   type Publication,
   type StoredMessage,
   type StoredPage,
-  type WriteAdmission,
-  type WriteKind,
 } from "../../storage/store/mod.ts";
 import type { AwaitedAcks } from "./ack-tracker.ts";
 import type { BacklogEntry } from "./backlog.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
-import type { Reader, ReadAhead } from "./read-ahead.ts";
+import type { Reader } from "./read-ahead.ts";
+import type { Session } from "./session.ts";
 import { onlineMessagesMax, scannedBytes } from "./window-sizes.ts";
 
 /** Maximum number of messages per read from the store. */
@@ -35,14 +34,6 @@ type Change = LoadedMessage | "removed" | "outdated";
 
 /** Receives the store's keys for the message that is being recorded. */
 type Named = Pick<Outbox, "name">;
-
-/** Receives messages read from the store. */
-export interface MessageConsumer {
-  readonly readAhead: ReadAhead;
-  /** @param messages empty if the queued messages are not committed yet; null if the read must be retried */
-  take(messages: readonly StoredMessage[] | null): void;
-  failed(error: unknown): void;
-}
 
 /**
  * The stored part of a session: its number in the store, and the tail of its queue, for which only totals are kept in
@@ -117,12 +108,19 @@ export class DurableQueue {
     return Object.assign(queue, cursors);
   }
 
+  /** Takes the totals that the store has found at startup. */
+  restore({ messages, bytes, lastSequence }: Pick<StoredPart, "messages" | "bytes" | "lastSequence">): void {
+    this.messages = messages;
+    this.bytes = bytes;
+    this.lastSequence = Math.max(this.lastSequence, lastSequence);
+    if (this.unsureCount > 0) this.unsureTo = lastSequence;
+  }
+
   /** Returns the state that another shard needs to take over the queue. */
   save(): StoredPart {
     const { session, lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes } = this;
-    const { expirySeconds, hasWill } = this;
     const sums = { lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes };
-    return { session, ...sums, expirySeconds, hasWill, isUnsettled: this.#unsettled };
+    return { session, ...sums, expirySeconds: this.expirySeconds, hasWill: this.hasWill, isUnsettled: this.#unsettled };
   }
 
   /** The sequence number after which a restarted process may continue. */
@@ -140,11 +138,6 @@ export class DurableQueue {
     this.reservedTo = Math.max(this.reservedTo, this.lastSequence) + reservedSequences;
     this.log.presence(this.session, 0, this.reservedTo, 0);
     this.log.isUrgent = true;
-  }
-
-  /** See {@link Journal.admit}. */
-  admit(kind: WriteKind): WriteAdmission {
-    return this.#journal.admit(kind);
   }
 
   /** True while a read from the store is pending. */
@@ -220,6 +213,11 @@ export class DurableQueue {
     this.lastSequence += count;
   }
 
+  /** Returns the lowest unused sequence number that an unsent message at `position` can have. */
+  freeSequence(outbox: Outbox, position: number): number {
+    return Math.max(this.sentTo, outbox.sequenceBefore(position)) + 1;
+  }
+
   /** Call when a queued message is sent. Returns true if it may have been sent before a crash. */
   sending(sequence: number): boolean {
     this.sentTo = sequence;
@@ -253,11 +251,9 @@ export class DurableQueue {
   }
 
   /** Records a new or updated subscription. */
-  subscribed(subscription: Subscription, retainHandling: number): void {
-    const { qos, noLocal, retainAsPublished, identifiers, group, node } = subscription;
-    const options = qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4);
-    const filter = group === null ? node.filter : `$share/${group.shareName}/${node.filter}`;
-    this.log.subscribed(this.session, filter, options, identifiers?.[0] ?? 0);
+  subscribed({ qos, noLocal, retainAsPublished, identifiers, group, node }: Subscription, handling: number): void {
+    const options = qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (handling << 4);
+    this.log.subscribed(this.session, group === null ? node.filter : filterText(group), options, identifiers?.[0] ?? 0);
   }
 
   /** Records that the message at `position` is no longer needed. */
@@ -276,10 +272,6 @@ export class DurableQueue {
   acknowledged(outbox: Outbox, position: number): void {
     if (outbox.handle(position) === 0) return;
     this.log.acknowledged(this.session, outbox.sequence(position), outbox.body(position));
-  }
-
-  isSafe(handle: number): boolean {
-    return this.#journal.isSafe(handle);
   }
 
   /** Evicts stored messages from the end of the outbox until `kept` remain. */
@@ -301,16 +293,16 @@ export class DurableQueue {
     this.sent = messages > 0 ? { messages, bytes: Math.max(0, (this.sent?.bytes ?? 0) + moreBytes) } : null;
   }
 
-  /** Passes the next messages to the consumer, immediately or after reading them. */
-  load(consumer: MessageConsumer): void {
+  /** Passes the next messages to `SendQueue.loaded`, immediately or after reading them. */
+  load(session: Session): void {
     const tail = this.#tail;
     if (tail !== null && tail.after <= this.loadedTo && !this.loading) {
       this.stopReading();
       const rest = tail.messages.filter(({ sequence }) => sequence > this.loadedTo);
-      if (rest.length === this.messages) return consumer.take(rest);
+      if (rest.length === this.messages) return session.queue.loaded(this, rest);
     }
     if (this.messages <= onlineMessagesMax) this.#tail ??= { after: this.lastSequence, messages: [], bytes: 0 };
-    return (this.#reader ??= new QueueReader(this, this.#journal, consumer)).load();
+    return (this.#reader ??= new QueueReader(this, session)).load();
   }
 
   /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
@@ -364,7 +356,7 @@ export class DurableQueue {
     bytesMax: number = 1024 * 1024,
     recordedTo: number | null = null,
   ): Promise<readonly StoredMessage[]> {
-    if (recordedTo === null || !this.isSafe(recordedTo - 1)) await this.#journal.settled();
+    if (recordedTo === null || !this.#journal.isSafe(recordedTo - 1)) await this.#journal.settled();
     return this.#journal.readQueue({ session: this.session, after, messagesMax, bytesMax });
   }
 
@@ -494,8 +486,7 @@ export class DurableQueue {
 /** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */
 class QueueReader implements Reader {
   readonly #queue: DurableQueue;
-  readonly #journal: Journal;
-  readonly #consumer: MessageConsumer;
+  readonly #session: Session;
   /** A reader is `waiting` for a read-ahead slot. The result of a `cancelled` read is discarded. */
   state: "idle" | "waiting" | "reading" | "cancelled" = "idle";
   #pageBytes = 0;
@@ -504,10 +495,9 @@ class QueueReader implements Reader {
   /** Size of the last batch moved to the outbox. */
   lastBatchSize = 0;
 
-  constructor(queue: DurableQueue, journal: Journal, consumer: MessageConsumer) {
+  constructor(queue: DurableQueue, session: Session) {
     this.#queue = queue;
-    this.#journal = journal;
-    this.#consumer = consumer;
+    this.#session = session;
   }
 
   /** True while messages are being read, or have been read and not yet consumed. */
@@ -519,30 +509,36 @@ class QueueReader implements Reader {
     if (this.state !== "idle") return;
     if (this.#page !== null) return this.#deliverPage(this.#page);
     this.state = "waiting";
-    if (this.#consumer.readAhead.enter(this)) this.onTurn();
+    if (this.#session.context.readAhead.enter(this)) this.onTurn();
   }
 
   onTurn(): void {
     this.state = "reading";
-    const { committed } = this.#journal;
-    this.#pageBytes = this.#consumer.readAhead.pageBytes;
+    const { committed } = this.#session.context.journal;
+    this.#pageBytes = this.#session.context.readAhead.pageBytes;
     this.#queue.readPage(this.#pageBytes).then(
       (page) => {
         // A commit may have finished during the read. There will be no second notification, so retry.
-        const isStale = this.state === "cancelled" || (page.isEmpty && committed !== this.#journal.committed);
+        const isStale =
+          this.state === "cancelled" || (page.isEmpty && committed !== this.#session.context.journal.committed);
         this.state = "idle";
         if (!isStale) return this.#deliverPage(page);
         this.#releasePage();
-        return this.#consumer.take(null);
+        return this.#pass(null);
       },
       (error: unknown) => this.#fail(error),
     );
   }
 
+  #pass(messages: readonly StoredMessage[] | null): void {
+    const session = this.#session;
+    if (session.durable === this.#queue && session.online) session.queue.loaded(this.#queue, messages);
+  }
+
   #fail(error: unknown): void {
     this.state = "idle";
     this.stop();
-    this.#consumer.failed(error);
+    this.#session.context.onUnreadable(this.#session, error);
   }
 
   #deliverPage(page: StoredPage): void {
@@ -554,15 +550,15 @@ class QueueReader implements Reader {
     }
     this.#page = page;
     this.lastBatchSize = messages.length;
-    this.#consumer.take(messages);
-    // The consumer ignores the messages if the client has disconnected.
+    this.#pass(messages);
+    // The messages are ignored if the client has disconnected.
     const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
     if (isExhausted && this.#page === page) this.#releasePage();
   }
 
   #releasePage(): void {
     this.#page = null;
-    this.#consumer.readAhead.leave(this);
+    this.#session.context.readAhead.leave(this);
   }
 
   stop(): void {

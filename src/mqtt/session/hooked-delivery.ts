@@ -8,11 +8,11 @@ export function admitted(
   hooks: HookRunner,
   point: HookPoint<"deliver">,
   publication: Publication,
-  subscription: Subscription,
+  { subscriber, node, group }: Subscription,
 ): Publication | null {
   const message = new HookMessage(publication, null);
-  const { clientId, tenant } = clientFields(subscription.subscriber.clientId);
-  const filter = filterOf(subscription);
+  const { clientId, tenant } = clientFields(subscriber.clientId);
+  const filter = filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
   const delivery = tenant === undefined ? { clientId, filter, message } : { clientId, tenant, filter, message };
   const result = hooks.admits(point, delivery) ? message.result() : null;
   message.seal();
@@ -22,8 +22,4 @@ export function admitted(
     result.publishedTopic = result.topic.name === accessTopic ? null : accessTopic;
   }
   return result;
-}
-
-function filterOf({ group, node }: Subscription): string {
-  return filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
 }

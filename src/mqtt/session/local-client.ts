@@ -118,15 +118,14 @@ export class LocalClient implements ClientWriter {
 
   /** Replaces the session's subscriptions with these filters. Queued messages are kept. */
   subscribe(filters: readonly TopicFilter[]): void {
-    const { router } = this.#dependencies;
     const { subscriptions } = this.session;
     this.#beginChange();
     const removed = [...subscriptions].filter(({ node }) => !filters.includes(node.filter));
-    for (const subscription of removed) unsubscribeSession(this.session, router, subscription);
+    for (const subscription of removed) unsubscribeSession(this.session, subscription);
     const options = { qos: 1 as Qos, noLocal: false, retainAsPublished: true, retainHandling: 2 } as const;
     for (const filter of filters) {
       const target = parseFilter(filter);
-      if (target !== null) subscribeSession(this.session, router, { target, options, identifier: 0 });
+      if (target !== null) subscribeSession(this.session, { target, options, identifier: 0 });
     }
   }
 

@@ -13,7 +13,7 @@ import { MessageSlab, Publication, type StateRecord } from "../../storage/store/
 import { shareLeft } from "./fair-share.ts";
 import type { Outbox } from "./outbox.ts";
 import { QueueShares } from "./queue-shares.ts";
-import { queueMemoryFilled, type SessionContext } from "./session-context.ts";
+import type { SessionContext } from "./session-context.ts";
 import { Session } from "./session.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason, dropReasonNames } from "./statistics.ts";
@@ -64,15 +64,13 @@ export class LocalSession extends Session {
   #records = new Map<string, StateRecord>();
   /** What each tenant has in this queue. */
   readonly shares: QueueShares;
-  readonly #context: SessionContext;
   readonly #slab = new MessageSlab();
   #isFull = false;
 
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);
-    this.#context = context;
     const gauge = clientId.startsWith("$dead/") ? "deadLetters" : "flowBytes";
-    this.shares = new QueueShares(this, context.statistics.tenants, gauge);
+    this.shares = new QueueShares(this, gauge);
     // After a restart, other shards deliver acknowledged messages before the client has set its limits. With the
     // default limits for network clients, a long queue would drop all of them.
     this.queueLimits = noLimits;
@@ -114,7 +112,7 @@ export class LocalSession extends Session {
     const isFull = this.refusesWhenFull && !this.#hasCapacityAfter(0);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
-    this.#context.dispatcher.fullQueues.noteOwn(isFull);
+    this.context.dispatcher.fullQueues.noteOwn(isFull);
     if (isFull) this.queue.indexSoon();
   }
 
@@ -164,8 +162,8 @@ export class LocalSession extends Session {
 
   /** Returns true, and counts a rejection, if the message's tenant has reached its quota for flows. */
   #exceedsQuota(publication: Publication): boolean {
-    const tenant = this.#context.settings.tenants?.limitsFlows === true ? this.shares.tenantOf(publication) : null;
-    if (tenant === null || !isAtFlowQuota(this.#context.settings, tenant) || this.filtersOut(publication)) return false;
+    const tenant = this.context.settings.tenants?.limitsFlows === true ? this.shares.tenantOf(publication) : null;
+    if (tenant === null || !isAtFlowQuota(this.context.settings, tenant) || this.filtersOut(publication)) return false;
     tenant.quotaRejections++;
     return true;
   }
@@ -176,7 +174,7 @@ export class LocalSession extends Session {
     const tenant = shares.tenantOf(publication);
     if (shareLeft(shares.of(tenant).messages, load, messagesMax) <= 0) return false;
     if (tenant === null) return true;
-    const { deadLettersMax, deadLetterBytesMax } = quotasOf(this.#context.settings, tenant.name);
+    const { deadLettersMax, deadLetterBytesMax } = quotasOf(this.context.settings, tenant.name);
     // The size is known only once the reason is attached, so one free byte admits the message.
     return tenant.admits("deadLetters", 1, deadLettersMax) && tenant.admits("deadLetterBytes", 1, deadLetterBytesMax);
   }
@@ -189,7 +187,9 @@ export class LocalSession extends Session {
   /** Queue usage from 0 to 1. Without a store, the shared memory limit may be reached first. */
   get filled(): number {
     const own = Math.max(this.load / this.#capacity(), this.queuedBytes / this.queueLimits.queuedBytesMax);
-    return Math.min(1, this.durable === null ? Math.max(own, queueMemoryFilled(this.#context)) : own);
+    const { settings, statistics } = this.context;
+    const shared = (statistics.queuedBytes + statistics.otherShards.queuedBytes) / settings.queuedBytesOfAllMax;
+    return Math.min(1, this.durable === null ? Math.max(own, shared) : own);
   }
 
   /** The message that fills the queue is not rejected, so it must fit. */
@@ -197,7 +197,7 @@ export class LocalSession extends Session {
     return this.refusesWhenFull ? this.queuedBytes < this.queueLimits.queuedBytesMax : super.hasRoomFor(bytes);
   }
 
-  override drop(reason: DropReason, publication: Publication): void {
+  override drop(reason: DropReason, publication: Publication | null): void {
     this.dropped[reason] = (this.dropped[reason] as number) + 1;
     super.drop(reason, publication);
   }
@@ -230,10 +230,9 @@ export class LocalSession extends Session {
     const isEvent = isEventRoute(routed.topic.name);
     const publication = isEvent ? withEventTopic(routed) : routed;
     if (this.mustKeep?.(publication) === true) return this.#deliver(publication, subscription, noLimits, retain);
-    const { durable } = this;
     // Durable QoS 1 and 2 messages were already rejected by the dispatcher. All others are dropped here.
     const isRefused =
-      durable !== null && durable.admit("add") !== "admitted" && (publication.qos === 0 || !publication.durable);
+      this.context.journal.admit("add") !== "admitted" && (publication.qos === 0 || !publication.durable);
     if (isRefused) return this.drop(DropReason.storeRefused, publication);
     // The publisher was not rejected and is acknowledged, because other shards learn of a full queue with a delay.
     // A client event has no publisher to reject, so nothing else would keep the queue within its limits.

@@ -1,6 +1,6 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
-export { type ClaimingClient, ClaimOutcome, type PacedMessage, type SessionClaims } from "./claims.ts";
-export { DelayedMessages, type DelayGuard, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
+export { type ClaimingClient, type ClaimOutcome, type PacedMessage, type SessionClaims } from "./claims.ts";
+export { DelayedMessages, type DelayGuard } from "./delayed-messages.ts";
 export { type Appender, Dispatcher, PublishOutcome } from "./dispatcher.ts";
 export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
 export { burst as queueBurst } from "./queue-admission.ts";
@@ -41,7 +41,6 @@ export {
 } from "./statistics.ts";
 export { hasSubscription, reservationFor, subscribeSession, takeSubscriptionLoss } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
-export type { ArmedWill } from "./will.ts";
 export type { DueWill, WillPeers } from "./will-peers.ts";
 export {
   isAtFlowQuota,
@@ -52,7 +51,7 @@ export {
   type TenantQuotas,
   type TenantSettings,
 } from "./tenants.ts";
-export { bytesOf as willBytesOf } from "./will.ts";
+export { type ArmedWill, bytesOf as willBytesOf } from "./will.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
 export { recordLeave, recordOpen } from "./session-records.ts";
 export { releaseSession, sessionUser } from "./session-user.ts";

@@ -84,8 +84,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     return subscription;
   });
   const options = state.options.map((saved) => subscriptions[saved.subscription] ?? detached(saved));
-  const isNew = state.messages.length === 0 && state.nextPacketId === 1;
-  if (isNew || (state.stored !== null && state.messages.length === 0)) {
+  if (state.messages.length === 0 && (state.nextPacketId === 1 || state.stored !== null)) {
     session.takeOn(null, state.received);
     return;
   }

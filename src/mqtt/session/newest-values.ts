@@ -1,5 +1,5 @@
 // Keeps only the latest unsent message of each topic in a session's queue (`newest_value_only`).
-import { localName, type TopicFilter, topicMatches, type TopicName } from "../../foundation/protocol/mod.ts";
+import { localName, topicMatches } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { BacklogEntry } from "./backlog.ts";
@@ -22,29 +22,21 @@ interface QueuedValue extends BacklogEntry {
 /** Approximate memory of one index entry, without its key. */
 const entryBytes = 200;
 
-/** Returns true if a filter of `newest_value_only` matches the topic, in any tenant. */
-export function isNewestValueTopic(
-  { newestValueFilters }: { readonly newestValueFilters?: readonly TopicFilter[] | undefined },
-  topic: TopicName,
-): boolean {
-  if (newestValueFilters === undefined) return false;
-  const name = localName(topic);
-  for (const filter of newestValueFilters) if (topicMatches(filter, name)) return true;
-  return false;
-}
-
 /**
  * Returns the key under which messages replace each other, or null if this message is never replaced. The messages of
  * a shared subscription move between members, so their order in one queue does not tell which is the newest.
  */
 export function newestValueKey(
-  settings: SessionSettings,
+  { newestValueFilters }: SessionSettings,
   { topic }: Publication,
   { group, identifiers }: Pick<DeliveryOptions, "group" | "identifiers">,
 ): string | null {
-  if (group !== null || !isNewestValueTopic(settings, topic.name)) return null;
+  if (group !== null || newestValueFilters === undefined) return null;
+  const name = localName(topic.name);
   // Each subscription may get its own copy of a message.
-  return identifiers === null ? topic.name : `${topic.name}\0${identifiers.join()}`;
+  for (const filter of newestValueFilters)
+    if (topicMatches(filter, name)) return identifiers === null ? topic.name : `${topic.name}\0${identifiers.join()}`;
+  return null;
 }
 
 /**

@@ -1,8 +1,7 @@
 // Charges a session's queue to the limits that many sessions share: its tenant's quota, and the memory for all queues.
 import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import { messageMemoryBytes } from "../../storage/store/mod.ts";
-import type { SessionContext } from "./session-context.ts";
-import type { QueueLimits } from "./settings.ts";
+import type { Session } from "./session.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
 
 /** The queues that count towards a shared limit, on some of the shards. */
@@ -12,16 +11,6 @@ export interface QueueCounts {
   queues: number;
   /** The part of {@link queues} whose client is connected. */
   onlineQueues: number;
-}
-
-/** The fields of a session that its account reads. */
-interface AccountedSession {
-  readonly tenant: Tenant | null;
-  readonly online: boolean;
-  readonly queuedBytes: number;
-  readonly inflight: number;
-  readonly isReady: boolean;
-  readonly queueLimits: QueueLimits;
 }
 
 type QueueState = "empty" | "offline" | "online";
@@ -54,13 +43,11 @@ export class QueueAccount {
   #sentHeapBytes = 0;
   #topicLengthMax = 0;
   #counted: QueueState;
-  readonly #session: AccountedSession;
-  readonly #context: SessionContext;
+  readonly #session: Session;
 
-  constructor(session: AccountedSession, context: SessionContext, counted: QueueState) {
+  constructor(session: Session, counted: QueueState) {
     this.#counted = counted;
     this.#session = session;
-    this.#context = context;
   }
 
   /** Call for each queued message. Unlike its payload, its topic is in the heap. */
@@ -73,7 +60,7 @@ export class QueueAccount {
    * @param objectBytes the heap that the queue takes without its `messages` in memory
    */
   update(memoryBytes = 0, objectBytes = 0, messages = 0): void {
-    const { statistics } = this.#context;
+    const { statistics } = this.#session.context;
     const heapBytes = objectBytes + Math.min(memoryBytes, messages * (heapCost.message + this.#topicLengthMax));
     if (heapBytes !== this.#heapBytes) statistics.memory.charge(heapBytes - this.#heapBytes);
     this.#heapBytes = heapBytes;
@@ -93,7 +80,7 @@ export class QueueAccount {
 
   /** Updates the totals with the bytes of the session's unacknowledged messages. */
   updateSent(sentBytes: number): void {
-    const { memory } = this.#context.statistics;
+    const { memory } = this.#session.context.statistics;
     const change = Math.max(0, sentBytes - memory.allowanceBytes) - this.excessSentBytes;
     if (change === 0) return;
     const { tenant, inflight } = this.#session;
@@ -101,7 +88,7 @@ export class QueueAccount {
     const heapBytes = Math.min(this.excessSentBytes, inflight * heapCost.packedMessage);
     memory.charge(heapBytes - this.#sentHeapBytes);
     this.#sentHeapBytes = heapBytes;
-    this.#context.totals.excessSentBytes += change;
+    this.#session.context.totals.excessSentBytes += change;
     if (tenant !== null) tenant.excessSentBytes += change;
   }
 
@@ -111,26 +98,25 @@ export class QueueAccount {
    */
   isWindowFull(sentBytes: number): boolean {
     this.updateSent(sentBytes);
-    const { settings, totals, statistics } = this.#context;
+    const { settings, totals, statistics } = this.#session.context;
     if (!statistics.memory.hasRoom(MemoryUse.window)) return true;
     const { tenant, queueLimits } = this.#session;
     if (sentBytes >= queueLimits.queuedBytesMax || totals.excessSentBytes >= settings.queuedBytesOfAllMax) return true;
     return tenant !== null && tenant.excessSentBytes >= quotasOf(settings, tenant.name).queuedBytesMax;
   }
 
-  /** Returns true if the queue may grow by this many bytes although its tenant has reached the quota. */
-  fitsQuotaShare(moreBytes: number): boolean {
-    const { tenant, online } = this.#session;
-    if (tenant === null) return true;
-    const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
+  /** Returns true if the queue may grow by this many bytes within its tenant's quota, or within its share of it. */
+  fitsQuota(tenant: Tenant, moreBytes: number): boolean {
+    const { queuedBytesMax } = quotasOf(this.#session.context.settings, tenant.name);
+    if (tenant.queuedBytes + tenant.otherShards.queuedBytes + moreBytes <= queuedBytesMax) return true;
     // The message waits only for a commit. It is as good as in flight, and messages in flight do not count.
-    if (online && this.#session.isReady) return true;
+    if (this.#session.isReady) return true;
     return this.#isWithinShare(tenant, queuedBytesMax, this.#tenantBytes, moreBytes);
   }
 
   /** Returns true if one more message stays within the session's share of the memory for all queues. */
   fitsMemoryShare(moreBytes: number): boolean {
-    const { statistics, settings } = this.#context;
+    const { statistics, settings } = this.#session.context;
     if (!statistics.memory.hasRoom(MemoryUse.accepted)) return false;
     const bytesMax = settings.queuedBytesOfAllMax;
     return this.#isWithinShare(statistics, bytesMax, this.memoryBytes, moreBytes + messageMemoryBytes);

@@ -1,7 +1,6 @@
 // Decides whether a session's queue takes a message.
 import { MemoryUse } from "../../foundation/base/mod.ts";
 import type { Arrival } from "./newest-values.ts";
-import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 import { quotasOf } from "./tenants.ts";
@@ -17,6 +16,8 @@ export type QueueLimit = "messages" | "bytes" | "quota" | "memory";
  * * A {@link QueueLimit}: the message is dropped because of that limit.
  */
 export type QueueAdmission = "fits" | "provisional" | "overdraft" | QueueLimit;
+
+type Offer = Pick<Arrival, "publication" | "subscription">;
 
 /** The reason under which a message is counted that a limit drops. */
 export const dropReasonOf: Readonly<Record<QueueLimit, DropReason>> = {
@@ -43,7 +44,7 @@ function sentPartOf({ durable, qosMin }: Session): { readonly messages: number; 
 
 function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | null {
   if (!session.hasRoomFor(moreBytes - sentPartOf(session).bytes)) return "bytes";
-  if (!session.hasQuotaFor(moreBytes) && !session.usage.fitsQuotaShare(moreBytes)) return "quota";
+  if (session.tenant !== null && !session.usage.fitsQuota(session.tenant, moreBytes)) return "quota";
   // A stored session keeps the message on disk instead.
   if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
@@ -54,16 +55,11 @@ function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | nu
  * Decides on a message. Expired messages are removed before any limit applies.
  * @param key the result of `newestValueKey`
  */
-export function admit(
-  session: Session,
-  context: SessionContext,
-  { publication, subscription }: Pick<Arrival, "publication" | "subscription">,
-  key: string | null,
-): QueueAdmission {
+export function admit(session: Session, { publication, subscription }: Offer, key: string | null): QueueAdmission {
   const bytes = publication.queuedBytes(subscription.identifiers);
   const first = limitFor(session, bytes, key);
   if (first === null) return "fits";
-  const { isDormant } = session;
+  const { isDormant, context } = session;
   const mayReplace = isDormant && key !== null;
   const mayShrink = mayReplace || session.reclaim();
   let limit = limitFor(session, bytes, key);
@@ -78,9 +74,8 @@ export function admit(
   const policy = context.overflow.of(publication);
   const couldFit = bytes <= session.queueLimits.queuedBytesMax;
   const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
-  if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, mayReplace ? burst : nothing))
-    return "provisional";
-  if (policy === "drop_newest" || !isBelowCeiling(session, context, bytes, burst)) return limit;
+  if (couldFit && isUndecided && isBelowCeiling(session, bytes, mayReplace ? burst : nothing)) return "provisional";
+  if (policy === "drop_newest" || !isBelowCeiling(session, bytes, burst)) return limit;
   if (policy === "refuse") return "overdraft";
   // At a shared limit, a queue can only make room with its own messages.
   const isShared = limit === "quota" || limit === "memory";
@@ -88,14 +83,9 @@ export function admit(
 }
 
 /** Like {@link admit}, for a message whose publisher can no longer be refused. Drops and counts a rejected message. */
-export function admitOrDrop(
-  session: Session,
-  context: SessionContext,
-  arrival: Pick<Arrival, "publication" | "subscription">,
-  key: string | null,
-): "fits" | "provisional" | "dropped" {
+export function admitOrDrop(session: Session, arrival: Offer, key: string | null): "fits" | "provisional" | "dropped" {
   const { publication, subscription } = arrival;
-  const admission = admit(session, context, arrival, key);
+  const admission = admit(session, arrival, key);
   if (admission === "fits" || admission === "provisional") return admission;
   if (admission === "overdraft" && publication.qos > 0 && subscription.qos > 0) return "fits";
   const bytes = publication.queuedBytes(subscription.identifiers);
@@ -112,13 +102,9 @@ function limitFor(session: Session, bytes: number, key: string | null): QueueLim
 }
 
 /** No queue grows beyond twice a limit, plus `extra`. */
-function isBelowCeiling(
-  session: Session,
-  { settings, statistics }: SessionContext,
-  bytes: number,
-  extra: typeof burst,
-): boolean {
+function isBelowCeiling(session: Session, bytes: number, extra: typeof burst): boolean {
   const { tenant } = session;
+  const { settings, statistics } = session.context;
   const sent = sentPartOf(session);
   const more = bytes - extra.bytes;
   if (session.queued - sent.messages >= 2 * session.queuedMessagesMax + extra.messages) return false;

@@ -3,12 +3,11 @@ import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Backlog, BacklogEntry, BacklogMessage, BacklogPage, BacklogRange } from "./backlog.ts";
-import { countUnread } from "./drop-message.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { type Arrival, NewestValues } from "./newest-values.ts";
 import type { Overflow } from "./overflow-policy.ts";
 import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
-import { hasQueueRoom, type SessionContext } from "./session-context.ts";
+import { hasQueueRoom } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 import type { Sweepable } from "./sweep-scheduler.ts";
@@ -57,7 +56,6 @@ export class QueuePolicies implements Sweepable {
   heapIndex = 0;
   readonly #session: Session;
   readonly #backlog: Backlog;
-  readonly #context: SessionContext;
   readonly #expiry = new ExpiryIndex();
   #newest: NewestValues | null = null;
   /** The messages up to this sequence number were restored or handed off, and are not indexed yet; 0 if all are. */
@@ -71,10 +69,9 @@ export class QueuePolicies implements Sweepable {
   #sweep: Sweep | null = null;
   #state: "idle" | "searching" | "trimming" | "closed" = "idle";
 
-  constructor(session: Session, backlog: Backlog, context: SessionContext, unindexedTo: number) {
+  constructor(session: Session, backlog: Backlog, unindexedTo: number) {
     this.#session = session;
     this.#backlog = backlog;
-    this.#context = context;
     this.#unindexedTo = unindexedTo;
   }
 
@@ -102,29 +99,21 @@ export class QueuePolicies implements Sweepable {
   put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null): boolean {
     const backlog = this.#backlog;
     if (this.#session.queued === 0) this.#goneTo = backlog.last;
-    if (key !== null) return this.#putValue(key, { publication, subscription, retain });
-    if (!backlog.add(publication, subscription, retain)) return false;
-    this.#watchExpiry(backlog.last, publication);
-    return true;
-  }
-
-  #putValue(key: string, arrival: Arrival): boolean {
-    const backlog = this.#backlog;
-    const { publication, subscription, retain } = arrival;
-    const old = this.#newest?.get(key) ?? null;
-    if (old !== null && this.#replace(old, key, arrival)) return true;
+    const old = key === null ? null : (this.#newest?.get(key) ?? null);
+    if (key !== null && old !== null && this.#replace(old, key, { publication, subscription, retain })) return true;
     if (!backlog.add(publication, subscription, retain)) return false;
     if (old !== null) this.#drop(old, DropReason.replaced, null);
-    this.#index(backlog.last, key, arrival);
+    if (key === null) this.#watchExpiry(backlog.last, publication);
+    else this.#index(backlog.last, key, { publication, subscription, retain });
     return true;
   }
 
   /** The new value takes the place of the old value, so that a topic that changes often still gets its turn. */
   #replace(old: BacklogEntry, key: string, arrival: Arrival): boolean {
     const replaced = this.#backlog.peek(old);
-    if (!this.#backlog.replace(old, arrival.publication, arrival.subscription, arrival.retain)) return false;
+    if (!this.#backlog.replace(old, arrival)) return false;
     this.#index(old.sequence, key, arrival);
-    this.#report(DropReason.replaced, replaced);
+    this.#session.drop(DropReason.replaced, replaced);
     return true;
   }
 
@@ -141,7 +130,8 @@ export class QueuePolicies implements Sweepable {
 
   /** Without memory for its index entry, a message on disk stays in the queue like any other. */
   #mayIndex(entry: BacklogEntry): boolean {
-    const hasMemory = hasQueueRoom(this.#context, 0) && this.#context.statistics.memory.hasRoom(MemoryUse.client);
+    const { context } = this.#session;
+    const hasMemory = hasQueueRoom(context, 0) && context.statistics.memory.hasRoom(MemoryUse.client);
     return hasMemory || this.#backlog.peek(entry) !== null;
   }
 
@@ -149,7 +139,8 @@ export class QueuePolicies implements Sweepable {
     if (publication.messageExpiryInterval < 0) return;
     const expiresAt = expiryTimeOf(publication);
     this.#expiry.add(sequence, expiresAt, this.#goneTo);
-    if (this.#state === "idle" && expiresAt < this.deadline) this.#context.sweeps.deadlines.set(this, expiresAt);
+    if (this.#state === "idle" && expiresAt < this.deadline)
+      this.#session.context.sweeps.deadlines.set(this, expiresAt);
   }
 
   /** Call when the first unsent message is sent or dropped. */
@@ -181,12 +172,13 @@ export class QueuePolicies implements Sweepable {
   }
 
   get #needsSearch(): boolean {
-    return this.#unindexedTo > 0 || this.#expiry.earliest <= this.#context.now();
+    return this.#unindexedTo > 0 || this.#expiry.earliest <= this.#session.context.now();
   }
 
   /** Schedules a sweep if some messages are not indexed. */
   indexSoon(): void {
-    if (this.#unindexedTo > 0 && this.#state === "idle") this.#context.sweeps.deadlines.set(this, this.#context.now());
+    if (this.#unindexedTo > 0 && this.#state === "idle")
+      this.#session.context.sweeps.deadlines.set(this, this.#session.context.now());
   }
 
   /** Starts a sweep, unless one is running. */
@@ -201,12 +193,12 @@ export class QueuePolicies implements Sweepable {
     this.#state = "closed";
     this.#sweep?.return();
     this.#sweep = null;
-    this.#context.sweeps.deadlines.set(this, Infinity);
+    this.#session.context.sweeps.deadlines.set(this, Infinity);
   }
 
   /** Serves the requests of the sweep until the sweep ends or has to wait. */
   #serve(first: BacklogRange | "nextTick" | void): void {
-    const { sweeps, onUnreadable } = this.#context;
+    const { sweeps, onUnreadable } = this.#session.context;
     for (let request = first; request !== undefined && this.#isSweeping;) {
       if (request === "nextTick") return sweeps.postpone(() => this.#serve(this.#resume(noPage)));
       const range = request;
@@ -232,16 +224,16 @@ export class QueuePolicies implements Sweepable {
   }
 
   get #isSweeping(): boolean {
-    return this.#sweep !== null && !this.#context.sweeps.isStopped;
+    return this.#sweep !== null && !this.#session.context.sweeps.isStopped;
   }
 
   #resume(page: BacklogPage): BacklogRange | "nextTick" | void {
-    this.#context.sweeps.charge(page.messages.length);
+    this.#session.context.sweeps.charge(page.messages.length);
     return this.#isSweeping ? this.#sweep?.next(page).value : undefined;
   }
 
   *#run(): Sweep {
-    const { sweeps } = this.#context;
+    const { sweeps } = this.#session.context;
     const { tenant } = this.#session;
     do {
       // Only the messages that arrived before the search may be judged after it.
@@ -274,7 +266,7 @@ export class QueuePolicies implements Sweepable {
 
   /** Removes the expired messages, and indexes the messages that were restored or handed off. */
   *#search(end: number): Sweep {
-    for (const { after, last } of this.#expiry.takeDue(this.#context.now())) {
+    for (const { after, last } of this.#expiry.takeDue(this.#session.context.now())) {
       yield* this.#visit(after, Math.min(last, end), (message) => void this.#expire(message));
     }
     if (this.#unindexedTo === 0) return;
@@ -302,7 +294,7 @@ export class QueuePolicies implements Sweepable {
   #expire(message: BacklogMessage): boolean {
     const { publication } = message;
     if (publication === null) return false;
-    const isExpired = expiryTimeOf(publication) <= this.#context.now();
+    const isExpired = expiryTimeOf(publication) <= this.#session.context.now();
     if (isExpired) this.#drop(message, DropReason.expired, publication);
     else this.#watchExpiry(message.sequence, publication);
     return isExpired;
@@ -349,7 +341,7 @@ export class QueuePolicies implements Sweepable {
         if (limit === null) return;
         const isFirst = this.#evictedTo <= this.#goneTo;
         this.#evictedTo = message.sequence;
-        if (this.#context.overflow.of(message.publication) !== "drop_oldest") continue;
+        if (this.#session.context.overflow.of(message.publication) !== "drop_oldest") continue;
         if (isFirst) this.#goneTo = message.sequence;
         excess.bytes -= message.storedBytes;
         this.#overflow(message, limit);
@@ -371,7 +363,7 @@ export class QueuePolicies implements Sweepable {
       for (const message of page.messages.toReversed()) {
         const limit = this.#exceeded();
         if (limit === null) return;
-        if (this.#context.overflow.of(message.publication) !== "refuse") this.#overflow(message, limit);
+        if (this.#session.context.overflow.of(message.publication) !== "refuse") this.#overflow(message, limit);
       }
       last = after;
       span = Math.min(pageMessages, 2 * span);
@@ -380,7 +372,7 @@ export class QueuePolicies implements Sweepable {
 
   #overflow(message: BacklogMessage, limit: QueueLimit): void {
     const { publication, options } = message;
-    const { returns } = this.#context.sessions.groups;
+    const { returns } = this.#session.context.sessions.groups;
     if (options.group && publication && returns.undeliverable(this.#session, options.group, publication, "overflow"))
       return this.#remove(message, publication);
     const { tenant } = this.#session;
@@ -392,7 +384,7 @@ export class QueuePolicies implements Sweepable {
   #drop(entry: BacklogEntry, reason: DropReason, read: Publication | null): void {
     const publication = read ?? this.#backlog.peek(entry);
     this.#remove(entry, publication);
-    this.#report(reason, publication);
+    this.#session.drop(reason, publication);
   }
 
   #remove(entry: BacklogEntry, publication: Publication | null): void {
@@ -406,13 +398,6 @@ export class QueuePolicies implements Sweepable {
     this.#session.queue.account();
     // Retained messages and streams wait for an empty queue.
     this.#session.writer?.pumpLater();
-  }
-
-  #report(reason: DropReason, publication: Publication | null): void {
-    const session = this.#session;
-    if (publication !== null) return session.drop(reason, publication);
-    if (reason !== DropReason.replaced) session.lostMessages++;
-    return countUnread(this.#context, reason, session.clientId, 1);
   }
 }
 

@@ -4,7 +4,7 @@ import { isQualified, localNameStart } from "../../foundation/protocol/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import type { Session } from "./session.ts";
-import type { Tenant, Tenants } from "./tenants.ts";
+import type { Tenant } from "./tenants.ts";
 
 /** Messages in a queue, including the unacknowledged messages. */
 export interface QueueShare {
@@ -26,7 +26,6 @@ export class QueueShares {
   readonly total: QueueShare = { messages: 0, bytes: 0 };
   readonly #shares = new Map<Tenant, QueueShare>();
   readonly #queue: Session;
-  readonly #tenants: Tenants;
   readonly #gauge: "flowBytes" | "deadLetters";
   #isCounting = false;
   #unread: UnreadRange | null = null;
@@ -34,9 +33,8 @@ export class QueueShares {
   #lastTenant: Tenant | null = null;
   #lastPrefix = "";
 
-  constructor(queue: Session, tenants: Tenants, gauge: "flowBytes" | "deadLetters") {
+  constructor(queue: Session, gauge: "flowBytes" | "deadLetters") {
     this.#queue = queue;
-    this.#tenants = tenants;
     this.#gauge = gauge;
   }
 
@@ -61,10 +59,11 @@ export class QueueShares {
   tenantOf({ topic: { name } }: Publication): Tenant | null {
     if (!isQualified(name)) return null;
     this.start();
+    const { tenants } = this.#queue.context.statistics;
     const last = this.#lastTenant;
-    if (last !== null && name.startsWith(this.#lastPrefix) && this.#tenants.all.get(last.name) === last) return last;
+    if (last !== null && name.startsWith(this.#lastPrefix) && tenants.all.get(last.name) === last) return last;
     this.#lastPrefix = name.slice(0, localNameStart(name));
-    this.#lastTenant = this.#tenants.of(name);
+    this.#lastTenant = tenants.of(name);
     return this.#lastTenant;
   }
 

@@ -1,5 +1,4 @@
 import { assert, heapCost, MemoryUse, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
-import type { Subscription } from "../router/mod.ts";
 import { decodeLastConnection, isDeleteOnly, lostFilterOf, lostUser } from "../../storage/store/mod.ts";
 import { clientFields, localName, type TopicFilter } from "../../foundation/protocol/mod.ts";
 import { dropQueued } from "./drop-message.ts";
@@ -12,7 +11,6 @@ import { GroupDelivery } from "./groups/group-delivery.ts";
 import { MemberReturns } from "./groups/member-returns.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
 import type { OpenRequest } from "./open-request.ts";
-import type { OverflowPolicy } from "./overflow-policy.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { SendOrder } from "./send-order.ts";
 import { Session } from "./session.ts";
@@ -109,13 +107,12 @@ export class SessionRegistry {
       }),
       totals: { excessSentBytes: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
-      onTimer: (session) => this.#paceTimer(session),
       sweeps: new SweepScheduler(dependencies.loop),
       storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
     };
     const backlogs = new Backlogs(this.#context);
     const delivery = new GroupDelivery(this.#context, backlogs);
-    this.groups = { backlogs, delivery, returns: new MemberReturns(this.#context, backlogs, delivery) };
+    this.groups = { backlogs, delivery, returns: new MemberReturns(this.#context, backlogs) };
     dependencies.router.onGroupChanged = (group, where) => backlogs.membersChanged(group, where);
     dependencies.dispatcher.groups = delivery;
     this.awaited = new AwaitedClients(this.#context);
@@ -129,10 +126,6 @@ export class SessionRegistry {
   /** The settings shared by all sessions. */
   get settings(): SessionSettings {
     return this.#context.settings;
-  }
-
-  get overflow(): OverflowPolicy {
-    return this.#context.overflow;
   }
 
   /** True while sweeps of queues wait for the store. */
@@ -220,8 +213,8 @@ export class SessionRegistry {
     session.queueLimits = request.queueLimits ?? this.#context.settings;
     const { journal } = this.#context;
     // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
-    const discards = this.isEnding(clientId) && journal.admit("add") === "admitted";
-    const promises = recordOpen(session, present, journal, request) || discards;
+    const discards = this.isEnding(clientId) && journal.admit("replace") === "admitted";
+    const promises = recordOpen(session, present, request) || discards;
     if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
     this.#countClient(session, 1);
     for (const subscription of session.subscriptions.shared) this.#context.router.refresh(subscription);
@@ -243,7 +236,7 @@ export class SessionRegistry {
     session.expirySeconds = neverExpires;
     session.writer = writer;
     session.queueLimits = queueLimits;
-    recordOpen(session, known !== undefined, this.#context.journal);
+    recordOpen(session, known !== undefined);
     if (known === undefined) session.durable?.skip(numberBase);
     session.durable?.reserve();
     session.rewind();
@@ -350,16 +343,12 @@ export class SessionRegistry {
   /** Resumes the sessions that were waiting for a commit. */
   committed(): void {
     this.wills.onStoreChanged();
-    if (this.#ending.size > 0) this.#forgetEnded();
+    if (this.#ending.size > 0)
+      for (const [id, handle] of this.#ending) if (this.#context.journal.isSafe(handle)) this.#ending.delete(id);
     if (this.#held.size === 0) return;
     const held = this.#held;
     this.#held = new Set();
     for (const session of held) session.writer?.pumpLater();
-  }
-
-  #forgetEnded(): void {
-    const { journal } = this.#context;
-    for (const [clientId, handle] of this.#ending) if (journal.isSafe(handle)) this.#ending.delete(clientId);
   }
 
   /** Detaches the client's session from any previous connection. Returns null if there is no session to resume. */
@@ -469,16 +458,6 @@ export class SessionRegistry {
     return this.#ending.has(clientId);
   }
 
-  /** Deletes the session's own stored messages with sequence numbers in (after, last], as far as they can be read. */
-  async deleteStored(session: Session, after: number, last: number): Promise<void> {
-    try {
-      for await (const message of session.durable?.scan(after, last, 0) ?? [])
-        if (message.shared === "") session.durable?.handedOver(message);
-    } catch (error) {
-      this.#context.onUnreadable(session, error);
-    }
-  }
-
   /** Detaches the session's closed connection. A will that is still set will be published. */
   leave(session: Session): void {
     this.#detach(session, "wait");
@@ -535,20 +514,17 @@ export class SessionRegistry {
       for (const one of subscriptions) if (one.group === null) this.#context.router.countForTenant(one, -1);
     }
     const rest = subscriptions[Symbol.iterator]();
-    this.#context.loop.workLater(() => this.#unsubscribeSome(rest));
-  }
-
-  /** Returns true when no subscriptions are left. */
-  #unsubscribeSome(rest: Iterator<Subscription>): boolean {
-    for (let count = 0; count < subscriptionsPerStep; count++) {
-      const next = rest.next();
-      if (next.done === true) return true;
-      if (next.value.group !== null) continue;
-      // The tenant's usage has been reduced in advance.
-      this.#context.router.countForTenant(next.value, 1);
-      this.#context.router.unsubscribe(next.value);
-    }
-    return false;
+    this.#context.loop.workLater(() => {
+      for (let count = 0; count < subscriptionsPerStep; count++) {
+        const next = rest.next();
+        if (next.done === true) return true;
+        if (next.value.group !== null) continue;
+        // The tenant's usage has been reduced in advance.
+        this.#context.router.countForTenant(next.value, 1);
+        this.#context.router.unsubscribe(next.value);
+      }
+      return false;
+    });
   }
 
   /**
@@ -586,7 +562,7 @@ export class SessionRegistry {
   }
 
   /** After a long downtime, a whole fleet expires at once. A client that returns meanwhile runs its own timer first. */
-  #paceTimer(session: Session): void {
+  onWheel(session: Session): void {
     const { loop } = this.#context;
     const batch = Math.floor(this.#firedTimers++ / sessionsPerTick);
     if (batch === 0) this.#onTimer(session);

@@ -16,10 +16,9 @@ import { handedOff, LastArrivals } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
-import { StoredBacklog } from "./stored-backlog.ts";
-import { deliveryOptionsOf } from "./stored-delivery-options.ts";
+import { deliveryOptionsOf, StoredBacklog } from "./stored-backlog.ts";
 import { quotasOf } from "./tenants.ts";
-import { Behind, type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
+import { type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
 import { indexedPublishersMax, jobRunMin, pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
@@ -36,8 +35,6 @@ export class SendQueue {
   #adopted: { readonly sequence: number; readonly arrival: number } | null = null;
   /** The arrival number of the message that {@link shift} removed last. */
   #shiftedTo = 0;
-  /** `SendOrder.jobs` when this queue last left places for jobs; null if it never did. */
-  #jobsSeen: number | null = null;
   /** The jobs that were put before the queued messages since one of those messages was the oldest. */
   #jobRun = 0;
   /** The number of queued messages that may still pass older jobs. See {@link #preventOverflow}. */
@@ -49,11 +46,8 @@ export class SendQueue {
     this.#session = session;
     this.#context = context;
     this.#isInherited = content === "inherited";
-    if ((session.durable?.messages ?? 0) > 0) this.#noteAdopted(context.order.last);
-  }
-
-  #noteAdopted(arrival: number): void {
-    this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival };
+    const { durable } = session;
+    if (durable?.messages) this.#adopted = { sequence: durable.lastSequence, arrival: context.order.last };
   }
 
   /** The arrival number of the next queued message; a lower bound while it is unread, and Infinity if there is none. */
@@ -135,18 +129,12 @@ export class SendQueue {
   get backlog(): Backlog {
     const session = this.#session;
     const { durable } = session;
-    return (this.#backlog ??=
-      durable === null ? new Backlog(session) : new StoredBacklog(session, durable, this.#context));
+    return (this.#backlog ??= durable === null ? new Backlog(session) : new StoredBacklog(session, durable));
   }
 
   get policies(): QueuePolicies {
-    const { backlog } = this;
-    return (this.#policies ??= new QueuePolicies(
-      this.#session,
-      backlog,
-      this.#context,
-      this.#isInherited ? backlog.last : 0,
-    ));
+    const unindexedTo = this.#isInherited ? this.backlog.last : 0;
+    return (this.#policies ??= new QueuePolicies(this.#session, this.backlog, unindexedTo));
   }
 
   /** Sends a QoS 1 or 2 message immediately if the client can take it, and queues the message otherwise. */
@@ -160,7 +148,7 @@ export class SendQueue {
     // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
     const held = durable !== null && qos === 2;
     if (held || !this.canSendNow(subscription)) {
-      if (subscription.group !== null && this.#insertJob(publication, subscription, retain, qos)) return;
+      if (subscription.group !== null && this.#insertJob(publication, subscription, retain)) return;
       if (writer?.holdLive?.(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
       if (writer?.congested === true || this.#waiting !== null) writer?.pumpLater();
@@ -195,7 +183,7 @@ export class SendQueue {
     const { memory } = this.#context.statistics;
     const lacksMemory = this.waitingBytes > memory.allowanceBytes && !memory.hasRoom(MemoryUse.window);
     if (admission === "slow" || lacksMemory) return session.drop(DropReason.slowConsumer, publication);
-    this.#waiting ??= new WaitingQos0(session, this.#context);
+    this.#waiting ??= new WaitingQos0(session);
     const obstruction = this.#obstructionOf(publication, subscription, retain) ?? onlyOutput;
     this.#waiting.add(publication, subscription, retain, obstruction);
     return writer.pumpLater();
@@ -207,7 +195,7 @@ export class SendQueue {
     // A backlog offers a job only in its turn.
     if (subscription.group !== null && order.offered < Infinity && order.offered <= this.oldestOfAll) return null;
     const previous = this.#waiting?.obstructionOf(publisherId) ?? null;
-    let lastJob = previous?.behind === Behind.jobs ? previous.after : -1;
+    let lastJob = previous?.behind === "jobs" ? previous.after : -1;
     // A retained replay holds back all live messages, so it does not wait for jobs.
     if (!retain || subscription.retainAsPublished)
       for (const backlog of order.backlogsOf(this.#session))
@@ -215,7 +203,7 @@ export class SendQueue {
     const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
     const index = this.#lastArrivals;
     const isAgeless = lastJob < 0 && after <= Math.max(index?.unknownTo ?? -1, index?.storedTo ?? -1);
-    return after < 0 ? previous : { behind: lastJob < 0 ? Behind.queue : Behind.jobs, after, isAgeless };
+    return after < 0 ? previous : { behind: lastJob < 0 ? "queue" : "jobs", after, isAgeless };
   }
 
   /** Drops the QoS 0 messages that wait, because their connection has ended. */
@@ -288,39 +276,22 @@ export class SendQueue {
     for (let position = next; position <= last && position < next + sendRoom; position++) {
       if (outbox.state(position) !== OutState.queued || outbox.subscription(position).group !== null) continue;
       if (outbox.arrival(position) <= arrival) continue;
-      return this.hasPlaceBefore(position) ? position : -1;
+      return this.backlog.hasPlaceBefore(position) ? position : -1;
     }
     return -1;
   }
 
-  #freeSequence(outbox: Outbox, position: number): number {
-    return Math.max(this.#session.durable?.sentTo ?? 0, outbox.sequenceBefore(position)) + 1;
-  }
-
-  /** Returns true if a message can be put before the unsent message at `position`. */
-  hasPlaceBefore(position: number): boolean {
-    const outbox = this.openOutbox();
-    if (position < 0 || outbox.state(position) !== OutState.queued) return false;
-    return !this.#session.persistent || this.#freeSequence(outbox, position) < outbox.sequence(position);
-  }
-
   /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
-  #insertJob(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): boolean {
+  #insertJob(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const session = this.#session;
     const { offered } = this.#context.order;
     const place = this.#placeOfJob(offered);
     if (place < 0) return false;
-    const outbox = this.openOutbox();
-    const passed = outbox.sequence(place);
-    session.durable?.describe(qos, retain, false);
-    session.durable?.recordAt(this.#freeSequence(outbox, place), outbox, publication, subscription);
-    outbox.enqueue(session.keep(publication), subscription, qos, retain);
-    outbox.arrived(offered);
-    outbox.moveLastBefore(passed);
+    this.backlog.insert(place, publication, subscription, retain);
     this.#jobRun++;
     this.#lastArrivals?.note(publication.publisherId, offered, session);
     // A job that stayed in the queue would use up the room for the client's own messages.
-    if (session.writer?.congested === false) this.#sendOldest(session.writer, outbox);
+    if (session.writer?.congested === false) this.#sendOldest(session.writer, this.openOutbox());
     this.account();
     session.writer?.pumpLater();
     return true;
@@ -340,21 +311,6 @@ export class SendQueue {
     writer?.pumpLater();
   }
 
-  /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
-  #leavePlacesForJobs(durable: DurableQueue): void {
-    let places = 0;
-    for (const { group } of this.#session.subscriptions.shared) {
-      const backlog = this.#context.sessions.groups.backlogs.get(group as SharedGroup);
-      if (backlog === null) continue;
-      // A backlog on another shard has an unknown size, and gets every other place.
-      places += backlog.size + 1;
-    }
-    const { jobs } = this.#context.order;
-    // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
-    durable.skip(this.#jobsSeen === null ? places : Math.min(places, jobs - this.#jobsSeen + 1));
-    this.#jobsSeen = jobs;
-  }
-
   /** See `QueueAccount.isWindowFull`. An in-process client, which raises the QoS, has its own window. */
   isWindowFull(): boolean {
     const outbox = this.#outbox;
@@ -367,7 +323,7 @@ export class SendQueue {
     const session = this.#session;
     const key = this.newestKey(publication, subscription);
     if (this.#jobRun + this.#passes > 0) this.#preventOverflow();
-    const admission = admitOrDrop(session, this.#context, { publication, subscription }, key);
+    const admission = admitOrDrop(session, { publication, subscription }, key);
     if (admission === "fits") this.put(publication, subscription, retain, key);
     if (admission !== "provisional") return;
     const { queued, queuedBytes } = session;
@@ -380,9 +336,6 @@ export class SendQueue {
   /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */
   put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null = null): void {
     const session = this.#session;
-    const { durable, subscriptions } = session;
-    if (durable !== null && subscription.group === null && subscriptions.hasShared) this.#leavePlacesForJobs(durable);
-    if (session.writer?.consumers) durable?.skip(1);
     const isAdded =
       key === null && publication.messageExpiryInterval < 0
         ? this.backlog.add(publication, subscription, retain)
@@ -456,7 +409,7 @@ export class SendQueue {
     if (subscription.qos > 0 && session.queued > 0) {
       const outbox = this.openOutbox();
       const passed = outbox.sequence(outbox.next);
-      session.durable?.numberSent(outbox, this.#freeSequence(outbox, outbox.next));
+      session.durable?.numberSent(outbox, session.durable.freeSequence(outbox, outbox.next));
       outbox.enqueue(publication, subscription, 1, retain);
       outbox.moveLastBefore(passed);
       packetId = outbox.sendNext(this.#context.hooks.acknowledged !== null);
@@ -494,7 +447,7 @@ export class SendQueue {
     if (durable !== null && durable.messages > 0 && this.#session.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
       const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.#waiting !== null) && !writer.congested;
-      if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) this.#load(durable);
+      if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this.#session);
     }
     this.account();
     return left === 0 && (outbox.queued > 0 || this.#waiting !== null);
@@ -524,41 +477,32 @@ export class SendQueue {
     if (outbox.qos(position) === 2 && (isMember || writer.consumers) && outbox.isIdTaken(position)) return false;
     // The last place in the window is for the client's streams and work queues.
     if (writer.consumers?.inflight === 0 && outbox.inflight > 0 && outbox.room(writer) === 1) return false;
-    const isUncommitted =
-      outbox.qos(position) === 2 && this.#session.durable?.isSafe(outbox.handle(position)) === false;
+    const isUncommitted = outbox.qos(position) === 2 && !this.#context.journal.isSafe(outbox.handle(position));
+    // They alternate with the queue in a window of one message.
+    const rivals = writer.sendQuota === 1 && outbox.inflight === 0 && !isUncommitted ? writer.consumers : null;
+    if (rivals && this.backlog.hasPlaceBefore(position) && rivals.claimsTurn()) return false;
     if (!isUncommitted) return this.#sendFirst(writer, outbox, position);
     this.#policies?.pin(outbox.sequence(position));
     this.#context.pumpWhenCommitted(this.#session);
     return false;
   }
 
-  /** Loads more stored messages into the outbox. */
-  #load(durable: DurableQueue): void {
+  /** Takes the result of `DurableQueue.load`: empty if the messages are uncommitted or lost, null to read again. */
+  loaded(durable: DurableQueue, messages: readonly LoadedMessage[] | null): void {
     const session = this.#session;
-    durable.load({
-      readAhead: this.#context.readAhead,
-      take: (messages) => {
-        const writer = session.writer;
-        if (durable !== session.durable || writer === null) return;
-        let lost = 0;
-        for (const read of messages ?? []) {
-          const message = durable.current(read);
-          if (message === "outdated") break;
-          if (message === "removed") continue;
-          if (message.isLost) lost++;
-          // The reader can outlive this object, which an empty queue releases.
-          session.queue.#take(durable, message);
-        }
-        dropDamaged(this.#context, session.clientId, lost);
-        session.accountQueuedBytes();
-        // An empty result means that the messages are not committed yet, or lost.
-        if (messages?.length === 0)
-          this.#dropLost(durable).catch((error) => this.#context.onUnreadable(session, error));
-        if (messages?.length === 0) this.#context.pumpWhenCommitted(session);
-        else writer.pumpLater();
-      },
-      failed: (error) => this.#context.onUnreadable(session, error),
-    });
+    let lost = 0;
+    for (const read of messages ?? []) {
+      const message = durable.current(read);
+      if (message === "outdated") break;
+      if (message === "removed") continue;
+      if (message.isLost) lost++;
+      this.#take(durable, message);
+    }
+    dropDamaged(this.#context, session.clientId, lost);
+    this.account();
+    if (messages?.length !== 0) return session.writer?.pumpLater();
+    this.#dropLost(durable).catch((error) => this.#context.onUnreadable(session, error));
+    return this.#context.pumpWhenCommitted(session);
   }
 
   async #dropLost(durable: DurableQueue): Promise<void> {
@@ -774,13 +718,13 @@ export class SendQueue {
     this.#context.dispatcher.fullQueues.sessions.note(session, isFull ? "full" : "open");
   }
 
-  /** Gives up the indexes of an offline client's queue, unless the queue needs its objects. See `Session.rest`. */
-  release(): "released" | "busy" | "needed" {
+  /** Gives up the indexes of an offline client's queue if it can, and returns when the next sweep is due. */
+  release(): { readonly sweepAt: number } | "busy" | "needed" {
     if ((this.#outbox?.queued ?? 0) > 0 || this.#refusesAll()) return "needed";
     if (this.#policies?.isIdle === false || this.#session.durable?.loading === true) return "busy";
-    this.#session.sweepAt(this.#policies?.deadline ?? Infinity);
+    const sweepAt = this.#policies?.deadline ?? Infinity;
     this.#policies?.close();
-    return "released";
+    return { sweepAt };
   }
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */
@@ -790,7 +734,7 @@ export class SendQueue {
     this.#policies?.close();
     this.#policies = null;
     this.#isInherited = this.#session.queued > 0;
-    if (this.#isInherited) this.#noteAdopted(handedOff);
+    if (this.#isInherited) this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival: handedOff };
     this.restored();
   }
 }

@@ -42,8 +42,6 @@ export interface SessionContext extends RegistryDependencies {
   readonly sweeps: SweepScheduler;
   /** Receives the store's keys for a message that enters no outbox. */
   readonly storeOnly: { readonly name: StoredName };
-  /** Runs when a session's timer is due. */
-  readonly onTimer: (session: Session) => void;
 }
 
 /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
@@ -53,9 +51,4 @@ export function hasQueueRoom(
 ): boolean {
   const taken = statistics.queuedBytes + statistics.otherShards.queuedBytes;
   return taken + bytes + messageMemoryBytes <= settings.queuedBytesOfAllMax;
-}
-
-/** Returns the usage of the broker-wide memory limit for queues, from 0 to 1. */
-export function queueMemoryFilled({ settings, statistics }: SessionContext): number {
-  return (statistics.queuedBytes + statistics.otherShards.queuedBytes) / settings.queuedBytesOfAllMax;
 }

@@ -1,5 +1,5 @@
 // Writes session lifecycle events to the journal.
-import type { EventLog, Journal } from "../../storage/store/mod.ts";
+import type { EventLog } from "../../storage/store/mod.ts";
 import { DurableQueue } from "./durable-queue.ts";
 import type { OpenRequest } from "./open-request.ts";
 import type { Session } from "./session.ts";
@@ -9,9 +9,9 @@ import type { ArmedWill } from "./will.ts";
 export function recordOpen(
   session: Session,
   present: boolean,
-  journal: Journal,
   { keepAliveSeconds = 0, lastConnection = "" }: Pick<OpenRequest, "keepAliveSeconds" | "lastConnection"> = {},
 ): boolean {
+  const { journal } = session.context;
   const { log } = journal;
   if (log === null) return false;
   const { clientId, expirySeconds, will, writer } = session;
@@ -41,7 +41,7 @@ export function recordOpen(
   else if (durable.hasWill) log.willGone(durable.session);
   durable.hasWill = isWillRecorded;
   // A client may reconnect before its session's creation is committed. The session then still counts as new.
-  return !present || !durable.isSafe(durable.begunAt) || isLonger || will !== null;
+  return !present || !journal.isSafe(durable.begunAt) || isLonger || will !== null;
 }
 
 /** Milliseconds that a client without Keep Alive has to reconnect after a restart. */

@@ -159,7 +159,13 @@ export class SessionRestorer implements StoreVisitor {
       const last = this.#queues.get(number)?.lastSequence ?? 0;
       if (arrival === undefined || last <= arrival.arrivesBehind) continue;
       const { session } = this.#sessions.get(number) as RestoredSession;
-      await this.#dependencies.registry.deleteStored(session, arrival.arrivesBehind, last);
+      const durable = session.durable as DurableQueue;
+      try {
+        for await (const message of durable.scan(arrival.arrivesBehind, last, 0))
+          if (message.shared === "") durable.handedOver(message);
+      } catch (error) {
+        session.context.onUnreadable(session, error);
+      }
     }
   }
 
@@ -285,16 +291,13 @@ export class SessionRestorer implements StoreVisitor {
   }
 
   queue(queue: StoredQueue): void {
-    const { session, messages, bytes, lastSequence, beforeGap } = queue;
+    const { session, lastSequence, beforeGap } = queue;
     const restored = this.#sessions.get(session);
     const durable = restored?.session.durable;
     if (restored === undefined || !durable) return;
     if (queue.expiresAt < Infinity) restored.sweepAt = this.#dependencies.monotonicOf(queue.expiresAt);
     if (beforeGap > 0 || lastSequence >= sequencesLeft) this.#queues.set(session, queue);
-    durable.messages = messages;
-    durable.bytes = bytes;
-    durable.lastSequence = Math.max(durable.lastSequence, lastSequence);
-    if (durable.unsureCount > 0) durable.unsureTo = lastSequence;
+    durable.restore(queue);
   }
 
   retained(publication: Publication): void {

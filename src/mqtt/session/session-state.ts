@@ -1,6 +1,6 @@
 import type { Qos, SubscriptionOptions, TopicFilter } from "../../foundation/protocol/mod.ts";
 import type { Publication, StateRecord } from "../../storage/store/mod.ts";
-import type { OutState } from "./outbox.ts";
+import type { OutState, StoredName } from "./outbox.ts";
 import type { ArmedWill } from "./will.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 
@@ -21,7 +21,7 @@ export interface SavedDeliveryOptions {
 }
 
 /** A queued or in-flight message. */
-export interface SavedMessage {
+export interface SavedMessage extends Readonly<Omit<StoredName, "handle">> {
   readonly state: OutState;
   /** 0 if the message has not been sent yet. */
   readonly packetId: number;
@@ -31,10 +31,6 @@ export interface SavedMessage {
   readonly publication: Publication | null;
   /** Index into {@link SessionState.options}. */
   readonly options: number;
-  /** The sequence number, if the session is stored. */
-  readonly sequence: number;
-  /** The store's number for the message body. */
-  readonly body: number;
   /** True if the message is stored. */
   readonly isStored: boolean;
   /** Present only on the saving shard. After a cancelled handoff, the message may still have to wait for its commit. */

@@ -1,4 +1,5 @@
 import type { WheelEntry } from "../../foundation/base/mod.ts";
+import type { Session } from "./session.ts";
 
 /** The expiry and will deadlines of an offline session. Online sessions, the common case, allocate no timer. */
 export class SessionTimer implements WheelEntry {
@@ -10,13 +11,13 @@ export class SessionTimer implements WheelEntry {
   wheelPrevious: WheelEntry | null = null;
   wheelSlot = -1;
   wheelDue = -1;
-  readonly #session: Pick<WheelEntry, "onWheel">;
+  readonly #session: Session;
 
-  constructor(session: Pick<WheelEntry, "onWheel">) {
+  constructor(session: Session) {
     this.#session = session;
   }
 
   onWheel(): void {
-    this.#session.onWheel();
+    this.#session.context.sessions.onWheel(this.#session);
   }
 }

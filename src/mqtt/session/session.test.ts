@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import { TestBroker } from "../../../test/fixtures/session/test-broker.ts";
 import { TestClientWriter } from "../../../test/fixtures/session/test-client-writer.ts";
+import { publicationOf } from "../../../test/fixtures/session/test-publication.ts";
 import { DropReason } from "./statistics.ts";
 
 /** A client with a session that stays, subscribed to everything at QoS 2. */
@@ -245,4 +246,17 @@ test("drop_oldest gives up only one message for a new message while other queues
   broker.statistics.queuedBytes += 150_000;
   broker.publish("t", "d");
   assert.deepEqual(broker.open("c", { cleanStart: false }).writer.take(), ["b qos1 #1", "c qos1 #2", "d qos1 #3"]);
+});
+
+test("a policy never removes an older message in the place of an inserted job", () => {
+  const broker = new TestBroker();
+  const { session } = connected(broker, 1);
+  for (const text of ["sent", "older", "younger"]) broker.publish("a", text);
+  const { backlog, outbox } = session.queue;
+  const [subscription] = session.subscriptions;
+  assert.ok(outbox !== null && subscription !== undefined);
+  backlog.insert(outbox.last, publicationOf("a", "job", 1), subscription, false);
+  const page = backlog.read({ after: 0, last: backlog.last, count: 10 });
+  assert.ok(typeof page !== "function" && page.messages.length > 1);
+  for (const message of page.messages) assert.equal(backlog.peek(message), message.publication);
 });

@@ -6,15 +6,15 @@ import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import { DeferredSweep, mayBeDormant, prefersSendQueue } from "./dormant-queue.ts";
 import type { DurableQueue } from "./durable-queue.ts";
-import { dropMessage } from "./drop-message.ts";
+import { countUnread, dropMessage } from "./drop-message.ts";
 import { memberReadiness } from "./groups/member-readiness.ts";
 import { admitted } from "./hooked-delivery.ts";
 import type { Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { newestValueKey } from "./newest-values.ts";
+import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { QueueAccount } from "./queue-account.ts";
 import { admit, admitOrDrop, exceededLimit } from "./queue-admission.ts";
-import { excessOf, expiryTimeOf, joinExcess } from "./queue-policies.ts";
+import { excessOf, expiryTimeOf } from "./queue-policies.ts";
 import type { Receiver } from "./receiver.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason } from "./statistics.ts";
@@ -24,7 +24,7 @@ import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf, heapBytesOf } from "./will.ts";
 import { windowOf } from "./window-sizes.ts";
-import { quotasOf, type Tenant } from "./tenants.ts";
+import type { Tenant } from "./tenants.ts";
 
 /** A dormant queue is read whole for each sweep, so a longer queue keeps its indexes while there is memory. */
 const restingMessagesMax = { always: 64, withoutCache: 1024 } as const;
@@ -47,7 +47,7 @@ export class Session implements Receiver {
   permissions: Permissions | null = null;
   /** True if the configuration lets some QoS 0 messages wait in the queue. */
   readonly #mayQueueQos0: boolean;
-  readonly #context: SessionContext;
+  readonly context: SessionContext;
   /** Null while the queue is empty or *dormant*: these objects would cost a fleet of offline devices much memory. */
   #queue: SendQueue | null = null;
   /** `offline`: a dormant queue without a tenant, which counts in `Statistics.queues` and needs no account yet. */
@@ -81,7 +81,7 @@ export class Session implements Receiver {
   constructor(clientId: string, context: SessionContext) {
     this.clientId = clientId;
     this.tenant = context.statistics.tenants.of(clientId);
-    this.#context = context;
+    this.context = context;
     this.queueLimits = context.settings;
     this.#mayQueueQos0 = context.settings.queuesQos0 === true || context.settings.newestValueFilters !== undefined;
   }
@@ -105,7 +105,7 @@ export class Session implements Receiver {
   }
 
   protected countWill(old: ArmedWill | null, will: ArmedWill | null): void {
-    const { statistics } = this.#context;
+    const { statistics } = this.context;
     const bytes = bytesOf(will) - bytesOf(old);
     statistics.memory.charge(heapBytesOf(will) - heapBytesOf(old), bytes);
     statistics.willBytes += bytes;
@@ -130,14 +130,14 @@ export class Session implements Receiver {
     this.#timer.willAt = willAt;
   }
 
-  /** Schedules {@link onWheel} for `due`, or by default for the earlier deadline. */
+  /** Schedules `SessionRegistry.onWheel` for `due`, or by default for the earlier deadline. */
   schedule(due: number = Math.min(this.endsAt, this.willAt)): void {
-    if (this.#timer !== null && due !== Infinity) this.#context.loop.wheel.schedule(this.#timer, due);
+    if (this.#timer !== null && due !== Infinity) this.context.loop.wheel.schedule(this.#timer, due);
   }
 
   /** Cancels the timer but keeps the deadlines. */
   unschedule(): void {
-    if (this.#timer !== null) this.#context.loop.wheel.cancel(this.#timer);
+    if (this.#timer !== null) this.context.loop.wheel.cancel(this.#timer);
   }
 
   /** Cancels the timer and clears the deadlines. */
@@ -175,11 +175,11 @@ export class Session implements Receiver {
   }
 
   get sharedRoom(): number {
-    return this.online ? this.queue.roomForJobs(this.#context.order.offered) : 0;
+    return this.online ? this.queue.roomForJobs(this.context.order.offered) : 0;
   }
 
   readinessFor(publication: Publication, member: Subscription): Readiness {
-    return memberReadiness(this, publication, member, this.#context.order);
+    return memberReadiness(this, publication, member);
   }
 
   /** The filters whose QoS 1 and 2 messages wait in this session's queue. */
@@ -235,18 +235,10 @@ export class Session implements Receiver {
     return this.queuedBytes + bytes <= this.queueLimits.queuedBytesMax;
   }
 
-  /** Returns true if a message of this size fits within the tenant's quota for queues. */
-  hasQuotaFor(bytes: number): boolean {
-    const { tenant } = this;
-    if (tenant === null) return true;
-    const { queuedBytesMax } = quotasOf(this.#context.settings, tenant.name);
-    return tenant.queuedBytes + tenant.otherShards.queuedBytes + bytes <= queuedBytesMax;
-  }
-
   /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
   hasMemoryFor(bytes: number): boolean {
     const use = this.durable === null ? MemoryUse.accepted : MemoryUse.window;
-    return hasQueueRoom(this.#context, bytes) && this.#context.statistics.memory.hasRoom(use);
+    return hasQueueRoom(this.context, bytes) && this.context.statistics.memory.hasRoom(use);
   }
 
   /** True if the session outlives its connection, so that sent messages must be kept until they are acknowledged. */
@@ -256,15 +248,11 @@ export class Session implements Receiver {
 
   /** True if QoS 0 messages are queued while the client is offline. */
   get queuesQos0(): boolean {
-    return this.#context.settings.queuesQos0 === true && this.outlivesConnection;
+    return this.context.settings.queuesQos0 === true && this.outlivesConnection;
   }
 
   mayReceive(topic: TopicName): boolean {
     return this.permissions === null || this.permissions.mayReceive(topic);
-  }
-
-  onWheel(): void {
-    this.#context.onTimer(this);
   }
 
   /**
@@ -273,7 +261,7 @@ export class Session implements Receiver {
    */
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     if (!this.mayReceive(publication.accessTopic)) return this.drop(DropReason.denied, publication);
-    const { hooks } = this.#context;
+    const { hooks } = this.context;
     const result = hooks.deliver === null ? publication : admitted(hooks, hooks.deliver, publication, subscription);
     if (result === null) this.drop(DropReason.hook, publication);
     else this.deliverAdmitted(result, subscription, retain);
@@ -301,20 +289,20 @@ export class Session implements Receiver {
 
   /** True if there is memory for a send queue that a dormant queue could do without. */
   get #mayWake(): boolean {
-    return this.#context.statistics.memory.hasRoom(MemoryUse.cache);
+    return this.context.statistics.memory.hasRoom(MemoryUse.cache);
   }
 
   /** Returns false if the send queue has to take the message. */
   #deliversDormant(publication: Publication, subscription: Subscription, retain: boolean, qos: Qos): boolean {
     const { durable } = this;
     if (durable === null || !this.isDormant) return false;
-    const context = this.#context;
+    const context = this.context;
     const key = newestValueKey(context.settings, publication, subscription);
     const fits = exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null;
-    if (!fits || key !== null || !publication.durable || prefersSendQueue(this, context)) {
+    if (!fits || key !== null || !publication.durable || prefersSendQueue(this)) {
       const evicts = !fits && key === null && context.overflow.of(publication) === "drop_oldest";
-      if (this.#mayWake && !(evicts && !prefersSendQueue(this, context) && context.sweeps.defersTrim())) return false;
-      if (!this.#admitsDormant(durable, publication, subscription, key)) return true;
+      if (this.#mayWake && !(evicts && !prefersSendQueue(this) && context.sweeps.defersTrim())) return false;
+      if (!this.#admitsDormant(durable, { publication, subscription, retain }, key)) return true;
     }
     const isFirst = durable.messages === 0;
     const expires = publication.messageExpiryInterval >= 0;
@@ -327,56 +315,51 @@ export class Session implements Receiver {
   }
 
   /** Leaves replacement and overflow to a later sweep. Returns false if the message was dropped. */
-  #admitsDormant(
-    durable: DurableQueue,
-    publication: Publication,
-    subscription: Subscription,
-    key: string | null,
-  ): boolean {
-    const context = this.#context;
-    if (!publication.durable && durable.admit("buffer") !== "admitted") {
+  #admitsDormant(durable: DurableQueue, arrival: Arrival, key: string | null): boolean {
+    const { publication, subscription } = arrival;
+    const context = this.context;
+    if (!publication.durable && this.context.journal.admit("buffer") !== "admitted") {
       this.drop(DropReason.storeRefused, publication);
       return false;
     }
-    const admission = admitOrDrop(this, context, { publication, subscription }, key);
+    const admission = admitOrDrop(this, arrival, key);
     if (admission === "dropped") return false;
     const bytes = publication.queuedBytes(subscription.identifiers);
     if ((key !== null && durable.messages > 0) || exceededLimit(this, 1, bytes) !== null) this.sweepAt(context.now());
-    if (key !== null && durable.messages > 0 && this.#sweep !== null) this.#sweep.hasReplaced = true;
-    if (admission === "provisional" && this.#sweep !== null) {
-      const excess = excessOf(context.overflow.of(publication), durable.lastSequence, 1, bytes);
-      this.#sweep.excess = joinExcess(this.#sweep.excess, excess);
-    }
+    const policy = context.overflow.of(publication);
+    const excess = admission === "provisional" ? excessOf(policy, durable.lastSequence, 1, bytes) : null;
+    this.#sweep?.add({ excess, mayReplace: key !== null && durable.messages > 0 });
     return true;
   }
 
   /** Has the messages that no index covers swept by this time, in monotonic milliseconds. */
   sweepAt(time: number): void {
     if (time < (this.#sweep?.deadline ?? Infinity))
-      this.#context.sweeps.deadlines.set((this.#sweep ??= new DeferredSweep(this, this.#context)), time);
+      this.context.sweeps.deadlines.set((this.#sweep ??= new DeferredSweep(this)), time);
   }
 
   /** See {@link SendQueue.reclaim}. A dormant queue waits for the turn of its sweep. */
   reclaim(): boolean {
-    return this.isDormant ? (this.#sweep?.deadline ?? Infinity) <= this.#context.now() : this.queue.reclaim();
+    return this.isDormant ? (this.#sweep?.deadline ?? Infinity) <= this.context.now() : this.queue.reclaim();
   }
 
   /** Makes the queue dormant, unless its objects are worth their memory. Never call from within the send queue. */
   rest(): "released" | "busy" | "needed" {
     if (this.#queue === null || !mayBeDormant(this)) return "needed";
     const isWanted = this.#mayWake
-      ? this.queued > restingMessagesMax.always || this.usage.memoryBytes > 0 || prefersSendQueue(this, this.#context)
-      : this.queued > restingMessagesMax.withoutCache && this.#context.statistics.memory.hasRoom(MemoryUse.state);
+      ? this.queued > restingMessagesMax.always || this.usage.memoryBytes > 0 || prefersSendQueue(this)
+      : this.queued > restingMessagesMax.withoutCache && this.context.statistics.memory.hasRoom(MemoryUse.state);
     const result = isWanted ? "needed" : this.#queue.release();
-    if (result !== "released") return result;
+    if (typeof result === "string") return result;
+    this.sweepAt(result.sweepAt);
     this.#queue = null;
     this.usage.update();
-    return result;
+    return "released";
   }
 
   /** Call when a session with queued messages has been restored. */
   queueRestored(): void {
-    const needsPolicy = prefersSendQueue(this, this.#context) || exceededLimit(this, 0, 0) !== null;
+    const needsPolicy = prefersSendQueue(this) || exceededLimit(this, 0, 0) !== null;
     if (this.isDormant && !(needsPolicy && this.#mayWake)) this.#countDormant();
     else this.queue.restored();
   }
@@ -388,14 +371,14 @@ export class Session implements Receiver {
 
   /** The session's part of the limits that sessions share. */
   get usage(): QueueAccount {
-    if (typeof this.#account === "string") this.#account = new QueueAccount(this, this.#context, this.#account);
+    if (typeof this.#account === "string") this.#account = new QueueAccount(this, this.#account);
     return this.#account;
   }
 
   #countDormant(): void {
     if (this.#account === "empty" && this.tenant === null) {
       this.#account = "offline";
-      this.#context.statistics.queues++;
+      this.context.statistics.queues++;
     } else this.usage.update();
   }
 
@@ -437,14 +420,14 @@ export class Session implements Receiver {
     const { writer } = this;
     if (writer === null) return;
     const mayWait =
-      writer.congested || this.#queue !== null || this.durable !== null || this.#context.order.backlogs.size > 0;
+      writer.congested || this.#queue !== null || this.durable !== null || this.context.order.backlogs.size > 0;
     if (mayWait && this.#postpones(writer, publication, subscription, retain)) return;
     this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
   }
 
   /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
   #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    if (!writer.congested && !this.hasUnsent && this.#context.order.backlogsOf(this).length === 0) return false;
+    if (!writer.congested && !this.hasUnsent && this.context.order.backlogsOf(this).length === 0) return false;
     return this.queue.postpones(writer, publication, subscription, retain);
   }
 
@@ -469,7 +452,7 @@ export class Session implements Receiver {
   #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { writer, durable } = this;
     // A job in its turn precedes the queued messages.
-    const { offered } = this.#context.order;
+    const { offered } = this.context.order;
     const isOffered = subscription.group !== null && offered < Infinity;
     if (isOffered && writer?.congested === false && offered <= this.queue.oldest) return false;
     // After a reconnect, new messages must not overtake the queued ones.
@@ -477,7 +460,8 @@ export class Session implements Receiver {
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
     if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
     if (writer?.holdLive?.(publication, subscription, retain) === true) return true;
-    if (durable !== null && durable.admit("add") !== "admitted") this.drop(DropReason.storeRefused, publication);
+    if (durable !== null && this.context.journal.admit("add") !== "admitted")
+      this.drop(DropReason.storeRefused, publication);
     else if (!this.#deliversDormant(publication, subscription, retain, 0))
       this.queue.enqueue(publication, subscription, retain);
     writer?.pumpLater();
@@ -487,8 +471,8 @@ export class Session implements Receiver {
   /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now: one at a time beside a queue. */
   get directRoom(): number {
     if (this.queued === 0) return this.sendRoom;
-    const hasTurn = this.writer?.consumers?.inflight === 0 && this.queue.hasPlaceBefore(this.outbox?.next ?? -1);
-    return hasTurn ? Math.min(1, this.sendRoom) : 0;
+    const hasTurn = this.writer?.consumers?.inflight === 0;
+    return hasTurn && this.queue.backlog.hasPlaceBefore(this.outbox?.next ?? -1) ? Math.min(1, this.sendRoom) : 0;
   }
 
   /** See {@link SendQueue.pump}. */
@@ -508,7 +492,7 @@ export class Session implements Receiver {
 
   #openQueue(): SendQueue {
     const isInherited = !this.#isDormantKnown && (this.durable?.messages ?? 0) > 0;
-    const queue = (this.#queue = new SendQueue(this, this.#context, isInherited ? "inherited" : "known"));
+    const queue = (this.#queue = new SendQueue(this, this.context, isInherited ? "inherited" : "known"));
     this.#isDormantKnown = false;
     if (this.queued > 0 || !this.online) queue.account();
     return queue;
@@ -524,7 +508,7 @@ export class Session implements Receiver {
     for (const packetId of received) this.receivedBefore(packetId);
     if (outbox === null && (this.durable?.messages ?? 0) === 0) this.#dropQueue();
     else this.queue.adopt(outbox);
-    if (this.queued > 0 && this.qosMin === 0) this.sweepAt(this.#context.now() + handoffSweepMilliseconds);
+    if (this.queued > 0 && this.qosMin === 0) this.sweepAt(this.context.now() + handoffSweepMilliseconds);
   }
 
   /** Marks all unacknowledged messages for resending after a reconnect. */
@@ -548,7 +532,7 @@ export class Session implements Receiver {
     this.#queue?.adopt(null);
     this.#queue = null;
     if (this.#account !== "empty") this.usage.update();
-    if (this.#sweep !== null) this.#context.sweeps.deadlines.set(this.#sweep, Infinity);
+    if (this.#sweep !== null) this.context.sweeps.deadlines.set(this.#sweep, Infinity);
     this.#account = "empty";
     this.#sweep = null;
   }
@@ -599,13 +583,13 @@ export class Session implements Receiver {
 
   /** Returns true if the publisher of a QoS 1 or 2 message must be refused, because this session's queue is full. */
   refuses(publication: Publication, subscription: Subscription): boolean {
-    if (!this.#context.overflow.refuses(publication) || (!this.online && !this.outlivesConnection)) return false;
+    if (!this.context.overflow.refuses(publication) || (!this.online && !this.outlivesConnection)) return false;
     const isOwn = subscription.noLocal && publication.publisherId === this.clientId;
     const wanted = isOwn ? withoutNoLocal(subscription) : subscription;
     if (wanted === null || wanted.qos === 0) return false;
     if ((!this.isDormant || this.#mayWake) && this.queue.canSendNow(wanted)) return false;
-    const key = newestValueKey(this.#context.settings, publication, wanted);
-    const admission = admit(this, this.#context, { publication, subscription: wanted }, key);
+    const key = newestValueKey(this.context.settings, publication, wanted);
+    const admission = admit(this, { publication, subscription: wanted }, key);
     return admission !== "fits" && admission !== "provisional" && this.mayReceive(publication.accessTopic);
   }
 
@@ -614,7 +598,7 @@ export class Session implements Receiver {
     if (result !== SendResult.sent) {
       return this.drop(result === SendResult.tooLarge ? DropReason.tooLarge : DropReason.denied, publication);
     }
-    const { statistics } = this.#context;
+    const { statistics } = this.context;
     const bytes = publication.payloadEnd - publication.payloadStart;
     statistics.messagesDelivered++;
     statistics.payloadBytesDelivered += bytes;
@@ -630,10 +614,11 @@ export class Session implements Receiver {
     else if (this.#account !== "empty") this.usage.update();
   }
 
-  /** Reports a message as dropped for this client. */
-  drop(reason: DropReason, publication: Publication): void {
+  /** Reports a message as dropped for this client. `publication` is null if the message was not read. */
+  drop(reason: DropReason, publication: Publication | null): void {
     if (reason !== DropReason.denied && reason !== DropReason.hook && reason !== DropReason.replaced)
       this.lostMessages++;
-    dropMessage(this.#context, reason, this.clientId, publication);
+    if (publication === null) countUnread(this.context, reason, this.clientId, 1);
+    else dropMessage(this.context, reason, this.clientId, publication);
   }
 }

@@ -40,23 +40,7 @@ export const DropReason = {
 export type DropReason = (typeof DropReason)[keyof typeof DropReason];
 
 /** Names of the drop reasons as metric labels, by number. */
-export const dropReasonNames: readonly string[] = [
-  "slow_consumer",
-  "queue_full",
-  "queue_bytes_full",
-  "expired",
-  "too_large",
-  "session_ended",
-  "retained_limit",
-  "denied",
-  "all_queues_full",
-  "store_refused",
-  "hook",
-  "shard_stuck",
-  "damaged",
-  "rate_limited",
-  "replaced",
-];
+export const dropReasonNames: readonly string[] = labelsOf(DropReason);
 
 /** Limits that refuse or slow down a client. The labels of the metric `akasa_limits_reached_total`. */
 export const Limit = {
@@ -75,7 +59,7 @@ export const Limit = {
   byteRate: 12,
   topic: 13,
   subscriptions: 14,
-  connectBytes: 15,
+  unfinishedConnects: 15,
   inflight: 16,
   queuedBytes: 17,
   readAhead: 18,
@@ -91,33 +75,7 @@ export const Limit = {
 export type Limit = (typeof Limit)[keyof typeof Limit];
 
 /** Names of the limits as metric labels, by number. */
-export const limitNames: readonly string[] = [
-  "connections",
-  "listener_connections",
-  "address_connections",
-  "memory",
-  "event_loop",
-  "connect_time",
-  "connect_rate",
-  "banned_address",
-  "flapping",
-  "sessions",
-  "packet_size",
-  "message_rate",
-  "byte_rate",
-  "topic",
-  "subscriptions",
-  "unfinished_connects",
-  "inflight",
-  "queued_bytes",
-  "read_ahead",
-  "shard_waiting",
-  "subscription_bytes",
-  "banned",
-  "message_rate_out",
-  "byte_rate_out",
-  "trace_spans",
-];
+export const limitNames: readonly string[] = labelsOf(Limit);
 
 /** Actions that authorization can deny. The labels of the metric `akasa_denied_total`. */
 export const DeniedAction = { connect: 0, publish: 1, subscribe: 2, will: 3 } as const;
@@ -126,7 +84,12 @@ export const DeniedAction = { connect: 0, publish: 1, subscribe: 2, will: 3 } as
 export type DeniedAction = (typeof DeniedAction)[keyof typeof DeniedAction];
 
 /** Names of the denied actions as metric labels, by number. */
-export const deniedActionNames: readonly string[] = ["connect", "publish", "subscribe", "will"];
+export const deniedActionNames: readonly string[] = labelsOf(DeniedAction);
+
+/** Returns a table's keys in snake case. Renaming a key therefore renames a released label. */
+function labelsOf(table: Readonly<Record<string, number>>): string[] {
+  return Object.keys(table).map((key) => key.replaceAll(/[A-Z]/g, "_$&").toLowerCase());
+}
 
 /** Counters and gauges of one shard. They are plain numbers because the publish path updates them. */
 export class Statistics {

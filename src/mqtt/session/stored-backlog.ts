@@ -1,34 +1,27 @@
-import type { Subscription } from "../router/mod.ts";
-import { durableHandle, type Publication } from "../../storage/store/mod.ts";
-import {
-  type BacklogEntry,
-  type BacklogMessage,
-  type BacklogPage,
-  type BacklogRange,
-  type DeferredRead,
-  Backlog,
-} from "./backlog.ts";
+import { parseFilter } from "../../foundation/protocol/mod.ts";
+import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
+import { durableHandle, type Publication, type StoredMessage } from "../../storage/store/mod.ts";
+import { type BacklogEntry, type BacklogPage, type BacklogRange, type DeferredRead, Backlog } from "./backlog.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
-import type { SessionContext } from "./session-context.ts";
+import type { Arrival } from "./newest-values.ts";
 import type { Session } from "./session.ts";
 import { Limit } from "./statistics.ts";
-import { deliveryOptionsOf } from "./stored-delivery-options.ts";
 import { scannedBytes, windowOf } from "./window-sizes.ts";
 
 /** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
 export class StoredBacklog extends Backlog {
   readonly #durable: DurableQueue;
-  readonly #context: SessionContext;
   /** During a read: the entries that were replaced, or removed (null), since it was requested. */
   #changed: Map<number, BacklogEntry | null> | null = null;
   /** The last message that may have been sent before a crash; null until the first read. */
   #unsureEnd: number | null = null;
+  /** `SendOrder.jobs` when this queue last left places for jobs; null if it never did. */
+  #jobsSeen: number | null = null;
 
-  constructor(session: Session, durable: DurableQueue, context: SessionContext) {
+  constructor(session: Session, durable: DurableQueue) {
     super(session);
     this.#durable = durable;
-    this.#context = context;
   }
 
   override get last(): number {
@@ -41,38 +34,65 @@ export class StoredBacklog extends Backlog {
     const bytes = publication.queuedBytes(subscription.identifiers);
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
     const hasMemory = session.hasMemoryFor(bytes);
-    if (!hasMemory) this.#context.statistics.reached(Limit.queuedBytes);
+    if (!hasMemory) this.session.context.statistics.reached(Limit.queuedBytes);
     const window = windowOf(session, publication.durable || qos === 2 ? "stored" : "transient");
     // A message whose publisher waits for this session must not be written, and has limits of its own.
     const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
-    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && session.queued < window));
+    // A job that was read back from the store would have a new arrival number, and QoS 0 messages would pass it.
+    const isDueJob =
+      subscription.group !== null && session.queued < session.sendRoom && session.context.order.offered < Infinity;
+    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && (isDueJob || session.queued < window)));
     // The message is not durable, so it may be dropped.
-    if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
+    if (!inMemory && !publication.durable && this.session.context.journal.admit("buffer") !== "admitted") return false;
     durable.describe(qos, retain, false);
-    const holder = inMemory ? session.queue.openOutbox() : this.#context.storeOnly;
+    if (subscription.group === null && session.subscriptions.hasShared) this.#leavePlacesForJobs();
+    if (session.writer?.consumers) durable.skip(1);
+    const holder = inMemory ? this.outbox : this.session.context.storeOnly;
     durable.record(holder, publication, subscription, !inMemory);
     if (inMemory) return super.add(publication, subscription, retain);
     durable.copyToTail(holder, hasMemory ? publication : null);
     return true;
   }
 
-  override replace(
-    entry: BacklogEntry,
-    publication: Publication,
-    subscription: Subscription,
-    retain: boolean,
-  ): boolean {
+  /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
+  #leavePlacesForJobs(): void {
+    let places = 0;
+    for (const { group } of this.session.subscriptions.shared) {
+      const backlog = this.session.context.sessions.groups.backlogs.get(group as SharedGroup);
+      if (backlog === null) continue;
+      // A backlog on another shard has an unknown size, and gets every other place.
+      places += backlog.size + 1;
+    }
+    const { jobs } = this.session.context.order;
+    // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
+    this.#durable.skip(this.#jobsSeen === null ? places : Math.min(places, jobs - this.#jobsSeen + 1));
+    this.#jobsSeen = jobs;
+  }
+
+  override hasPlaceBefore(position: number): boolean {
+    const { outbox } = this;
+    return super.hasPlaceBefore(position) && this.#durable.freeSequence(outbox, position) < outbox.sequence(position);
+  }
+
+  override insert(position: number, publication: Publication, subscription: Subscription, retain: boolean): void {
+    this.#durable.describe(deliveryQos(publication.qos, subscription.qos, 0), retain, false);
+    this.#durable.recordAt(this.#durable.freeSequence(this.outbox, position), this.outbox, publication, subscription);
+    super.insert(position, publication, subscription, retain);
+  }
+
+  override replace(entry: BacklogEntry, arrival: Arrival): boolean {
+    const { publication, subscription, retain } = arrival;
     const { session } = this;
     const durable = this.#durable;
     const { sequence } = entry;
     const bytes = publication.queuedBytes(subscription.identifiers);
     const inMemory = sequence <= durable.loadedTo;
     if (inMemory && bytes > entry.storedBytes && !session.hasMemoryFor(bytes - entry.storedBytes)) return false;
-    if (!inMemory && !publication.durable && durable.admit("buffer") !== "admitted") return false;
+    if (!inMemory && !publication.durable && this.session.context.journal.admit("buffer") !== "admitted") return false;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
     durable.describe(qos, retain, false);
     durable.rewrite(entry, this.#holderOf(sequence), publication, subscription);
-    if (inMemory) return super.replace(entry, publication, subscription, retain);
+    if (inMemory) return super.replace(entry, arrival);
     this.#changed?.set(sequence, this.written(sequence, bytes));
     return true;
   }
@@ -82,8 +102,8 @@ export class StoredBacklog extends Backlog {
     return { sequence, handle, body, storedBytes };
   }
 
-  #holderOf(sequence: number): SessionContext["storeOnly"] {
-    return sequence <= this.#durable.loadedTo ? this.session.queue.openOutbox() : this.#context.storeOnly;
+  #holderOf(sequence: number): Session["context"]["storeOnly"] {
+    return sequence <= this.#durable.loadedTo ? this.outbox : this.session.context.storeOnly;
   }
 
   override remove(entry: BacklogEntry): void {
@@ -126,7 +146,7 @@ export class StoredBacklog extends Backlog {
     // Deleting a message twice would free a body that other queues use, so a page that may be stale is read again.
     if (durable.redeliveries > 0) return take(null);
     if (durable.revision !== revision || durable.loadedTo > after) return take({ messages: [], end: after });
-    const messages: BacklogMessage[] = [];
+    const messages = [];
     for (const read of stored) {
       const { sequence, publication, body, storedBytes, shared } = read;
       const change = changed?.get(sequence);
@@ -138,4 +158,15 @@ export class StoredBacklog extends Backlog {
     }
     return take({ messages, end: Math.min(last, stored.at(-1)?.sequence ?? last) });
   }
+}
+
+const ownOptions: DeliveryOptions = { identifiers: null, group: null, retainAsPublished: false };
+
+/** Returns the delivery options of a stored message. Its shared group may no longer exist. */
+export function deliveryOptionsOf(session: Session, message: StoredMessage): DeliveryOptions {
+  const { identifiers, shared, retainAsPublished } = message;
+  if (identifiers === null && shared === "" && !retainAsPublished) return ownOptions;
+  const target = shared === "" ? null : parseFilter(shared);
+  const group = target === null ? null : (session.subscriptions.get(target)?.group ?? null);
+  return { identifiers, group, retainAsPublished };
 }

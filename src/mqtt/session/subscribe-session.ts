@@ -1,6 +1,6 @@
 import { type FilterTarget, filterText, type SubscriptionOptions } from "../../foundation/protocol/mod.ts";
 import { lostFilterOf } from "../../storage/store/mod.ts";
-import type { Router, Subscription } from "../router/mod.ts";
+import type { Subscription } from "../router/mod.ts";
 import { counterpartOf, isReservation } from "./groups/reservation.ts";
 import type { Session } from "./session.ts";
 
@@ -16,19 +16,19 @@ export interface WantedSubscription {
  * Adds or updates a subscription [MQTT-3.8.4-3], and records it if the session is persistent. The caller handles
  * limits, permissions and retained messages.
  */
-export function subscribeSession(session: Session, router: Router, wanted: WantedSubscription): Subscription {
+export function subscribeSession(session: Session, wanted: WantedSubscription): Subscription {
   const { target, options, identifier } = wanted;
   let subscription = session.subscriptions.get(target);
   if (subscription === null) {
-    subscription = router.subscribe(session, target, options, identifier);
+    subscription = session.context.router.subscribe(session, target, options, identifier);
     session.subscriptions.add(subscription);
     const reservation = reservationFor(session, target);
-    if (reservation !== null) unsubscribeSession(session, router, reservation);
+    if (reservation !== null) unsubscribeSession(session, reservation);
   } else if (hasOptions(subscription, wanted)) {
     // Most clients subscribe again on every reconnect. The first record is committed, or SUBACK still waits for it.
     return subscription;
   } else {
-    router.update(subscription, options, identifier);
+    session.context.router.update(subscription, options, identifier);
   }
   session.durable?.subscribed(subscription, options.retainHandling);
   return subscription;
@@ -40,19 +40,19 @@ export function reservationFor({ subscriptions }: Session, { shareName, filter }
 }
 
 /** Removes a subscription, and records that if the session is persistent. */
-export function unsubscribeSession(session: Session, router: Router, subscription: Subscription): void {
+export function unsubscribeSession(session: Session, subscription: Subscription): void {
   const { node, group } = subscription;
-  router.unsubscribe(subscription);
+  session.context.router.unsubscribe(subscription);
   session.subscriptions.delete(subscription);
   const filter = filterText({ filter: node.filter, shareName: group?.shareName ?? null });
   session.durable?.log.unsubscribed(session.durable.session, filter);
 }
 
 /** Returns true once after a repair may have lost subscriptions. CONNACK must then deny that the session is present. */
-export function takeSubscriptionLoss(session: Session, router: Router): boolean {
+export function takeSubscriptionLoss(session: Session): boolean {
   const placeholder = session.subscriptions.get({ filter: lostFilterOf(session.clientId), shareName: null });
   if (placeholder === null) return false;
-  unsubscribeSession(session, router, placeholder);
+  unsubscribeSession(session, placeholder);
   // [MQTT-3.2.2-5] The client discards its state, so it uses these identifiers for new messages.
   for (const packetId of session.unreleasedIds()) session.release(packetId);
   return true;

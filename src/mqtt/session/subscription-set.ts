@@ -1,5 +1,5 @@
 import { hashOf, LinkedTable } from "../../foundation/base/mod.ts";
-import type { FilterTarget } from "../../foundation/protocol/mod.ts";
+import { type FilterTarget, filterText } from "../../foundation/protocol/mod.ts";
 import { filterBytes, type Subscription } from "../router/mod.ts";
 import { isReservation } from "./groups/reservation.ts";
 
@@ -9,7 +9,7 @@ const listedMax = 8;
 /** Hash tables for a session with many subscriptions. */
 class SubscriptionTables {
   readonly direct = new LinkedTable<Subscription>(({ node }) => node.filter);
-  /** By {@link nameOf}. */
+  /** By {@link filterText}. */
   readonly shared = new Map<string, Subscription>();
   reservations = 0;
 
@@ -19,21 +19,21 @@ class SubscriptionTables {
 
   get({ filter, shareName }: FilterTarget): Subscription | null {
     if (shareName === null) return this.direct.get(filter, hashOf(filter));
-    return this.shared.get(nameOf(shareName, filter)) ?? null;
+    return this.shared.get(filterText({ shareName, filter })) ?? null;
   }
 
   add(subscription: Subscription): void {
-    const { group, node } = subscription;
+    const { group } = subscription;
     this.reservations += reservationsIn(subscription);
     if (group === null) this.direct.add(subscription);
-    else this.shared.set(nameOf(group.shareName, node.filter), subscription);
+    else this.shared.set(filterText(group), subscription);
   }
 
   delete(subscription: Subscription): void {
-    const { group, node } = subscription;
+    const { group } = subscription;
     this.reservations -= reservationsIn(subscription);
     if (group === null) this.direct.delete(subscription);
-    else this.shared.delete(nameOf(group.shareName, node.filter));
+    else this.shared.delete(filterText(group));
   }
 
   *[Symbol.iterator](): Generator<Subscription> {
@@ -145,8 +145,4 @@ function hasTarget({ group, node }: Subscription, { filter, shareName }: FilterT
 
 function reservationsIn({ group }: Subscription): number {
   return Number(group !== null && isReservation(group.filter));
-}
-
-function nameOf(shareName: string, filter: string): string {
-  return `$share/${shareName}/${filter}`;
 }

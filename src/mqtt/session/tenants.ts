@@ -1,25 +1,29 @@
 import { tenantOf } from "../../foundation/protocol/mod.ts";
 
-/** The broker-wide limits of one tenant. Infinity: no limit. */
-export interface TenantQuotas {
-  readonly connectionsMax: number;
-  readonly sessionsMax: number;
+const quotaNames = [
+  "connectionsMax",
+  "sessionsMax",
   /** Bytes in the queues of the tenant's sessions, in memory and in the store, and in its delayed messages. */
-  readonly queuedBytesMax: number;
-  readonly retainedBytesMax: number;
-  readonly retainedMessagesMax: number;
-  readonly subscriptionsMax: number;
-  readonly subscriptionBytesMax: number;
-  readonly willBytesMax: number;
-  readonly delayedMessagesMax: number;
+  "queuedBytesMax",
+  "retainedBytesMax",
+  "retainedMessagesMax",
+  "subscriptionsMax",
+  "subscriptionBytesMax",
+  "willBytesMax",
+  "delayedMessagesMax",
   /** Bytes in the queues of all flows. */
-  readonly flowBytesMax: number;
+  "flowBytesMax",
   /** Dead letters of all flows. */
-  readonly deadLettersMax: number;
-  readonly deadLetterBytesMax: number;
+  "deadLettersMax",
+  "deadLetterBytesMax",
   /** Streams and queues. */
-  readonly destinationsMax: number;
-}
+  "destinationsMax",
+] as const;
+
+/** The broker-wide limits of one tenant. Infinity: no limit. */
+export type TenantQuotas = Readonly<Record<(typeof quotaNames)[number], number>>;
+
+const unlimited = Object.fromEntries(quotaNames.map((name) => [name, Infinity])) as TenantQuotas;
 
 /** The quotas of all tenants. */
 export interface TenantSettings {
@@ -104,11 +108,6 @@ export class Tenant {
     return false;
   }
 
-  /** Returns true if the broker-wide gauge is at least `max`. */
-  hasReached(gauge: TenantGauge, max: number): boolean {
-    return this[gauge] + this.otherShards[gauge] >= max;
-  }
-
   /** Resets the counters, so that the next customer of this name starts at zero. */
   markDeleted(): void {
     this.deletions++;
@@ -161,22 +160,6 @@ export class Tenants {
   }
 }
 
-const unlimited: TenantQuotas = {
-  connectionsMax: Infinity,
-  sessionsMax: Infinity,
-  queuedBytesMax: Infinity,
-  retainedBytesMax: Infinity,
-  retainedMessagesMax: Infinity,
-  subscriptionsMax: Infinity,
-  subscriptionBytesMax: Infinity,
-  willBytesMax: Infinity,
-  delayedMessagesMax: Infinity,
-  flowBytesMax: Infinity,
-  deadLettersMax: Infinity,
-  deadLetterBytesMax: Infinity,
-  destinationsMax: Infinity,
-};
-
 /** Returns the quotas that currently apply to a tenant. */
 export function quotasOf({ tenants }: { readonly tenants?: TenantSettings }, name: string): TenantQuotas {
   return tenants === undefined ? unlimited : (tenants.listed.get(name) ?? tenants.defaults);
@@ -184,5 +167,5 @@ export function quotasOf({ tenants }: { readonly tenants?: TenantSettings }, nam
 
 /** Returns true if the queues of flows may not take another message of the tenant. */
 export function isAtFlowQuota(settings: { readonly tenants?: TenantSettings }, tenant: Tenant): boolean {
-  return tenant.hasReached("flowBytes", quotasOf(settings, tenant.name).flowBytesMax);
+  return tenant.flowBytes + tenant.otherShards.flowBytes >= quotasOf(settings, tenant.name).flowBytesMax;
 }

@@ -3,7 +3,6 @@ import { heapCost } from "../../foundation/base/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { type ClientWriter, PublishFlag } from "./client-writer.ts";
-import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 
@@ -11,10 +10,7 @@ import { DropReason } from "./statistics.ts";
 const ageMillisecondsMax = 5000;
 
 /** What precedes a message: only earlier output, or its publisher's messages in the session's queue or in a backlog. */
-export const Behind = { output: 0, queue: 1, jobs: 2 } as const;
-
-/** One of {@link Behind}'s values. */
-export type Behind = (typeof Behind)[keyof typeof Behind];
+type Behind = "output" | "queue" | "jobs";
 
 /** A message waits until the queues that `behind` names have no arrival number up to `after`. */
 export interface Obstruction {
@@ -50,15 +46,13 @@ export class WaitingQos0 {
   /** Total `Publication.keptBytes`. */
   bytes = 0;
   readonly #session: Session;
-  readonly #context: SessionContext;
   readonly #lanes = new Set<Lane>();
   readonly #lastOf = new Map<string, Waiting>();
   #added = 0;
   #taken = 0;
 
-  constructor(session: Session, context: SessionContext) {
+  constructor(session: Session) {
     this.#session = session;
-    this.#context = context;
   }
 
   /** Returns what a new message has to follow here, or null. */
@@ -68,10 +62,11 @@ export class WaitingQos0 {
 
   add(message: Publication, subscription: Subscription, retain: boolean, obstruction: Obstruction): void {
     const { behind, after, isAgeless = false } = obstruction;
-    const { order, now, sessions, waitingQos0 } = this.#context;
+    const { order, now, sessions, waitingQos0 } = this.#session.context;
     const { publisherId } = message;
-    const isKept =
-      isAgeless || (retain && !subscription.retainAsPublished) || sessions.wills.gate.isClosed(publisherId);
+    // A will that a replay has held back can no longer be recognized.
+    const isReplayed = (retain && !subscription.retainAsPublished) || Boolean(this.#session.writer?.live);
+    const isKept = isAgeless || isReplayed || sessions.wills.gate.isClosed(publisherId);
     const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
     const previous = this.#lastOf.get(publisherId) ?? null;
     const publication = message.keepPooled();
@@ -80,7 +75,7 @@ export class WaitingQos0 {
     const waiting = { publication, subscription, retain, arrival, serial, behind, after, staleAt, previous };
     if (this.bytes === 0) waitingQos0.add(this);
     this.bytes += publication.keptBytes;
-    this.#context.statistics.memory.charge(heapCost.message);
+    this.#session.context.statistics.memory.charge(heapCost.message);
     this.#lastOf.set(publisherId, waiting);
     this.#append(waiting);
   }
@@ -88,14 +83,14 @@ export class WaitingQos0 {
   /** Call when a queue has learned its publishers. Releases the messages of all other publishers. */
   reconsider(): void {
     const session = this.#session;
-    const queues = [session.queue, ...this.#context.order.backlogsOf(session)];
+    const queues = [session.queue, ...this.#session.context.order.backlogsOf(session)];
     const all: Waiting[] = [];
     for (const { first } of this.#lanes)
       for (let each: Waiting | null = first; each; each = each.next ?? null) all.push(each);
     this.#lanes.clear();
     for (const waiting of all.toSorted((one, other) => one.serial - other.serial)) {
       const { publisherId } = waiting.publication as Publication;
-      if (queues.every((queue) => queue.lastArrivalOf(publisherId) < 0)) waiting.behind = Behind.output;
+      if (queues.every((queue) => queue.lastArrivalOf(publisherId) < 0)) waiting.behind = "output";
       this.#append(waiting);
     }
     session.writer?.pumpLater();
@@ -137,10 +132,10 @@ export class WaitingQos0 {
     const { behind, after, subscription } = waiting;
     const { queue } = this.#session;
     const previous = previousOf(waiting);
-    if (behind !== Behind.output && queue.oldest <= after) return true;
-    if (behind !== Behind.jobs) return previous !== null;
+    if (behind !== "output" && queue.oldest <= after) return true;
+    if (behind !== "jobs") return previous !== null;
     if (subscription.group === null && queue.passesJobs(after)) return previous?.subscription.group === null;
-    return previous !== null || this.#context.order.hasJobBefore(this.#session, after + 1);
+    return previous !== null || this.#session.context.order.hasJobBefore(this.#session, after + 1);
   }
 
   /** Sends or drops the {@link oldest} message. Returns false while its receive right is being looked up. */
@@ -152,7 +147,7 @@ export class WaitingQos0 {
     if (isAllowed === null) return false;
     const publication = this.#shift(lane);
     // [MQTT-3.3.2-5]
-    if (publication.secondsLeft(this.#context.now()) === 0) session.drop(DropReason.expired, publication);
+    if (publication.secondsLeft(this.#session.context.now()) === 0) session.drop(DropReason.expired, publication);
     else if (!isAllowed) session.drop(DropReason.denied, publication);
     else session.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
     return true;
@@ -180,14 +175,14 @@ export class WaitingQos0 {
     if (last === first && previous !== null) this.#lastOf.set(publication.publisherId, previous);
     else if (last === first) this.#lastOf.delete(publication.publisherId);
     this.bytes -= publication.keptBytes;
-    this.#context.statistics.memory.charge(-heapCost.message);
-    if (this.bytes === 0) this.#context.waitingQos0.delete(this);
+    this.#session.context.statistics.memory.charge(-heapCost.message);
+    if (this.bytes === 0) this.#session.context.waitingQos0.delete(this);
     return publication;
   }
 }
 
 /** The obstruction of a message whose publisher has no other unsent message. */
-export const onlyOutput: Obstruction = { behind: Behind.output, after: -1 };
+export const onlyOutput: Obstruction = { behind: "output", after: -1 };
 
 function previousOf(waiting: Waiting): Waiting | null {
   while (waiting.previous?.publication === null) waiting.previous = waiting.previous.previous;

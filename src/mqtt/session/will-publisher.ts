@@ -94,7 +94,7 @@ export class WillPublisher {
     const will = this.#take(session);
     if (will === null) return;
     // No other shard accepts a client with a stored session without this shard's response.
-    const isOwner = session.durable?.isSafe(session.durable.begunAt) === true;
+    const isOwner = session.durable !== null && this.#dependencies.journal.isSafe(session.durable.begunAt);
     // The client's earlier wills go first.
     if (will.peers === null || isOwner || this.#isStopping) return this.returned(will.clientId);
     this.#keepStored(will);

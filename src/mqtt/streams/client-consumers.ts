@@ -30,6 +30,9 @@ const blamelessCodes: ReadonlySet<ReasonCode | null> = new Set([
   ReasonCode.serverMoved,
 ]);
 
+/** The session's queue waits at most this long for a read or a claim. */
+const turnMillisecondsMax = 250;
+
 /** The readers and workers of one connection. */
 export class ClientConsumers implements Consumers {
   readonly connection: Connection;
@@ -41,6 +44,8 @@ export class ClientConsumers implements Consumers {
   /** The consumers that had no room, because it was reserved for a worker. */
   readonly #yielded = new Set<Consumer>();
   #hasSettledJob = false;
+  /** With a window of one message, these consumers alternate with the session's queue. A running turn is its timer. */
+  #turn: "due" | { cancel(): void } | "over" = "due";
 
   constructor(connection: Connection, session: Session) {
     this.connection = connection;
@@ -51,7 +56,30 @@ export class ClientConsumers implements Consumers {
     return this.#sent.size;
   }
 
+  claimsTurn(): boolean {
+    if (this.#turn === "over") this.#turn = "due";
+    else if (this.#turn === "due") {
+      this.pump();
+      if (![...this.all.values()].some(expectsMessage)) return false;
+      const { loop } = this.connection.context.dependencies;
+      this.#turn = loop.after(turnMillisecondsMax, () => {
+        loop.wake();
+        this.#endTurn();
+      });
+    }
+    return this.#turn !== "due";
+  }
+
+  /** Lets the session's queue continue. */
+  #endTurn(): void {
+    if (typeof this.#turn === "string") return;
+    this.#turn.cancel();
+    this.#turn = "over";
+    this.connection.pumpLater();
+  }
+
   sent(subscription: Subscription, packetId: number, sent: Sent): void {
+    this.#endTurn();
     this.#sent.set(packetId, sent);
     if (this.all.size > 1 && this.all.delete(subscription)) this.all.set(subscription, sent.consumer);
   }
@@ -74,6 +102,7 @@ export class ClientConsumers implements Consumers {
   /** Wakes the consumers that have left their room to a worker. */
   wakeYielded(): void {
     for (const { reader, worker } of this.#yielded) (reader ?? worker)?.wake();
+    if (this.#yielded.size === 0) this.#endTurn();
     this.#yielded.clear();
   }
 
@@ -118,6 +147,7 @@ export class ClientConsumers implements Consumers {
   }
 
   leave({ reasonCode, byClient = false }: ConnectionEnd): void {
+    if (typeof this.#turn !== "string") this.#turn.cancel();
     const isOrderly = byClient && !isFailure(reasonCode ?? ReasonCode.success);
     // A worker that leaves in good order has not begun its prefetched jobs. If it has finished no job at all, its first
     // job may be why it leaves, and must not be retried forever.
@@ -135,4 +165,8 @@ export class ClientConsumers implements Consumers {
       worker?.close(isOrderly || blamelessCodes.has(reasonCode) ? null : "disconnected");
     }
   }
+}
+
+function expectsMessage({ output, reader, worker }: Consumer): boolean {
+  return output.isWindowed && output.isActive() && (reader ?? worker)?.expectsMessage === true;
 }

@@ -19,6 +19,8 @@ export interface StreamOutput {
   /** Returns true if a message can be offered now. Otherwise the output calls {@link StreamReader.wake} later. */
   isReady(): boolean;
   offer(message: StreamMessage): Offer;
+  /** Called at the end of each page, which may have had no message for the output. */
+  onRoundEnd?(): void;
 }
 
 /** Options of a {@link StreamReader}. */
@@ -96,6 +98,11 @@ export class StreamReader {
     return this.#unacknowledged.size;
   }
 
+  /** True while the reader has or is reading messages that it may send. */
+  get expectsMessage(): boolean {
+    return this.#isReading || this.#page !== null || this.offset >= this.#markerAt;
+  }
+
   /** Continues, because the stream has grown or the output has room. */
   wake(): void {
     if (this.#isClosed || this.#isReading || this.#idle.has(this)) return;
@@ -145,7 +152,10 @@ export class StreamReader {
         this.#matches === null ? this.#wanted(page.offsetFrom(this.offset + 1)) : (this.#matches.pop() ?? page.end);
       effort += message === null ? skipEffort : 1;
     }
-    if (this.offset >= page.end) this.#releasePage();
+    if (this.offset >= page.end) {
+      this.#releasePage();
+      output.onRoundEnd?.();
+    }
     this.storeIfAdvanced();
     this.wake();
     return effort;

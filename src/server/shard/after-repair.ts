@@ -20,7 +20,7 @@ export async function recordSessionsAgain(sessions: Iterable<Session>, journal: 
     if (durable === null) continue;
     durable.log.session(durable.session, clientId, durable.expirySeconds);
     if (writer instanceof Connection)
-      recordOpen(session, true, journal, { lastConnection: encodeLastConnection(describeConnection(writer)) });
+      recordOpen(session, true, { lastConnection: encodeLastConnection(describeConnection(writer)) });
     else if (session.lastConnection !== "")
       recordLeave(session, endsAt === Infinity ? undefined : endsAt - expirySeconds * 1000);
     durable.log.unsubscribed(durable.session, lostFilterOf(clientId));

@@ -8,7 +8,6 @@ import type {
   PlacementDependencies,
   SlotReport,
 } from "../../processing/flow/mod.ts";
-import { ClaimOutcome } from "../../mqtt/session/mod.ts";
 import type { Shard } from "./shard.ts";
 
 /** The cluster node that runs a shard. */
@@ -66,7 +65,7 @@ function placementOf(shard: Shard, dependencies: FlowsDependencies, node: ShardN
       if (mesh === null || sessions.local.has(clientId)) return resolve(true);
       turn.begin();
       const client = { clientId, cleanStart: false, isPersistent: true, isAssigned: false };
-      mesh.claim(client, (outcome) => resolve(outcome === ClaimOutcome.granted));
+      mesh.claim(client, (outcome) => resolve(outcome === "granted"));
     });
   return { ...dependencies, node: node?.name ?? "", claim };
 }

@@ -99,7 +99,8 @@ export class Arrival implements Receiver {
 
   /** With a policy other than dropping the newest message, the session's queue decides once it has arrived. */
   #holdsExcess(publication: Publication): boolean {
-    const { overflow, settings } = this.#mesh.sessions;
+    const { overflow } = this.#mesh.dispatcher;
+    const { settings } = this.#mesh.sessions;
     if (overflow.of(publication) === "drop_newest" && settings.newestValueFilters === undefined) return false;
     this.#excessBytes += publication.keptBytes;
     return this.#excessBytes <= queueBurst.bytes;

@@ -1,5 +1,5 @@
 import { assert } from "../../../foundation/base/mod.ts";
-import { type ClaimingClient, ClaimOutcome } from "../../session/mod.ts";
+import type { ClaimingClient } from "../../session/mod.ts";
 import type { ForwardedMessage } from "../../../storage/store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
@@ -53,7 +53,7 @@ export class Claims {
     const { clientId, userName } = client;
     const claimant = userName === undefined ? null : claimantOf(userName);
     if (this.#isForeign(clientId, claimant)) {
-      done(ClaimOutcome.foreign);
+      done("foreign");
       return;
     }
     const { quiet } = claimClock;

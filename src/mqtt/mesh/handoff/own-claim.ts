@@ -1,5 +1,5 @@
 import { assert, type Timer } from "../../../foundation/base/mod.ts";
-import { type ClaimingClient, ClaimOutcome, type SessionState } from "../../session/mod.ts";
+import type { ClaimingClient, ClaimOutcome, SessionState } from "../../session/mod.ts";
 import type { ForwardedMessage, SessionOwner } from "../../../storage/store/mod.ts";
 import { Record } from "../link/record.ts";
 import { ForwardedKind, type InboxKey } from "../routing/durable-forwarding.ts";
@@ -95,7 +95,7 @@ export class OwnClaim implements ClaimName {
     assert(this.#state.name === "queued", "a claim releases its previous offer before it searches");
     const { peers, sessions, forwarding } = this.#mesh;
     const client = this.#client;
-    if (client === null || sessions.get(this.clientId) !== null) return this.#end(ClaimOutcome.granted, client?.quiet);
+    if (client === null || sessions.get(this.clientId) !== null) return this.#end("granted", client?.quiet);
     const state: Searching = { name: "searching", silent: peers.slots(), offer: null, polls: 0 };
     this.#state = state;
     for (const shard of peers.ready()) this.#ask(shard);
@@ -112,7 +112,7 @@ export class OwnClaim implements ClaimName {
 
   /** Handles the response that the session belongs to another user. A session that is already moving still arrives. */
   foreign(): void {
-    if (this.#state.name === "searching") this.#end(ClaimOutcome.foreign);
+    if (this.#state.name === "searching") this.#end("foreign");
   }
 
   /**
@@ -139,14 +139,14 @@ export class OwnClaim implements ClaimName {
 
   /** Handles a later claim of the same client. A session that is already moving still arrives, and is passed on. */
   supersede(): void {
-    if (this.#state.name === "searching") this.#end(ClaimOutcome.superseded);
-    else this.#report(ClaimOutcome.superseded);
+    if (this.#state.name === "searching") this.#end("superseded");
+    else this.#report("superseded");
   }
 
   #decide(state: Searching): void {
     if (state.silent.size > 0 && state.polls === 0) return;
     if (state.offer !== null) this.#subscribe(state.offer);
-    else if (state.silent.size === 0 || this.#mesh.forwarding === null) this.#end(ClaimOutcome.granted);
+    else if (state.silent.size === 0 || this.#mesh.forwarding === null) this.#end("granted");
   }
 
   #pollAfter(milliseconds: number): void {
@@ -184,7 +184,7 @@ export class OwnClaim implements ClaimName {
   #lookedUp({ silent }: Searching, owner: SessionOwner): void {
     const { peers, loop } = this.#mesh;
     loop.wake();
-    if (owner === "none") return this.#end(ClaimOutcome.granted);
+    if (owner === "none") return this.#end("granted");
     if (owner === "unknown" || silent.has(owner)) return undefined;
     // The session has moved to that slot since the slot responded.
     const shard = [...peers.ready()].find((each) => peers.slotOf(each) === owner);
@@ -207,9 +207,9 @@ export class OwnClaim implements ClaimName {
     const { forwarding, loop } = this.#mesh;
     loop.wake();
     // With a store, a second session would hide the first, so the client is rejected and has to retry.
-    if (this.#state.name === "requested") this.#report(ClaimOutcome.unavailable);
-    else if (forwarding !== null || this.#state.name === "queued") this.#end(ClaimOutcome.unavailable);
-    else this.#end(ClaimOutcome.granted);
+    if (this.#state.name === "requested") this.#report("unavailable");
+    else if (forwarding !== null || this.#state.name === "queued") this.#end("unavailable");
+    else this.#end("granted");
   }
 
   /** Accepts an offer: subscribes on behalf of the session, and tells all shards to send its messages here. */
@@ -275,7 +275,7 @@ export class OwnClaim implements ClaimName {
     state.arrival.finish(session);
     confirmations.when(state.round, () => peers.send(state.from, Record.routed, this));
     this.#leave("arrived");
-    this.#end(ClaimOutcome.granted);
+    this.#end("granted");
   }
 
   /** Handles a refusal entry: the session has stayed in the old slot. */
@@ -329,7 +329,7 @@ export class OwnClaim implements ClaimName {
     this.#deadline?.cancel();
     const client = this.#client;
     this.#client = null;
-    if (client !== null && outcome === ClaimOutcome.granted) grant(client, timestamp, this.#mesh);
+    if (client !== null && outcome === "granted") grant(client, timestamp, this.#mesh);
     else client?.done(outcome);
     this.#onEnd();
   }
@@ -345,15 +345,15 @@ export class OwnClaim implements ClaimName {
 export function grant(client: ClaimRequest, timestamp: number, mesh: Mesh): void {
   const { sessions, journal, carrier } = mesh;
   const { clientId, cleanStart, claimant } = client;
-  if (claimant !== null && isForeign(claimant, sessions.userOf(clientId))) return client.done(ClaimOutcome.foreign);
+  if (claimant !== null && isForeign(claimant, sessions.userOf(clientId))) return client.done("foreign");
   // [MQTT-3.1.2-4] Unless the end of a stored session is committed, a failover would bring the session back.
   const cannotDiscard =
     journal.admit("replace") !== "admitted" &&
     carrier.isDistributed &&
     (sessions.isEnding(clientId) || (cleanStart && sessions.get(clientId)?.persistent === true));
-  if (cannotDiscard) return client.done(ClaimOutcome.unavailable);
+  if (cannotDiscard) return client.done("unavailable");
   const claimedAt = Math.max(timestamp, sessions.get(clientId)?.claimedAt ?? 0);
-  client.done(ClaimOutcome.granted, claimedAt);
+  client.done("granted", claimedAt);
   // The connection may have been rejected or closed, and then has not opened the session.
   const session = sessions.get(clientId);
   if (session !== null) session.claimedAt = claimedAt;

@@ -47,11 +47,9 @@ export class BacklogQueue extends Session {
   subscription: Subscription | null = null;
   /** False while the group takes no new messages. */
   hasMembers = true;
-  readonly #context: SessionContext;
 
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);
-    this.#context = context;
     this.kind = idPattern.exec(localName(clientId))?.[1] as QueueKind;
     this.expirySeconds = neverExpires;
   }
@@ -100,7 +98,7 @@ export class BacklogQueue extends Session {
 
   /** Appends a message, subject to the limits. */
   push(publication: Publication): void {
-    if (publication.qos === 0 && this.durable !== null && this.durable.admit("add") !== "admitted")
+    if (publication.qos === 0 && this.durable !== null && this.context.journal.admit("add") !== "admitted")
       this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);
   }
@@ -125,7 +123,7 @@ export class BacklogQueue extends Session {
   /** Deletes the queue, and counts its messages as dropped. */
   end(): void {
     this.durable?.log.ended(this.durable.session);
-    dropQueued(this.#context, this.clientId, this.queued);
+    dropQueued(this.context, this.clientId, this.queued);
     this.writer = null;
     this.clear();
   }

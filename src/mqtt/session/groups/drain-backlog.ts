@@ -99,7 +99,9 @@ function give(
   }
   if (shard < 0 || exchange === null || crossShard === null) return false;
   queue.queue.shift();
-  exchange.move(publication, backlog, { shard, position }, queue.excluded);
+  // The strategy would choose this shard again, and the job would circle between the two shards.
+  const excluded = bound?.shard === exchange.shards.shard ? [...queue.excluded, bound.shard] : queue.excluded;
+  exchange.move(publication, backlog, { shard, position }, excluded);
   return true;
 }
 

@@ -12,6 +12,7 @@ import type { Publication } from "../../../storage/store/mod.ts";
 import { dropMessage } from "../drop-message.ts";
 import type { GroupProgress } from "../remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
+import { Session } from "../session.ts";
 import { DropReason } from "../statistics.ts";
 import type { BacklogExchange } from "./backlog-exchange.ts";
 import { rankOffsets } from "./backlog-queue.ts";
@@ -35,14 +36,11 @@ export class GroupDelivery {
   readonly #context: SessionContext;
   readonly #backlogs: Backlogs;
   readonly #choice: SharedChoice;
-  /** The worst readiness at which a member gets a message. With affinity, a message waits in its member's queue. */
-  readonly #worst: Readiness;
 
   constructor(context: SessionContext, backlogs: Backlogs) {
     this.#context = context;
     this.#backlogs = backlogs;
     this.#choice = context.dispatcher.choice;
-    this.#worst = hasAffinity(this.#choice.strategy) ? Readiness.busy : Readiness.ready;
   }
 
   /** Routes a message to a group that has no members on other shards. Returns false if no member may receive it. */
@@ -100,7 +98,7 @@ export class GroupDelivery {
       const isTaken =
         crossShard?.hasOnlineOnOtherShards === true
           ? this.#route(crossShard, publication, progress)
-          : local !== null && this.#deliver(local, publication, -1, this.#worst);
+          : local !== null && this.#deliver(local, publication, -1);
       if (isTaken) return;
     }
     this.#backlogs.obtain(name).add(publication, "returned");
@@ -113,7 +111,7 @@ export class GroupDelivery {
     const isFirst = !backlog.has("returned") && !backlog.has("skipped");
     const { order } = this.#context;
     order.offered = rankOffsets.returned + order.numberOf(publication);
-    const isTaken = local !== null && isFirst && this.#deliver(local, publication, position, this.#worst);
+    const isTaken = local !== null && isFirst && this.#deliver(local, publication, position);
     order.offered = Infinity;
     if (isTaken) return;
     if (tried.length === 0) backlog.add(publication, "returned");
@@ -157,7 +155,8 @@ export class GroupDelivery {
     const { local } = group;
     const { position, tried } = progress;
     if (!this.#mayWait(group, publication, group.onlineCount)) {
-      const worst = Math.max(this.#worst, worstByRound[progress.rounds] ?? Readiness.unable) as Readiness;
+      const worst =
+        worstByRound[Math.max(progress.rounds, hasAffinity(this.#choice.strategy) ? 1 : 0)] ?? Readiness.unable;
       if (local !== null && this.#deliver(local, publication, position, worst)) return true;
     } else if (local === null || local.onlineCount === 0) {
       // The sender's knowledge of the members may be stale.
@@ -186,9 +185,9 @@ export class GroupDelivery {
 
   /** Delivers or queues the message. Returns false if no connected member on this shard can receive it. */
   #accept(local: SharedGroup, publication: Publication, position: number, excluded: readonly number[]): boolean {
-    if (!this.#backlogs.hasPriority(local) && this.#deliver(local, publication, position, this.#worst)) return true;
-    const worst = hasAffinity(this.#choice.strategy) ? Readiness.busy : Readiness.full;
-    if (local.find(publication, worst) === null) return false;
+    if (!this.#backlogs.hasPriority(local) && this.#deliver(local, publication, position)) return true;
+    if (local.find(publication, this.#binds(local, publication) ? Readiness.busy : Readiness.full) === null)
+      return false;
     this.#add(local, publication, excluded);
     return true;
   }
@@ -212,7 +211,21 @@ export class GroupDelivery {
     else backlog.skippedFor(backlog.local?.audienceOf(publication) ?? 0, excluded).push(publication);
   }
 
-  #deliver(local: SharedGroup, publication: Publication, position: number, worst: Readiness): boolean {
+  /**
+   * Returns true if the job waits in the queue of a busy member. A single member blocks no other member's keys, so its
+   * job waits in the backlog instead of passing other backlogs, or of leaving the shard under `refuse`.
+   */
+  #binds(local: SharedGroup, publication: Publication): boolean {
+    const { order, overflow } = this.#context;
+    if (!hasAffinity(this.#choice.strategy)) return false;
+    if ((order.backlogs.size === 0 && !overflow.mayRefuse) || (local.crossShard ?? local).onlineCount > 1) return true;
+    const member = local.find(publication, Readiness.full)?.subscriber;
+    if (member instanceof Session && order.backlogsOf(member).length > 0) return false;
+    return !overflow.refuses(publication) || local.find(publication, Readiness.busy) !== null;
+  }
+
+  #deliver(local: SharedGroup, publication: Publication, position: number, accepted?: Readiness): boolean {
+    const worst = accepted ?? (this.#binds(local, publication) ? Readiness.busy : Readiness.ready);
     const member = local.choose(this.#choice, publication, position, worst);
     if (member !== null) deliverTo(member, publication);
     return member !== null;

@@ -2,17 +2,12 @@ import { Readiness, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { deliveryQos } from "../delivery-qos.ts";
 import { exceededLimit } from "../queue-admission.ts";
-import type { SendOrder } from "../send-order.ts";
 import type { Session } from "../session.ts";
 
 /** Returns how well a session can take a message of one of its shared groups. */
-export function memberReadiness(
-  session: Session,
-  publication: Publication,
-  member: Subscription,
-  order: SendOrder,
-): Readiness {
+export function memberReadiness(session: Session, publication: Publication, member: Subscription): Readiness {
   const { writer } = session;
+  const { order } = session.context;
   const qos = deliveryQos(publication.qos, member.qos, session.qosMin);
   if (writer === null || writer.canSend?.(publication, member, qos) === false) return Readiness.unable;
   // Output that the socket accepts at once causes no drain event, so nothing else would resume the backlog.

@@ -9,7 +9,6 @@ import type { SessionContext } from "../session-context.ts";
 import type { Session } from "../session.ts";
 import { subscribeSession, unsubscribeSession } from "../subscribe-session.ts";
 import type { Backlogs } from "./backlogs.ts";
-import type { GroupDelivery } from "./group-delivery.ts";
 import { counterpartOf, isKept, isReservation } from "./reservation.ts";
 
 /** The messages to return. A QoS 2 message that may have been sent always stays [MQTT-4.8.2-4] [MQTT-4.8.2-5]. */
@@ -24,12 +23,10 @@ interface Selection {
 export class MemberReturns {
   readonly #context: SessionContext;
   readonly #backlogs: Backlogs;
-  readonly #delivery: GroupDelivery;
 
-  constructor(context: SessionContext, backlogs: Backlogs, delivery: GroupDelivery) {
+  constructor(context: SessionContext, backlogs: Backlogs) {
     this.#context = context;
     this.#backlogs = backlogs;
-    this.#delivery = delivery;
   }
 
   /** An offline member keeps its messages until another member is connected, so that it can resume their delivery. */
@@ -53,7 +50,7 @@ export class MemberReturns {
   unsubscribe(session: Session, subscription: Subscription): void {
     const { group } = subscription;
     if (group !== null && !isReservation(group.filter)) this.#reserve(session, group);
-    unsubscribeSession(session, this.#context.router, subscription);
+    unsubscribeSession(session, subscription);
     if (group === null || !this.#exists(group)) return;
     this.#return(session, [group], {
       which: session.online ? "unsent" : "all",
@@ -109,7 +106,7 @@ export class MemberReturns {
     // The members on other shards may be leaving too.
     if (!hasJobs || group.size > 1 || Buffer.byteLength(filterText(target)) > 0xffff) return;
     const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
-    subscribeSession(session, this.#context.router, { target, options, identifier: 0 });
+    subscribeSession(session, { target, options, identifier: 0 });
   }
 
   /** Ends the reservations on this shard for a group whose jobs are gone. */
@@ -137,7 +134,7 @@ export class MemberReturns {
   #returnLoaded(session: Session, { isWanted, which }: Selection): void {
     if (session.outbox === null) return;
     for (const { publication, subscription } of session.queue.takeShared(isWanted, which)) {
-      this.#delivery.takeBack(subscription.group as GroupName, publication, session.clientId);
+      this.#context.sessions.groups.delivery.takeBack(subscription.group as GroupName, publication, session.clientId);
     }
   }
 
@@ -181,7 +178,7 @@ export class MemberReturns {
         const group = new GroupName(target.shareName ?? "", target.filter);
         if (!isWanted(group)) continue;
         durable.handedOver(message);
-        this.#delivery.takeBack(group, publication, clientId);
+        this.#context.sessions.groups.delivery.takeBack(group, publication, clientId);
       }
     }
   }

@@ -330,7 +330,7 @@ export class StreamSources {
   #hasRoom(): boolean {
     const { client, isPaused } = this.#options;
     const { session } = client;
-    if (isPaused() || client.congested || session.durable?.admit("buffer") === "backlog_full") return false;
+    if (isPaused() || client.congested || session.context.journal.admit("buffer") === "backlog_full") return false;
     return session.directRoom > 0 && session.filled < 0.5;
   }
 
