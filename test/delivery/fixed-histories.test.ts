@@ -271,14 +271,16 @@ history(
   ],
 );
 
-history("a will that has waited for a retained replay is not dropped for its age", {}, [
+history("a will that has waited for a retained replay does not age", { max_in_mem_pending_messages: 4 }, [
   publish("job/0", { retain: true }),
   subscriber("a", "t/0", slow),
   connect("p", { will: { topic: "t/1", qos: 0 } }),
   repeat(3, publish("t/0")),
   settle,
   subscribe("a", "+/1"),
+  settle,
   connect("p"),
+  repeat(8, publish("t/1")),
   repeat(2, wait),
 ]);
 
