@@ -148,7 +148,8 @@ scenario("authentication data without a method is refused as a protocol error", 
 scenario("a keep alive of none is never enforced", async () => {
   await using broker = await startTestBroker({}, { manualClock: true });
   const clients = await Promise.all(versions.map((version) => RawClient.connected(broker, version, { keepAlive: 0 })));
-  await broker.advance(7 * 24 * 3600 * 1000);
+  // Beyond two weeks, the clock takes larger steps, so this time costs less than one week.
+  await broker.advance(15 * 24 * 3600 * 1000);
   for (const client of clients) await client.ping();
 });
 
