@@ -60,7 +60,7 @@ export class Session implements Receiver {
   /** Session Expiry Interval; 0 if the session ends with its connection. */
   expirySeconds = 0;
   queueLimits: QueueLimits;
-  /** QoS 2 identifiers that await PUBREL. Only those of the current connection use its quota (section 4.9). */
+  /** QoS 2 identifiers that await PUBREL. A connection's quota counts only its own identifiers (section 4.9). */
   #received: { readonly all: Set<number>; readonly current: Set<number> } | null = null;
   #will: ArmedWill | null = null;
   readonly subscriptions: SubscriptionSet = new SubscriptionSet();
