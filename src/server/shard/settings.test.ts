@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { getHeapStatistics } from "node:v8";
 import { heapCost } from "../../foundation/base/mod.ts";
 import { createConfig } from "../../foundation/config/mod.ts";
 import { renewSettings } from "./live-config.ts";
@@ -21,6 +22,7 @@ describe("the memory for queued and for retained messages", () => {
 
   it("is what Node.js can hold if the configuration leaves it open", () => {
     const { session, retained, memory } = settingsOf(createConfig(), 10);
+    assert.ok(memory.heapBytes <= getHeapStatistics().heap_size_limit);
     const third = memory.heapBytes / 3;
     for (const bytes of [session.queuedBytesOfAllMax, retained.bytesMax]) {
       assert.ok(bytes > 0 && bytes <= Math.min(gigabyte, third), `${bytes} bytes`);
