@@ -13,6 +13,8 @@ static SSL_CTX *context;
 void tls_start(void) {
   context = SSL_CTX_new(TLS_client_method());
   if (!context) fatal("no TLS");
+  /* The usual key exchange, whatever the system prefers: with P-384, connecting a fleet takes most of a minute. */
+  if (!SSL_CTX_set1_groups_list(context, "X25519:P-256")) fatal("no TLS key exchange");
   /* The certificate is one that the benchmark made. */
   SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
   SSL_CTX_set_mode(context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
