@@ -8,7 +8,7 @@ export const commitDelayMillisecondsMax = 10;
 
 /** A group of this many events costs little per event, so it waits only for the shorter delay. */
 const groupEvents = 12;
-const groupDelayMilliseconds = 5;
+const groupDelayMilliseconds = 4;
 
 /** Milliseconds for which lazy events may stay unwritten. Losing one only causes a redelivery. */
 const lazyMilliseconds = 100;
