@@ -44,6 +44,10 @@ export async function bundle(): Promise<void> {
           chunkFileNames: "[name]-[hash].js",
           // Vite's default turns every top-level `const` into a `var`, which V8 cannot fold.
           topLevelVar: false,
+          // Every thread keeps the source of its modules in memory, with two bytes per character if one of them is not
+          // Latin-1. Editors read the doc comments from the declarations.
+          comments: { jsdoc: false },
+          minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
           // Added to every file, because a user's bundler may reorder the files.
           banner: 'import "../../unbundled.js";',
         },
