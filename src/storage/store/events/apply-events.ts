@@ -70,16 +70,15 @@ function applyProgress(bytes: Buffer, at: number, end: number, target: BatchTarg
 
 function applyOther(bytes: Buffer, at: number, end: number, target: BatchTarget): void {
   const rest = at + eventHead;
-  const ofSession = (space: KeySpace): Buffer => keys.copied(space, bytes, rest, numberBytes);
   switch (bytes[at] as EventType) {
     case EventType.session:
-      return target.put(ofSession(KeySpace.session), bytes, at, end);
+      return target.put(keys.copied(KeySpace.session, bytes, rest, numberBytes), bytes, at, end);
     case EventType.presence:
-      return target.put(ofSession(KeySpace.presence), bytes, at, end);
+      return target.put(keys.copied(KeySpace.presence, bytes, rest, numberBytes), bytes, at, end);
     case EventType.ended:
-      target.delete(ofSession(KeySpace.session));
-      target.delete(ofSession(KeySpace.presence));
-      target.delete(ofSession(KeySpace.will));
+      target.delete(keys.copied(KeySpace.session, bytes, rest, numberBytes));
+      target.delete(keys.copied(KeySpace.presence, bytes, rest, numberBytes));
+      target.delete(keys.copied(KeySpace.will, bytes, rest, numberBytes));
       target.streamEvents ??= "cursor";
       return void target.ended.push(bytes.readUIntBE(rest, numberBytes));
     case EventType.subscribed:
@@ -108,9 +107,9 @@ function applyOther(bytes: Buffer, at: number, end: number, target: BatchTarget)
       target.hasExpired = true;
       return undefined;
     case EventType.will:
-      return target.put(ofSession(KeySpace.will), bytes, at, end);
+      return target.put(keys.copied(KeySpace.will, bytes, rest, numberBytes), bytes, at, end);
     case EventType.willGone:
-      return target.delete(ofSession(KeySpace.will));
+      return target.delete(keys.copied(KeySpace.will, bytes, rest, numberBytes));
     case EventType.forwarded:
       target.redirects.added(applyForwarded(bytes, at, end, target), bytes, at, end);
       return applyRedirects(bytes, at, end, target);
@@ -247,7 +246,7 @@ class KeyScratch {
       this.#bytes = Buffer.allocUnsafe(length * 2);
       this.#views.length = 0;
     }
-    if (length > 32) return this.#bytes.subarray(0, length);
+    if (length > 256) return this.#bytes.subarray(0, length);
     return (this.#views[length] ??= this.#bytes.subarray(0, length));
   }
 }
