@@ -84,3 +84,22 @@ export class FieldReader {
     }
   }
 }
+
+/** Returns an integer field of a message. Protocol Buffers omit a field that is 0. */
+export function numberIn(message: Buffer, number: number): number {
+  for (const fields = new FieldReader(message); fields.next();) if (fields.field === number) return fields.value;
+  return 0;
+}
+
+/** Returns a length-delimited field of a message. Protocol Buffers omit a field that is empty. */
+export function bytesIn(message: Buffer, number: number): Buffer {
+  for (const fields = new FieldReader(message); fields.next();) if (fields.field === number) return fields.bytes;
+  return Buffer.alloc(0);
+}
+
+/** Returns all values of a repeated length-delimited field. */
+export function listIn(message: Buffer, number: number): Buffer[] {
+  const values: Buffer[] = [];
+  for (const fields = new FieldReader(message); fields.next();) if (fields.field === number) values.push(fields.bytes);
+  return values;
+}

@@ -1,4 +1,4 @@
-import { field, FieldReader, numberField, type Pieces } from "../etcd/protocol-buffers.ts";
+import { bytesIn, field, listIn, numberField, numberIn, type Pieces } from "../etcd/protocol-buffers.ts";
 
 // The gRPC messages that the log exchanges with etcd. The numbers are field numbers in etcd's rpc.proto and kv.proto.
 // All other requests use the JSON gateway, which costs etcd many times as much CPU.
@@ -40,18 +40,9 @@ export interface Overwritten {
 
 /** Reads a `TxnResponse`. */
 export function readOverwritten(answer: Buffer): Overwritten {
-  let succeeded = false;
-  let head = { revision: 0, term: 0 };
-  let found: LogEntry | null = null;
-  for (const fields = new FieldReader(answer); fields.next();) {
-    if (fields.field === 1) head = readHeader(fields.bytes);
-    if (fields.field === 2) succeeded = fields.value === 1;
-    // `ResponseOp` with a `RangeResponse` with a `KeyValue`.
-    if (fields.field !== 3) continue;
-    const entry = inner(inner(fields.bytes, 1), 2);
-    if (entry !== null) found = readEntry(entry);
-  }
-  return { succeeded, ...head, found };
+  // `ResponseOp` with a `RangeResponse`.
+  const found = readFirst(bytesIn(bytesIn(answer, 3), 1));
+  return { succeeded: numberIn(answer, 2) === 1, ...readHeader(answer), found };
 }
 
 /** `PutRequest` */
@@ -73,8 +64,7 @@ export function newest({ from, to }: KeyRange): Pieces {
 
 /** Returns the first entry of a `RangeResponse`, or null if it is empty. */
 export function readFirst(answer: Buffer): LogEntry | null {
-  const entry = inner(answer, 2);
-  return entry === null ? null : readEntry(entry);
+  return entriesIn(answer)[0] ?? null;
 }
 
 /**
@@ -95,13 +85,8 @@ export interface LogEntries {
 
 /** Reads a `RangeResponse`. The revision is etcd's current revision. */
 export function readRange(answer: Buffer): LogEntries {
-  const entries: LogEntry[] = [];
-  let revision = 0;
-  for (const fields = new FieldReader(answer); fields.next();) {
-    if (fields.field === 1) revision = readHeader(fields.bytes).revision;
-    if (fields.field === 2) entries.push(readEntry(fields.bytes));
-  }
-  return { entries: entries.toSorted((one, other) => one.revision - other.revision), revision };
+  const entries = entriesIn(answer).toSorted((one, other) => one.revision - other.revision);
+  return { entries, revision: readHeader(answer).revision };
 }
 
 /** `TxnRequest`: reads the changes of the `count` revisions that follow `after`. */
@@ -112,14 +97,8 @@ export function history(keys: KeyRange, after: number, count: number): Pieces {
 
 /** Reads the response to {@link history}. */
 export function readHistory(answer: Buffer): LogEntries {
-  const entries: LogEntry[] = [];
-  let revision = 0;
-  for (const fields = new FieldReader(answer); fields.next();) {
-    if (fields.field === 1) revision = readHeader(fields.bytes).revision;
-    const range = fields.field === 3 ? inner(fields.bytes, 1) : null;
-    if (range !== null) entries.push(...readRange(range).entries);
-  }
-  return { entries, revision };
+  const entries = listIn(answer, 3).flatMap((operation) => readRange(bytesIn(operation, 1)).entries);
+  return { entries, revision: readHeader(answer).revision };
 }
 
 /** Keys with one prefix. */
@@ -146,31 +125,19 @@ export interface Watched {
 
 /** Reads a `WatchResponse`. */
 export function readWatched(answer: Buffer): Watched {
-  const entries: LogEntry[] = [];
-  let isCompacted = false;
-  let isCanceled = false;
-  for (const fields = new FieldReader(answer); fields.next();) {
-    if (fields.field === 4) isCanceled = fields.value > 0;
-    if (fields.field === 5) isCompacted = fields.value > 0;
-    if (fields.field !== 11) continue;
-    const entry = inner(fields.bytes, 2);
-    if (entry !== null) entries.push(readEntry(entry));
-  }
-  return { entries, isCompacted, isCanceled };
+  const entries = listIn(answer, 11).flatMap(entriesIn);
+  return { entries, isCompacted: numberIn(answer, 5) > 0, isCanceled: numberIn(answer, 4) > 0 };
 }
 
-/** `ResponseHeader` */
-function readHeader(header: Buffer): Pick<Overwritten, "revision" | "term"> {
-  const head = { revision: 0, term: 0 };
-  for (const fields = new FieldReader(header); fields.next();) {
-    if (fields.field === 3) head.revision = fields.value;
-    if (fields.field === 4) head.term = fields.value;
-  }
-  return head;
+/** Reads the `ResponseHeader` of any response. */
+function readHeader(answer: Buffer): Pick<Overwritten, "revision" | "term"> {
+  const header = bytesIn(answer, 1);
+  return { revision: numberIn(header, 3), term: numberIn(header, 4) };
 }
 
-/** A member's view of the Raft leader. */
+/** A member's version, and its view of the Raft leader. */
 export interface MemberStatus {
+  readonly version: string;
   readonly hasLeader: boolean;
   /** The Raft term. */
   readonly term: number;
@@ -178,29 +145,14 @@ export interface MemberStatus {
 
 /** Reads a `StatusResponse`. */
 export function readStatus(answer: Buffer): MemberStatus {
-  const status = { hasLeader: false, term: 0 };
-  for (const fields = new FieldReader(answer); fields.next();) {
-    if (fields.field === 4) status.hasLeader = fields.value > 0;
-    if (fields.field === 6) status.term = fields.value;
-  }
-  return status;
+  return { version: bytesIn(answer, 2).toString(), hasLeader: numberIn(answer, 4) > 0, term: numberIn(answer, 6) };
 }
 
-/** Returns the nested message in a field, or null if the field is absent. */
-function inner(message: Buffer | null, number: number): Buffer | null {
-  if (message === null) return null;
-  for (const fields = new FieldReader(message); fields.next();) if (fields.field === number) return fields.bytes;
-  return null;
-}
-
-function readEntry(message: Buffer): LogEntry {
-  let key = "";
-  let value = Buffer.alloc(0);
-  let revision = 0;
-  for (const fields = new FieldReader(message); fields.next();) {
-    if (fields.field === Entry.key) key = fields.bytes.toString();
-    if (fields.field === Entry.revision) revision = fields.value;
-    if (fields.field === Entry.value) value = fields.bytes as Buffer<ArrayBuffer>;
-  }
-  return { key, value, revision };
+/** Reads the entries of a `RangeResponse`, or the entry of a watch's `Event`. */
+function entriesIn(message: Buffer): LogEntry[] {
+  return listIn(message, 2).map((entry) => ({
+    key: bytesIn(entry, Entry.key).toString(),
+    value: bytesIn(entry, Entry.value),
+    revision: numberIn(entry, Entry.revision),
+  }));
 }

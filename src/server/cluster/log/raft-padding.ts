@@ -3,7 +3,8 @@ import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { paddingKey } from "../etcd/etcd-keys.ts";
 import { minorOf } from "../etcd/etcd-programs.ts";
 import { stableNamesMinor } from "../etcd/etcd-variables.ts";
-import { field, FieldReader } from "../etcd/protocol-buffers.ts";
+import { field } from "../etcd/protocol-buffers.ts";
+import { readStatus } from "./log-messages.ts";
 
 /** The average size of a Raft entry that this node causes. */
 const entryBytes = 16 * 1024;
@@ -13,9 +14,6 @@ const concurrentRequests = 16;
 
 /** Padding requests between two checks of etcd's version, which changes in an upgrade. */
 const requestsPerCheck = 1000;
-
-/** The field of `StatusResponse` with the member's version. */
-const versionField = 2;
 
 /**
  * Bounds etcd's heap. A member keeps its last 5,000 Raft entries in memory whatever their size, and etcd 3.4 and 3.5
@@ -72,8 +70,7 @@ export class RaftPadding {
       this.#requests = 0;
       return;
     }
-    for (const fields = new FieldReader(await this.#client.callMethod("Maintenance/Status", [])); fields.next();) {
-      if (fields.field === versionField) this.#isNeeded = (minorOf(fields.bytes.toString()) ?? 0) < stableNamesMinor;
-    }
+    const { version } = readStatus(await this.#client.callMethod("Maintenance/Status", []));
+    this.#isNeeded = (minorOf(version) ?? 0) < stableNamesMinor;
   }
 }
