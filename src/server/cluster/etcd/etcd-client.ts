@@ -156,6 +156,11 @@ export class EtcdClient {
     return this.#isClosed;
   }
 
+  /** Returns a new client with the same credentials and cluster ID, which uses only these members. */
+  limitedTo(urls: readonly string[]): EtcdClient {
+    return new EtcdClient({ ...this.settings, urls, clock: this.#options.clock });
+  }
+
   /** Pins the current cluster ID. From now on, a member of any other cluster counts as unreachable. */
   pin(): void {
     this.#isPinned = true;

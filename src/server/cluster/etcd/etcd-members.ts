@@ -22,10 +22,24 @@ export async function listMembers(client: EtcdClient): Promise<readonly Numbered
   return membersIn(await client.call("/v3/cluster/member/list", {}));
 }
 
+/** The status of one member. The JSON gateway omits fields that are 0 or empty. */
+export interface StatusResponse {
+  readonly version?: string;
+  readonly dbSize?: string;
+  readonly dbSizeInUse?: string;
+  readonly leader?: string;
+  readonly raftTerm?: string;
+  readonly errors?: readonly string[];
+}
+
+/** Reads the status of the client's current member. Needs no quorum. @throws EtcdUnavailable, EtcdError */
+export function statusOf(client: EtcdClient): Promise<StatusResponse> {
+  return client.call("/v3/maintenance/status", {}) as Promise<StatusResponse>;
+}
+
 /** Returns the client URL of the leader, or null if there is no leader. @throws EtcdUnavailable, EtcdError */
 export async function leaderOf(client: EtcdClient): Promise<string | null> {
-  const [status, members] = await Promise.all([client.call("/v3/maintenance/status", {}), listMembers(client)]);
-  const { leader } = status as { readonly leader?: string };
+  const [{ leader }, members] = await Promise.all([statusOf(client), listMembers(client)]);
   return members.find(({ ID }) => ID === leader)?.clientURLs?.[0] ?? null;
 }
 

@@ -1,6 +1,7 @@
 import type { Clock } from "../../../foundation/base/mod.ts";
-import { compactedCode, EtcdClient, EtcdError } from "./etcd-client.ts";
+import { compactedCode, type EtcdClient, EtcdError } from "./etcd-client.ts";
 import { allWith, encoded, type EtcdRange, keyPrefix, numberOf, Prefix, prefixEnd } from "./etcd-keys.ts";
+import { statusOf } from "./etcd-members.ts";
 
 /** The size of an etcd member's database. */
 export interface EtcdUsage {
@@ -28,14 +29,6 @@ export interface EtcdSpaceOptions {
   readonly isManaged: boolean;
 }
 
-/** The JSON gateway omits fields that are 0 or empty. */
-interface StatusResponse {
-  readonly dbSize?: string;
-  readonly dbSizeInUse?: string;
-  readonly leader?: string;
-  readonly errors?: readonly string[];
-}
-
 /** etcd's default, which is assumed if a member does not publish its quota. */
 const defaultQuotaBytes = 2 * 1024 ** 3;
 
@@ -61,12 +54,13 @@ export class EtcdSpace {
   /** The usage of the member that this node talks to. Needs no quorum. */
   async usage(): Promise<EtcdUsage> {
     const { client, clock } = this.#options;
-    const status = await statusOf(client);
+    const { dbSize = 0, dbSizeInUse = 0, errors = [], leader = "0" } = await statusOf(client);
     if (clock.now() - this.#quotaReadAt >= quotaMilliseconds) {
       this.#quotaReadAt = clock.now();
       this.#quotaBytes = (await quotaOf(client)) ?? this.#quotaBytes;
     }
-    return { ...status, quotaBytes: this.#quotaBytes };
+    const sizes = { fileBytes: Number(dbSize), usedBytes: Number(dbSizeInUse), quotaBytes: this.#quotaBytes };
+    return { ...sizes, hasAlarm: errors.some((error) => error.includes("NOSPACE")), isLeaderless: leader === "0" };
   }
 
   /** Discards the history before a revision. */
@@ -112,7 +106,7 @@ export class EtcdSpace {
       // A member that is down raises the alarm again if its file is too large when it returns.
       if ((await statusOf(member).catch(() => null)) === null) return 0;
       await defragment(member);
-      return (await statusOf(member)).fileBytes / ((await quotaOf(member)) ?? this.#quotaBytes);
+      return Number((await statusOf(member)).dbSize ?? 0) / ((await quotaOf(member)) ?? this.#quotaBytes);
     });
     if (shares.some((share) => share > clearedShareMax)) return "stillFull";
     const { alarms = [] } = (await client.call("/v3/maintenance/alarm", { action: "GET" })) as {
@@ -136,25 +130,14 @@ export class EtcdSpace {
 
   /** Runs `work` for one member at a time, with a client that cannot fail over to another member. */
   async #eachMember<T>(work: (member: EtcdClient) => Promise<T>): Promise<T[]> {
-    const { client, clock } = this.#options;
+    const { client } = this.#options;
     const results: T[] = [];
     for (const url of client.settings.urls) {
-      using member = new EtcdClient({ ...client.settings, urls: [url], clock });
+      using member = client.limitedTo([url]);
       results.push(await work(member));
     }
     return results;
   }
-}
-
-async function statusOf(client: EtcdClient): Promise<Omit<EtcdUsage, "quotaBytes">> {
-  const {
-    dbSize = 0,
-    dbSizeInUse = 0,
-    errors = [],
-    leader = "0",
-  } = (await client.call("/v3/maintenance/status", {})) as StatusResponse;
-  const hasAlarm = errors.some((error) => error.includes("NOSPACE"));
-  return { fileBytes: Number(dbSize), usedBytes: Number(dbSizeInUse), hasAlarm, isLeaderless: leader === "0" };
 }
 
 /** Before version 3.6, etcd publishes its quota only as a metric. Returns null if that is unavailable. */

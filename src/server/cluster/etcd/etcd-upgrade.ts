@@ -117,7 +117,7 @@ class Upgrade {
     if (state === null) throw new Error("etcd contains no cluster");
     const listed = await listMembers(client);
     client.setUrls(clientUrlsOf(listed));
-    using survey = new MemberSurvey({ client, clock });
+    using survey = new MemberSurvey(client);
     const { members } = await survey.read(listed);
     const unhealthy = members.find((member) => member.state !== "healthy");
     if (unhealthy !== undefined) throw new Error(`the etcd member ${unhealthy.url} is not healthy`);

@@ -2,7 +2,8 @@
 // successor, which evicts healthy nodes: etcd 3.7 guards against a stalled disk, but not against a paused process.
 import { readdirSync, readFileSync } from "node:fs";
 import { type Clock, pause } from "../../../foundation/base/mod.ts";
-import { EtcdClient } from "./etcd-client.ts";
+import type { EtcdClient } from "./etcd-client.ts";
+import { statusOf, type StatusResponse } from "./etcd-members.ts";
 
 /** Options of a {@link FrozenLeaderWatch}. */
 export interface FrozenLeaderOptions {
@@ -13,10 +14,6 @@ export interface FrozenLeaderOptions {
   /** See {@link readContextSwitches}. */
   readonly readSwitches: () => number | null;
   readonly clock: Clock;
-}
-
-interface RaftStatus {
-  readonly raftTerm?: string;
 }
 
 const pollMilliseconds = 500;
@@ -46,13 +43,13 @@ export class FrozenLeaderWatch implements Disposable {
   readonly #options: FrozenLeaderOptions;
   readonly #own: EtcdClient;
   /** Null until the member has started. */
-  #latest: RaftStatus | null = null;
+  #latest: StatusResponse | null = null;
   #switches: number | null = null;
   #idlePolls = 0;
 
   constructor(options: FrozenLeaderOptions) {
     this.#options = options;
-    this.#own = new EtcdClient({ ...options.client.settings, urls: [options.url], clock: options.clock });
+    this.#own = options.client.limitedTo([options.url]);
   }
 
   /** Polls until the watch is disposed. Two loops, because a request to a frozen member blocks until its timeout. */
@@ -67,19 +64,19 @@ export class FrozenLeaderWatch implements Disposable {
 
   /** Records the latest election that the member knows. */
   async readTerm(): Promise<void> {
-    this.#latest = (await statusOf(this.#own)) ?? this.#latest;
+    this.#latest = await statusOf(this.#own).catch(() => this.#latest);
   }
 
   /** Polls once. A follower counts too, because it may have become the leader since its latest response. */
   async isFrozen(): Promise<boolean> {
-    const { client, url, readSwitches, clock } = this.#options;
+    const { client, url, readSwitches } = this.#options;
     const switches = readSwitches();
     this.#idlePolls = switches !== null && switches === this.#switches ? this.#idlePolls + 1 : 0;
     this.#switches = switches;
     if (this.#idlePolls < idlePollsMin || this.#latest === null) return false;
     const urls = client.settings.urls.filter((each) => each !== url);
-    using others = new EtcdClient({ ...client.settings, urls, clock });
-    const theirs = await statusOf(others);
+    using others = client.limitedTo(urls);
+    const theirs = await statusOf(others).catch(() => null);
     return Number(theirs?.raftTerm) > Number(this.#latest.raftTerm) && readSwitches() === switches;
   }
 
@@ -90,8 +87,4 @@ export class FrozenLeaderWatch implements Disposable {
   async #repeat(poll: () => Promise<void>): Promise<void> {
     for (; !this.#own.isClosed; await pause(this.#options.clock, pollMilliseconds)) await poll();
   }
-}
-
-function statusOf(client: EtcdClient): Promise<RaftStatus | null> {
-  return (client.call("/v3/maintenance/status", {}) as Promise<RaftStatus>).catch(() => null);
 }

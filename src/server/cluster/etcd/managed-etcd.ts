@@ -12,7 +12,6 @@ import {
   removeMember,
   votersOf,
 } from "./etcd-members.ts";
-import { EtcdClient } from "./etcd-client.ts";
 import type { MemberSettings } from "./etcd-process.ts";
 import { findEtcdPrograms, minorOf } from "./etcd-programs.ts";
 import { takeUpgradeOrder } from "./etcd-upgrade.ts";
@@ -81,7 +80,7 @@ export class ManagedEtcd {
 
   private constructor(options: MemberOptions, settings: MemberSettings | null) {
     this.#options = options;
-    this.#survey = new MemberSurvey(options);
+    this.#survey = new MemberSurvey(options.client);
     this.#run(settings);
   }
 
@@ -220,7 +219,7 @@ export class ManagedEtcd {
   async #awaitFirstRead(own: NumberedMember | undefined): Promise<void> {
     const { clock } = this.#options;
     if (own === undefined || this.#member === null) return;
-    using survey = new MemberSurvey(this.#options);
+    using survey = new MemberSurvey(this.#options.client);
     const member = { ...own, clientURLs: [this.#member.settings.client] };
     for (const until = clock.now() + firstReadMilliseconds; this.restarts === 0 && clock.now() < until;) {
       if ((await survey.probe(member)).state === "healthy") return this.#noteHealthy();
@@ -306,7 +305,7 @@ export class ManagedEtcd {
 
   /** Restarts the member on the next minor version if `akasa cluster upgrade-etcd` has ordered that. */
   async #upgradeIfOrdered(member: LocalMember, { members }: EtcdStatus): Promise<void> {
-    const { client, name, clock, logger } = this.#options;
+    const { client, name, logger } = this.#options;
     const { minor, version: from } = member.settings.program;
     if (members.some(({ state, version }) => state !== "healthy" || (minorOf(version) ?? 0) < minor)) return;
     if ((await takeUpgradeOrder(client, name)) !== minor + 1) return;
@@ -317,7 +316,7 @@ export class ManagedEtcd {
     // etcd transfers leadership only after its clients have left, but this node keeps its streams open.
     const successor = this.#listed.find((each) => peerUrlOf(each) !== member.settings.peer);
     if (successor !== undefined && (await leaderOf(client).catch(() => null)) === member.settings.client) {
-      using own = new EtcdClient({ ...client.settings, urls: [member.settings.client], clock });
+      using own = client.limitedTo([member.settings.client]);
       await own.call("/v3/maintenance/transfer-leadership", { targetID: successor.ID }).catch(() => {
         // The other members hold an election instead.
       });

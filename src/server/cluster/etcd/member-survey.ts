@@ -1,9 +1,8 @@
 // Checks each etcd member separately. A client with failover would hide a member that is down.
-import type { Clock } from "../../../foundation/base/mod.ts";
 import type { EtcdMemberStatus, EtcdStatus } from "../../shard/mod.ts";
-import { EtcdClient } from "./etcd-client.ts";
+import type { EtcdClient } from "./etcd-client.ts";
 import { encoded, paddingKey } from "./etcd-keys.ts";
-import { type EtcdMember, majorityOf, peerUrlOf } from "./etcd-members.ts";
+import { type EtcdMember, majorityOf, peerUrlOf, statusOf } from "./etcd-members.ts";
 
 /** Summarizes the states of all members. */
 export function etcdStatusOf(members: readonly EtcdMemberStatus[]): EtcdStatus {
@@ -20,13 +19,11 @@ export function etcdStatusOf(members: readonly EtcdMemberStatus[]): EtcdStatus {
 /** Probes etcd members, and keeps a connection to each. */
 export class MemberSurvey implements Disposable {
   readonly #source: EtcdClient;
-  readonly #clock: Clock;
   readonly #clients = new Map<string, EtcdClient>();
 
   /** @param client provides the credentials and the cluster ID */
-  constructor({ client, clock }: { readonly client: EtcdClient; readonly clock: Clock }) {
+  constructor(client: EtcdClient) {
     this.#source = client;
-    this.#clock = clock;
   }
 
   /** Probes the members concurrently. Takes at most one request timeout. */
@@ -42,14 +39,10 @@ export class MemberSurvey implements Disposable {
     const url = member.clientURLs?.[0];
     const isLearner = member.isLearner === true;
     if (url === undefined) return { url: peerUrlOf(member), version: null, state: isLearner ? "learner" : "down" };
-    const client =
-      this.#clients.get(url) ?? new EtcdClient({ ...this.#source.settings, urls: [url], clock: this.#clock });
+    const client = this.#clients.get(url) ?? this.#source.limitedTo([url]);
     this.#clients.set(url, client);
     const [status, read] = await Promise.allSettled([
-      client.call("/v3/maintenance/status", {}) as Promise<{
-        readonly version?: string;
-        readonly errors?: readonly string[];
-      }>,
+      statusOf(client),
       isLearner ? null : client.call("/v3/kv/range", { key: encoded(paddingKey) }),
     ]);
     const version = status.status === "fulfilled" ? (status.value.version ?? null) : null;
