@@ -2,7 +2,6 @@ import type { Agent } from "node:http";
 import { type Clock, errorDetail, type Timer } from "../../../foundation/base/mod.ts";
 import { keepAliveAgent, sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type DirectRoute, routeTo } from "./direct-route.ts";
-import type { EtcdHeader } from "./etcd-keys.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
 import type { Pieces } from "./protocol-buffers.ts";
 
@@ -403,7 +402,7 @@ function parseResponse(status: number | undefined, text: string): JsonAnswer {
 }
 
 interface JsonAnswer {
-  readonly header?: EtcdHeader;
+  readonly header?: { readonly cluster_id: string };
   /** Wraps the response of a streaming method. */
   readonly result?: JsonAnswer;
   readonly code?: number;

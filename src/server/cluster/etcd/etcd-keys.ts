@@ -1,3 +1,5 @@
+import type { EtcdClient } from "./etcd-client.ts";
+
 /** Prefix of all of Akasa's keys. */
 export const keyPrefix = "akasa/";
 
@@ -105,4 +107,20 @@ export function valueOf(entry: EtcdEntry): unknown {
 export function putOf(key: string, value: unknown, lease = ""): { readonly request_put: object } {
   const put = { key: encoded(key), value: encoded(JSON.stringify(value)) };
   return { request_put: lease === "" ? put : { ...put, lease } };
+}
+
+/** A transaction condition: the key was last modified at this revision. With 0, the key must not exist. */
+export function unchangedSince(key: string, revision: number | string): object {
+  return { key: encoded(key), target: "MOD", result: "EQUAL", mod_revision: `${revision}` };
+}
+
+/** Reads a key, or a range such as {@link allWith}. @throws EtcdUnavailable, EtcdError */
+export async function readKeys(client: Pick<EtcdClient, "call">, keys: string | object): Promise<readonly EtcdEntry[]> {
+  const range = typeof keys === "string" ? { key: encoded(keys) } : keys;
+  return ((await client.call("/v3/kv/range", range)) as EtcdRange).kvs ?? [];
+}
+
+/** Applies the operations atomically. Returns false if a condition fails. @throws EtcdUnavailable, EtcdError */
+export async function transact(client: EtcdClient, success: readonly object[], compare?: object[]): Promise<boolean> {
+  return ((await client.call("/v3/kv/txn", { compare, success })) as EtcdTransaction).succeeded === true;
 }

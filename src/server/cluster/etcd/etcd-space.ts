@@ -1,6 +1,6 @@
 import type { Clock } from "../../../foundation/base/mod.ts";
 import { compactedCode, type EtcdClient, EtcdError } from "./etcd-client.ts";
-import { allWith, encoded, type EtcdRange, keyPrefix, numberOf, Prefix, prefixEnd } from "./etcd-keys.ts";
+import { allWith, encoded, keyPrefix, numberOf, Prefix, prefixEnd, readKeys, transact } from "./etcd-keys.ts";
 import { statusOf } from "./etcd-members.ts";
 
 /** The size of an etcd member's database. */
@@ -79,11 +79,10 @@ export class EtcdSpace {
    */
   async deleteStaleParts(): Promise<void> {
     const { client } = this.#options;
-    const { kvs = [] } = (await client.call("/v3/kv/range", { ...allWith(Prefix.log), keys_only: true })) as EtcdRange;
-    for (const entry of kvs) {
+    for (const entry of await readKeys(client, { ...allWith(Prefix.log), keys_only: true })) {
       const parts = allWith(`${Prefix.part}${numberOf(entry, Prefix.log)}/`);
       const compare = [{ ...parts, target: "MOD", result: "LESS", mod_revision: entry.mod_revision }];
-      await client.call("/v3/kv/txn", { compare, success: [{ request_delete_range: parts }] });
+      await transact(client, [{ request_delete_range: parts }], compare);
     }
   }
 
@@ -122,8 +121,7 @@ export class EtcdSpace {
     const ranges = [["\0", keyPrefix] as const, [prefixEnd(keyPrefix), "\0"] as const];
     for (const [from, to] of ranges) {
       const range = { key: encoded(from), range_end: encoded(to), keys_only: true, limit: "1" };
-      const { kvs = [] } = (await this.#options.client.call("/v3/kv/range", range)) as EtcdRange;
-      if (kvs.length > 0) return true;
+      if ((await readKeys(this.#options.client, range)).length > 0) return true;
     }
     return false;
   }

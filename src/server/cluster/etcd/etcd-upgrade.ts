@@ -7,7 +7,7 @@ import { readClusterState } from "../node/membership.ts";
 import { storageNodeNames } from "../node/node-list.ts";
 import { keepProcessAlive, retryFor } from "../node/retry.ts";
 import { EtcdClient } from "./etcd-client.ts";
-import { encoded, type EtcdRange, type EtcdTransaction, putOf, upgradeKey, valueOf } from "./etcd-keys.ts";
+import { encoded, putOf, readKeys, transact, unchangedSince, upgradeKey, valueOf } from "./etcd-keys.ts";
 import { clientUrlsOf, listMembers } from "./etcd-members.ts";
 import { compareVersions, currentMinor, minorOf } from "./etcd-programs.ts";
 import { MemberSurvey } from "./member-survey.ts";
@@ -64,14 +64,12 @@ export async function upgradeEtcd(cluster: ClusterConfig, options: EtcdUpgradeOp
 
 /** Removes the order for a node, if there is one, and returns its minor version. @throws EtcdUnavailable, EtcdError */
 export async function takeUpgradeOrder(client: EtcdClient, name: string): Promise<number | null> {
-  const key = encoded(upgradeKey);
-  const entry = ((await client.call("/v3/kv/range", { key })) as EtcdRange).kvs?.[0];
+  const [entry] = await readKeys(client, upgradeKey);
   if (entry === undefined) return null;
   const { node, minor } = valueOf(entry) as UpgradeOrder;
   if (node !== name) return null;
-  const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: entry.mod_revision }];
-  const request = { compare, success: [{ request_delete_range: { key } }] };
-  return ((await client.call("/v3/kv/txn", request)) as EtcdTransaction).succeeded === true ? minor : null;
+  const deletion = { request_delete_range: { key: encoded(upgradeKey) } };
+  return (await transact(client, [deletion], [unchangedSince(upgradeKey, entry.mod_revision)])) ? minor : null;
 }
 
 class Upgrade {
@@ -106,7 +104,7 @@ class Upgrade {
     if (nodes.some(({ cluster }) => cluster !== oldest)) throw new Error(`the members have not agreed on 3.${oldest}`);
     if (!nodes.some(({ name, server }) => name === order.node && server < order.minor)) return nodes;
     const { ID } = (await this.#client.call("/v3/lease/grant", { TTL: orderSeconds })) as { readonly ID: string };
-    await this.#client.call("/v3/kv/txn", { success: [putOf(upgradeKey, order, ID)] });
+    await transact(this.#client, [putOf(upgradeKey, order, ID)]);
     throw new Error(`${order.node} has not restarted its member on 3.${order.minor}; see its log`);
   }
 

@@ -1,7 +1,7 @@
 // Applies the decisions of the version negotiation to etcd, by compare-and-swap.
 import type { Logger } from "../../../foundation/base/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { allWith, encoded, type EtcdTransaction, Prefix, putOf, versionsKey } from "../etcd/etcd-keys.ts";
+import { allWith, Prefix, putOf, transact, unchangedSince, versionsKey } from "../etcd/etcd-keys.ts";
 import type { ClusterState } from "../node/membership.ts";
 import { type NodeInfo, supportedIn } from "../node/node-info.ts";
 import { nameAt, namesOf } from "../node/node-list.ts";
@@ -63,8 +63,6 @@ async function replace(
   next: ClusterVersions,
   conditions: readonly object[],
 ): Promise<boolean> {
-  const mod_revision = `${versions?.revision ?? 0}`;
-  const compare = [{ key: encoded(versionsKey), target: "MOD", result: "EQUAL", mod_revision }, ...conditions];
-  const response = await client.call("/v3/kv/txn", { compare, success: [putOf(versionsKey, next)] });
-  return (response as EtcdTransaction).succeeded === true;
+  const compare = [unchangedSince(versionsKey, versions?.revision ?? 0), ...conditions];
+  return transact(client, [putOf(versionsKey, next)], compare);
 }

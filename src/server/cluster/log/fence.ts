@@ -1,7 +1,7 @@
 // A fence overwrites a node's log key, so that all further appends by the node's current incarnation fail. Its value is
 // a zero byte, optionally followed by the position of the node's latest record, which thereby survives a compaction.
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { decoded, encoded, type EtcdRange } from "../etcd/etcd-keys.ts";
+import { decoded, encoded, readKeys, unchangedSince } from "../etcd/etcd-keys.ts";
 import type { LogEntry } from "./log-messages.ts";
 
 /** The first byte of a fence. */
@@ -20,13 +20,13 @@ export function latestRecordIn({ value, revision }: Omit<LogEntry, "key">): numb
 /** Returns the transaction operation that writes a fence to a log key. @throws EtcdUnavailable, EtcdError */
 export async function fenceOperation(client: Pick<EtcdClient, "call">, logKey: string): Promise<object> {
   const key = encoded(logKey);
-  const { kvs: [entry] = [] } = (await client.call("/v3/kv/range", { key })) as EtcdRange;
+  const [entry] = await readKeys(client, logKey);
   const revision = entry?.mod_revision ?? "0";
   const fence = Buffer.alloc(fenceBytes, fenceKind);
   fence.writeBigUInt64BE(BigInt(latestRecordIn({ value: decoded(entry?.value), revision: Number(revision) })), 1);
   return {
     request_txn: {
-      compare: [{ key, target: "MOD", result: "EQUAL", mod_revision: revision }],
+      compare: [unchangedSince(logKey, revision)],
       success: [{ request_put: { key, value: encoded(fence) } }],
       // The node has appended since. It is fenced all the same.
       failure: [{ request_put: { key, value: fenceValue } }],

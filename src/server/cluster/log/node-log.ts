@@ -1,6 +1,6 @@
 import { type Clock, errorDetail, pause } from "../../../foundation/base/mod.ts";
 import { callMilliseconds, compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
-import { encoded, type EtcdRange, listKey, Prefix, prefixEnd, valueOf } from "../etcd/etcd-keys.ts";
+import { encoded, listKey, Prefix, prefixEnd, readKeys, valueOf } from "../etcd/etcd-keys.ts";
 import type { NodeList } from "../node/node-list.ts";
 import { LeaderWatch } from "../etcd/leader-watch.ts";
 import { chained, chainedHeadBytes, chainedKind } from "./chained-record.ts";
@@ -230,35 +230,32 @@ export class NodeLog {
     return this.#knownEnd;
   }
 
-  async #range(request: Pieces, method = "KV/Range"): Promise<Buffer> {
+  #range(request: Pieces, method = "KV/Range"): Promise<Buffer> {
+    return this.#read(() => this.#options.client.callMethod(method, request));
+  }
+
+  /** Retries a read until etcd responds. Rejects if the revision is compacted, or once the log is closed. */
+  async #read<T>(ask: () => Promise<T>): Promise<T> {
     while (!this.#closed) {
-      const answer = await this.#attempt(
-        () => this.#options.client.callMethod(method, request),
-        () => {},
-      );
+      const answer = await this.#attempt(ask, () => {});
       if (answer !== null) return answer;
     }
     throw new Error("the log is closed");
   }
 
   async #beganEmpty(): Promise<boolean> {
-    const ask = (): Promise<unknown> => this.#options.client.call("/v3/kv/range", { key: encoded(listKey) });
-    while (!this.#closed) {
-      const answer = (await this.#attempt(ask, () => {})) as EtcdRange | null;
-      if (answer !== null) return (answer.kvs ?? []).some((entry) => (valueOf(entry) as NodeList).beganEmpty === true);
-    }
-    return false;
+    const entries = await this.#read(() => readKeys(this.#options.client, listKey));
+    return entries.some((entry) => (valueOf(entry) as NodeList).beganEmpty === true);
   }
 
   /** True if all records after `position` are still available, that is, not compacted. */
   async retainsAfter(position: number): Promise<boolean> {
     const range = { key: encoded(this.#key), revision: `${Math.max(position, 1)}` };
     try {
-      const ask = (): Promise<unknown> => this.#options.client.call("/v3/kv/range", range);
-      while (!this.#closed) if ((await this.#attempt(ask, () => {})) !== null) break;
+      await this.#read(() => readKeys(this.#options.client, range));
       return true;
     } catch {
-      return (await this.#gaps.acrossCompaction(position).catch(() => null)) !== null;
+      return this.#closed || (await this.#gaps.acrossCompaction(position).catch(() => null)) !== null;
     }
   }
 

@@ -4,12 +4,15 @@ import {
   allWith,
   bansKey,
   encoded,
-  type EtcdRange,
+  type EtcdEntry,
   type EtcdTransaction,
   listKey,
   numberOf,
   Prefix,
   putOf,
+  readKeys,
+  transact,
+  unchangedSince,
   valueOf,
   versionsKey,
 } from "../etcd/etcd-keys.ts";
@@ -168,7 +171,7 @@ export class Membership {
   async publishStatus(update: NodeUpdate): Promise<void> {
     // Also covers a registration whose response was lost.
     this.#hasEntered = true;
-    await this.#call("/v3/kv/txn", { success: [this.#entry(update)] });
+    await transact(this.#options.client, [this.#entry(update)]);
   }
 
   /** Publishes whether this node is draining, if its entry says otherwise. */
@@ -185,7 +188,7 @@ export class Membership {
    */
   async requestDrain(): Promise<string[]> {
     const { index } = this.#options;
-    await this.#call("/v3/kv/txn", { success: [putOf(`${Prefix.drain}${index}`, "", this.#lease)] });
+    await transact(this.#options.client, [putOf(`${Prefix.drain}${index}`, "", this.#lease)]);
     const { list, nodes, drains = [] } = await this.read();
     const order = drains.map(({ node }) => node);
     const older = order.includes(index) ? order.slice(0, order.indexOf(index)) : order;
@@ -196,9 +199,9 @@ export class Membership {
   async withdrawDrain({ drains }: ClusterState): Promise<void> {
     const own = drains?.find(({ node }) => node === this.#options.index);
     if (own === undefined) return;
-    const key = encoded(`${Prefix.drain}${own.node}`);
-    const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: `${own.revision}` }];
-    await this.#call("/v3/kv/txn", { compare, success: [{ request_delete_range: { key } }] });
+    const key = `${Prefix.drain}${own.node}`;
+    const deletion = { request_delete_range: { key: encoded(key) } };
+    await transact(this.#options.client, [deletion], [unchangedSince(key, own.revision)]);
   }
 
   /**
@@ -209,12 +212,11 @@ export class Membership {
   async isContested(): Promise<boolean> {
     const { clock, index, leaseSeconds } = this.#options;
     const key = `${Prefix.contender}${index}/${this.run}`;
-    await this.#call("/v3/kv/txn", { success: [putOf(key, "", this.#lease)] });
+    await transact(this.#options.client, [putOf(key, "", this.#lease)]);
     const until = clock.now() + renewalMilliseconds(leaseSeconds) + contestMarginMilliseconds;
     while (clock.now() < until) {
       await pause(clock, pollMilliseconds);
-      const { kvs = [] } = (await this.#call("/v3/kv/range", { key: encoded(key) })) as EtcdRange;
-      if (kvs.length === 0) return true;
+      if ((await readKeys(this.#options.client, key)).length === 0) return true;
     }
     await this.#call("/v3/kv/deleterange", { key: encoded(key) });
     return false;
@@ -229,9 +231,8 @@ export class Membership {
 
   /** True unless this incarnation has been evicted. @throws EtcdUnavailable, EtcdError */
   async isRegistered(): Promise<boolean> {
-    const key = encoded(this.#nodeKey(this.#options.index));
-    const { kvs = [] } = (await this.#call("/v3/kv/range", { key })) as EtcdRange;
-    return kvs.some((entry) => (valueOf(entry) as NodeEntry).run === this.run);
+    const entries = await readKeys(this.#options.client, this.#nodeKey(this.#options.index));
+    return entries.some((entry) => (valueOf(entry) as NodeEntry).run === this.run);
   }
 
   /**
@@ -243,10 +244,7 @@ export class Membership {
     const run = state.nodes.get(to)?.run;
     if (run === undefined) return null;
     const rounds = slots.map((slot) => (state.slots.get(slot)?.round ?? -1) + 1);
-    const compare = slots.map((slot) => {
-      const mod_revision = `${state.slots.get(slot)?.revision ?? 0}`;
-      return { key: encoded(`${Prefix.slot}${slot}`), target: "MOD", result: "EQUAL", mod_revision };
-    });
+    const compare = slots.map((slot) => unchangedSince(`${Prefix.slot}${slot}`, state.slots.get(slot)?.revision ?? 0));
     const owners = new Set(slots.flatMap((slot) => state.slots.get(slot)?.node ?? []));
     const gone = [...owners].filter((node) => !state.nodes.has(node));
     const isGone = gone.map((node) => {
@@ -266,12 +264,9 @@ export class Membership {
       mod_revision: `${state.revision + 1}`,
     };
     const halves = [puts.slice(0, slotsPerTransaction), puts.slice(slotsPerTransaction)];
-    const body = {
-      compare: [...(isLarge ? [noneChanged] : compare), ...isGone],
-      success: [...(isLarge ? halves.map((success) => ({ request_txn: { success } })) : puts), ...fences],
-    };
-    const { succeeded } = (await this.#call("/v3/kv/txn", body)) as EtcdTransaction;
-    return succeeded === true ? rounds : null;
+    const conditions = [...(isLarge ? [noneChanged] : compare), ...isGone];
+    const writes = [...(isLarge ? halves.map((success) => ({ request_txn: { success } })) : puts), ...fences];
+    return (await transact(this.#options.client, writes, conditions)) ? rounds : null;
   }
 
   /** Evicts a node by revoking its lease. The lease may already have expired. */
@@ -289,7 +284,7 @@ export class Membership {
     // A delayed report must not overwrite the report of a later incarnation, which may have lost its disk.
     const compare = [{ key: encoded(this.#nodeKey(index)), target: "LEASE", result: "EQUAL", lease: this.#lease }];
     const success = [putOf(`${Prefix.position}${index}`, { ...progress, run: this.run })];
-    await this.#call("/v3/kv/txn", { compare, success });
+    await transact(this.#options.client, success, compare);
   }
 
   /** Revokes the lease, so that other nodes do not have to wait for it to expire. */
@@ -336,8 +331,8 @@ export class Membership {
   async #answerContenders(): Promise<void> {
     if (!this.#hasEntered) return;
     const contenders = allWith(`${Prefix.contender}${this.#options.index}/`);
-    const { kvs = [] } = (await this.#call("/v3/kv/range", { ...contenders, keys_only: true })) as EtcdRange;
-    for (const { key } of kvs) await this.#call("/v3/kv/deleterange", { key });
+    const entries = await readKeys(this.#options.client, { ...contenders, keys_only: true });
+    for (const { key } of entries) await this.#call("/v3/kv/deleterange", { key });
   }
 
   #call(path: string, body: object): Promise<unknown> {
@@ -381,28 +376,22 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     revision: Number(header.revision),
     list: whole.nodes,
     homes: homesOf(whole),
-    nodes: new Map(
-      nodes.map((entry) => {
-        const node = valueOf(entry) as NodeEntry;
-        return [numberOf(entry, Prefix.node), { ...node, revision: Number(entry.mod_revision) }];
-      }),
-    ),
+    nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision<NodeEntry>(entry)])),
     busy: new Set(busy.map((entry) => numberOf(entry, Prefix.busy))),
     drains: drains
       .toSorted((one, other) => Number(one.create_revision) - Number(other.create_revision))
       .map((entry) => ({ node: numberOf(entry, Prefix.drain), revision: Number(entry.mod_revision) })),
-    slots: new Map(
-      slots.map((entry) => {
-        const slot = valueOf(entry) as SlotEntry;
-        return [numberOf(entry, Prefix.slot), { ...slot, revision: Number(entry.mod_revision) }];
-      }),
-    ),
+    slots: new Map(slots.map((entry) => [numberOf(entry, Prefix.slot), withRevision<SlotEntry>(entry)])),
     progress: new Map(progress.map((entry) => [numberOf(entry, Prefix.position), valueOf(entry) as Progress])),
     end: Number(log[0]?.mod_revision ?? 0),
     log: BigInt(whole.log),
     bansRevision: Number(bans[0]?.mod_revision ?? 0),
     configRevision: config && Number(config.mod_revision),
-    versions: versions && { ...(valueOf(versions) as ClusterVersions), revision: Number(versions.mod_revision) },
-    refusals: refusals.map((entry) => ({ ...(valueOf(entry) as RefusedNode), revision: Number(entry.mod_revision) })),
+    versions: versions && withRevision<ClusterVersions>(versions),
+    refusals: refusals.map(withRevision<RefusedNode>),
   };
+}
+
+function withRevision<Value>(entry: EtcdEntry): Value & { readonly revision: number } {
+  return { ...(valueOf(entry) as Value), revision: Number(entry.mod_revision) };
 }

@@ -1,6 +1,6 @@
 // A machine's failure to join is published in etcd, so that operators see it on the running nodes.
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { encoded, Prefix, putOf } from "../etcd/etcd-keys.ts";
+import { encoded, Prefix, putOf, transact } from "../etcd/etcd-keys.ts";
 import type { RefusedNode } from "../../shard/mod.ts";
 
 /** How long a report is kept. */
@@ -10,7 +10,7 @@ const rememberedSeconds = 600;
 export async function noteRefusal(client: EtcdClient, refusal: RefusedNode): Promise<void> {
   const grant = await client.call("/v3/lease/grant", { TTL: `${rememberedSeconds}` });
   const { ID } = grant as { readonly ID: string };
-  await client.call("/v3/kv/txn", { success: [putOf(keyOf(refusal), refusal, ID)] });
+  await transact(client, [putOf(keyOf(refusal), refusal, ID)]);
 }
 
 /** Deletes a report after the machine has joined. @throws EtcdUnavailable, EtcdError */
