@@ -9,7 +9,7 @@ export const paddingKey = "akasa/padding";
 /** Key of the cluster's node list; see `NodeList`. */
 export const listKey = "akasa/list";
 
-/** Key of the cluster-wide bans; see `SharedBans`. */
+/** Key of the cluster-wide bans; see `ClusterBans`. */
 export const bansKey = "akasa/bans";
 
 /** Key of the wire and log versions in use; see `ClusterVersions`. */

@@ -9,11 +9,13 @@ import {
   withoutSystemEntries,
 } from "../../../foundation/base/mod.ts";
 import { saveDocuments } from "../configuration/document-store.ts";
-import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
 import { homesOf } from "../node/slot-homes.ts";
+import { changeSharedBans } from "../node/cluster-bans.ts";
+import { textKey } from "../etcd/text-key.ts";
+import { bansKey } from "../etcd/etcd-keys.ts";
 import { hasPartialSnapshot } from "./catch-up.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
@@ -143,7 +145,7 @@ export class ClusterRecovery {
   async begin(): Promise<void> {
     const { data_dir: path } = this.#config;
     if (this.report.hasLog) await keepProcessAlive(() => this.#replayLog(path));
-    const bans = this.report.hasLog ? (await readSharedBans(this.#client)).text : "";
+    const bans = this.report.hasLog ? ((await textKey(this.#client, bansKey).read()).text ?? "") : "";
     const writeDocuments = this.report.hasLog ? await saveDocuments(this.#client) : null;
     await this.#etcd?.replaceMember();
     await writeDocuments?.();

@@ -1,7 +1,11 @@
 import { AkasaError, type Clock, coalesced, errorDetail } from "../../../foundation/base/mod.ts";
-import { changeSharedBans, readSharedBans, type SharedBans } from "./shared-bans.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { type BanChange, changedBans } from "../../shard/mod.ts";
+import { textKey } from "../etcd/text-key.ts";
+import { bansKey } from "../etcd/etcd-keys.ts";
+
+/** Size limit, enough for about 10,000 bans. They form one etcd value, which is rewritten on every change. */
+export const sharedBanBytesMax: number = 512 * 1024;
 
 /** Keeps the local shards up to date with the cluster-wide bans. */
 export class ClusterBans {
@@ -11,7 +15,8 @@ export class ClusterBans {
   readonly read: () => Promise<void> = coalesced(() => this.#read());
   readonly #client: EtcdClient;
   readonly #clock: Clock;
-  #bans: SharedBans = { text: "", revision: 0 };
+  /** The text is in the format of a bans file. The revision is 0 until the first change. */
+  #bans = { text: "", revision: 0 };
   /** Resolves when the shards have received the latest bans. */
   #applying: Promise<void> = Promise.resolve();
 
@@ -49,10 +54,31 @@ export class ClusterBans {
   }
 
   async #read(): Promise<void> {
-    const bans = await readSharedBans(this.#client);
+    const { text, version } = await textKey(this.#client, bansKey).read();
+    const bans = { text: text ?? "", revision: Number(version) };
     if (bans.revision === this.#bans.revision) return;
     this.#bans = bans;
     // Not awaited: a hung shard must not block the reconcile loop.
     this.#applying = this.onChange(bans.text);
+  }
+}
+
+/**
+ * Changes the bans by compare-and-swap. Returns false, and changes nothing, if `edit` returns null.
+ * @throws AkasaError `usage` if the size limit would be exceeded; EtcdUnavailable, EtcdError
+ */
+export async function changeSharedBans(client: EtcdClient, edit: (text: string) => string | null): Promise<boolean> {
+  const key = textKey(client, bansKey);
+  for (;;) {
+    const before = await key.read();
+    const text = edit(before.text ?? "");
+    if (text === null) return false;
+    if (Buffer.byteLength(text) > sharedBanBytesMax) {
+      throw new AkasaError(
+        "usage",
+        "the cluster has too many bans: lift some, or move them to the bans_file of each node",
+      );
+    }
+    if (await key.replace(before.version, text)) return true;
   }
 }

@@ -19,7 +19,8 @@ import { ClusterRebalance } from "../lifecycle/cluster-rebalance.ts";
 import { expiryOf } from "../peer/node-tls.ts";
 import { raiseVersions } from "../lifecycle/stored-versions.ts";
 import { type ConfigurationHost, NodeConfiguration } from "../configuration/node-configuration.ts";
-import { acmeDocument } from "./acme-document.ts";
+import { keyPrefix } from "../etcd/etcd-keys.ts";
+import { textKey } from "../etcd/text-key.ts";
 import { ClusterBans } from "./cluster-bans.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -264,7 +265,7 @@ export class ClusterNode implements ClusterPeers {
     const { client, name: own } = this.#options;
     const peers = (): string[] =>
       this.cluster.nodes.flatMap(({ name, state }) => (name === own || state === "gone" ? [] : [name]));
-    return acmeDocument(client, id, peers);
+    return { ...textKey(client, `${keyPrefix}acme/${id}`), peers };
   }
 
   change(change: ClusterChange): Promise<ClusterAddresses> {

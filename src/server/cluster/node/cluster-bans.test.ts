@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { startHttpServer } from "../../../../test/kit/http-server.ts";
 import { systemClock } from "../../../foundation/base/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
-import { changeSharedBans, sharedBanBytesMax } from "./shared-bans.ts";
+import { changeSharedBans, sharedBanBytesMax } from "./cluster-bans.ts";
 
 test("bans beyond their limit are refused before etcd is given them", async () => {
   await using etcd = await startHttpServer(() => ({ body: JSON.stringify({ succeeded: true }) }));
