@@ -1,5 +1,5 @@
 /** Several machines as one broker: membership, failover, the replicated log in etcd, and the links between nodes. */
-export { ClusterRecovery, type RecoveryReport } from "./log/cluster-recovery.ts";
+export { recoverFromNode, type RecoveryReport } from "./log/cluster-recovery.ts";
 export { restoreCluster } from "./restore/restore-cluster.ts";
 export { upgradeEtcd } from "./etcd/etcd-upgrade.ts";
 export { resizeCluster } from "./lifecycle/resize-cluster.ts";

@@ -18,20 +18,18 @@ export async function recoverCluster({
   const { cluster, node_id: nodeId } = config;
   if (cluster === null) throw new CommandError(ExitCode.config, `${file}: has no cluster section`);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId });
-  const { ClusterRecovery } = await import("../../../server/cluster/mod.ts");
-  const recovery = await ClusterRecovery.open({ ...config, cluster }, { clock: systemClock, logger });
-  try {
-    const { report } = recovery;
-    const { node, lost } = report;
+  const { recoverFromNode } = await import("../../../server/cluster/mod.ts");
+  const recovered = await recoverFromNode({ ...config, cluster }, { clock: systemClock, logger }, (report) => {
+    const { node } = report;
     printLines(explanationOf(report));
-    if (confirm === undefined) return printLines(["", `To proceed, add --confirm ${node}`]);
-    if (confirm !== node) throw new CommandError(ExitCode.usage, `--confirm: expected ${node}, got ${confirm}`);
-    await recovery.begin();
-    const advice = "Start its broker now. Add other nodes with akasa cluster join, using empty data directories.";
-    printLines(["", `Done: ${node} is the cluster${lost.length === 0 ? "" : `, without ${lost.join(", ")}`}.`, advice]);
-  } finally {
-    await recovery.close();
-  }
+    if (confirm === undefined) printLines(["", `To proceed, add --confirm ${node}`]);
+    else if (confirm !== node) throw new CommandError(ExitCode.usage, `--confirm: expected ${node}, got ${confirm}`);
+    return confirm === node;
+  });
+  if (recovered === null) return;
+  const { node, lost } = recovered;
+  const advice = "Start its broker now. Add other nodes with akasa cluster join, using empty data directories.";
+  printLines(["", `Done: ${node} is the cluster${lost.length === 0 ? "" : `, without ${lost.join(", ")}`}.`, advice]);
 }
 
 function explanationOf(report: RecoveryReport): readonly string[] {

@@ -5,7 +5,7 @@ import { type ClusterConfig, etcdUrls, memberOf } from "../../../foundation/conf
 import { readClusterTls } from "../node/cluster-connection.ts";
 import { readClusterState } from "../node/membership.ts";
 import { storageNodeNames } from "../node/node-list.ts";
-import { keepProcessAlive, retryFor } from "../node/retry.ts";
+import { holdProcess, retryFor } from "../node/retry.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { encoded, putOf, readKeys, transact, unchangedSince, upgradeKey, valueOf } from "./etcd-keys.ts";
 import { clientUrlsOf, listMembers } from "./etcd-members.ts";
@@ -19,6 +19,12 @@ export interface EtcdUpgradeOptions {
   /** Such as `3.6`. Default: the version that Akasa ships. */
   readonly to?: string | undefined;
   readonly onUpgraded: (node: string, version: string) => void;
+}
+
+interface Upgrade {
+  readonly client: EtcdClient;
+  readonly cluster: ClusterConfig;
+  readonly clock: Clock;
 }
 
 /** Makes a node restart its member on a minor version. */
@@ -58,8 +64,19 @@ export async function upgradeEtcd(cluster: ClusterConfig, options: EtcdUpgradeOp
   const target = /^3\.\d+$/.test(to) ? minorOf(to) : null;
   if (target === null) throw new AkasaError("usage", `--to: expected a version such as 3.${currentMinor}`);
   using client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls: readClusterTls(cluster) });
-  await keepProcessAlive(() => new Upgrade(client, cluster, options).run(target));
-  return to;
+  using _ = holdProcess();
+  const upgrade = { client, cluster, clock };
+  let nodes = await retry(clock, contactMilliseconds, () => readNodes(upgrade));
+  for (const node of nodes) checkInstalled(node, target);
+  for (;;) {
+    // Concurrent commands choose the same member.
+    const oldest = Math.min(...nodes.map(({ server }) => server));
+    const node = nodes.find(({ server }) => server === oldest)?.name;
+    if (node === undefined || oldest >= target) return to;
+    for (const each of nodes) if (each.server === oldest) checkRunningPatch(each);
+    nodes = await retry(clock, stepMilliseconds, () => advance(upgrade, { node, minor: oldest + 1 }));
+    options.onUpgraded(node, `3.${oldest + 1}`);
+  }
 }
 
 /** Removes the order for a node, if there is one, and returns its minor version. @throws EtcdUnavailable, EtcdError */
@@ -72,71 +89,44 @@ export async function takeUpgradeOrder(client: EtcdClient, name: string): Promis
   return (await transact(client, [deletion], [unchangedSince(upgradeKey, entry.mod_revision)])) ? minor : null;
 }
 
-class Upgrade {
-  readonly #client: EtcdClient;
-  readonly #cluster: ClusterConfig;
-  readonly #options: EtcdUpgradeOptions;
+/** Posts the order, and throws, until it has been carried out. */
+async function advance(upgrade: Upgrade, order: UpgradeOrder): Promise<readonly UpgradedNode[]> {
+  const nodes = await readNodes(upgrade);
+  const oldest = Math.min(...nodes.map(({ server }) => server));
+  if (nodes.some(({ cluster }) => cluster !== oldest)) throw new Error(`the members have not agreed on 3.${oldest}`);
+  if (!nodes.some(({ name, server }) => name === order.node && server < order.minor)) return nodes;
+  const { ID } = (await upgrade.client.call("/v3/lease/grant", { TTL: orderSeconds })) as { readonly ID: string };
+  await transact(upgrade.client, [putOf(upgradeKey, order, ID)]);
+  throw new Error(`${order.node} has not restarted its member on 3.${order.minor}; see its log`);
+}
 
-  constructor(client: EtcdClient, cluster: ClusterConfig, options: EtcdUpgradeOptions) {
-    this.#client = client;
-    this.#cluster = cluster;
-    this.#options = options;
-  }
+/** Throws unless every storage node is running with a healthy member. */
+async function readNodes({ client, cluster, clock }: Upgrade): Promise<readonly UpgradedNode[]> {
+  const state = await readClusterState(client);
+  if (state === null) throw new Error("etcd contains no cluster");
+  const listed = await listMembers(client);
+  client.setUrls(clientUrlsOf(listed));
+  using survey = new MemberSurvey(client);
+  const { members } = await survey.read(listed);
+  const unhealthy = members.find((member) => member.state !== "healthy");
+  if (unhealthy !== undefined) throw new Error(`the etcd member ${unhealthy.url} is not healthy`);
+  const nodes = storageNodeNames(state.list).map(async (name): Promise<UpgradedNode> => {
+    const entry = state.nodes.get(state.list.findIndex((node) => node.name === name && !node.hasLeft));
+    const version = await probeVersion(memberOf(cluster, name).peer, { tls: client.settings.tls, clock });
+    if (entry === undefined || version.kind !== "member") throw new Error(`${name} is not running`);
+    if (version.isMigrating === true) throw new Error(`the etcd member of ${name} is migrating its data`);
+    const running = members.find(({ url }) => url === memberOf(cluster, name).client)?.version ?? null;
+    return { ...version, name, running, installed: entry.etcdVersions };
+  });
+  return await Promise.all(nodes);
+}
 
-  async run(target: number): Promise<void> {
-    let nodes = await this.#retry(contactMilliseconds, () => this.#readNodes());
-    for (const node of nodes) checkInstalled(node, target);
-    for (;;) {
-      // Concurrent commands choose the same member.
-      const oldest = Math.min(...nodes.map(({ server }) => server));
-      const node = nodes.find(({ server }) => server === oldest)?.name;
-      if (node === undefined || oldest >= target) return;
-      for (const each of nodes) if (each.server === oldest) checkRunningPatch(each);
-      nodes = await this.#retry(stepMilliseconds, () => this.#advance({ node, minor: oldest + 1 }));
-      this.#options.onUpgraded(node, `3.${oldest + 1}`);
-    }
-  }
-
-  /** Posts the order, and throws, until it has been carried out. */
-  async #advance(order: UpgradeOrder): Promise<readonly UpgradedNode[]> {
-    const nodes = await this.#readNodes();
-    const oldest = Math.min(...nodes.map(({ server }) => server));
-    if (nodes.some(({ cluster }) => cluster !== oldest)) throw new Error(`the members have not agreed on 3.${oldest}`);
-    if (!nodes.some(({ name, server }) => name === order.node && server < order.minor)) return nodes;
-    const { ID } = (await this.#client.call("/v3/lease/grant", { TTL: orderSeconds })) as { readonly ID: string };
-    await transact(this.#client, [putOf(upgradeKey, order, ID)]);
-    throw new Error(`${order.node} has not restarted its member on 3.${order.minor}; see its log`);
-  }
-
-  /** Throws unless every storage node is running with a healthy member. */
-  async #readNodes(): Promise<readonly UpgradedNode[]> {
-    const [client, { clock }] = [this.#client, this.#options];
-    const state = await readClusterState(client);
-    if (state === null) throw new Error("etcd contains no cluster");
-    const listed = await listMembers(client);
-    client.setUrls(clientUrlsOf(listed));
-    using survey = new MemberSurvey(client);
-    const { members } = await survey.read(listed);
-    const unhealthy = members.find((member) => member.state !== "healthy");
-    if (unhealthy !== undefined) throw new Error(`the etcd member ${unhealthy.url} is not healthy`);
-    const nodes = storageNodeNames(state.list).map(async (name): Promise<UpgradedNode> => {
-      const entry = state.nodes.get(state.list.findIndex((node) => node.name === name && !node.hasLeft));
-      const version = await probeVersion(memberOf(this.#cluster, name).peer, { tls: client.settings.tls, clock });
-      if (entry === undefined || version.kind !== "member") throw new Error(`${name} is not running`);
-      if (version.isMigrating === true) throw new Error(`the etcd member of ${name} is migrating its data`);
-      const running = members.find(({ url }) => url === memberOf(this.#cluster, name).client)?.version ?? null;
-      return { ...version, name, running, installed: entry.etcdVersions };
-    });
-    return await Promise.all(nodes);
-  }
-
-  #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
-    return retryFor(this.#options.clock, milliseconds, attempt).catch((error: unknown) => {
-      const reason = errorDetail(error);
-      const advice = "repeat the command when akasa cluster status shows only healthy members";
-      throw new AkasaError("broker_unreachable", `the etcd upgrade cannot continue (${reason}): ${advice}`);
-    });
-  }
+function retry<T>(clock: Clock, milliseconds: number, attempt: () => Promise<T>): Promise<T> {
+  return retryFor(clock, milliseconds, attempt).catch((error: unknown) => {
+    const reason = errorDetail(error);
+    const advice = "repeat the command when akasa cluster status shows only healthy members";
+    throw new AkasaError("broker_unreachable", `the etcd upgrade cannot continue (${reason}): ${advice}`);
+  });
 }
 
 function oldestPatchOf(minor: number): string {

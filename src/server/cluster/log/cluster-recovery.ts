@@ -11,11 +11,12 @@ import {
 import { saveDocuments } from "../configuration/document-store.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
+import { namesOf, newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
 import { homesOf } from "../node/slot-homes.ts";
 import { changeSharedBans } from "../node/cluster-bans.ts";
 import { textKey } from "../etcd/text-key.ts";
 import { bansKey } from "../etcd/etcd-keys.ts";
+import type { MemberOptions } from "../etcd/member-startup.ts";
 import { hasPartialSnapshot } from "./catch-up.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
@@ -32,8 +33,8 @@ import {
 import { etcdClientOf, ownName, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
-import { keepProcessAlive } from "../node/retry.ts";
-import { RecoveryEtcd } from "./recovery-etcd.ts";
+import { holdProcess } from "../node/retry.ts";
+import { checkAlone, RecoveryEtcd } from "./recovery-etcd.ts";
 
 /** Describes the data from which a cluster would be recovered. */
 export interface RecoveryReport {
@@ -50,7 +51,7 @@ export interface RecoveryReport {
   readonly hasLog: boolean;
 }
 
-/** Dependencies of {@link ClusterRecovery}. */
+/** Dependencies of {@link recoverFromNode}. */
 export interface RecoveryDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -63,15 +64,6 @@ interface FolderSummary extends Pick<RecoveryReport, "sessions" | "queuedMessage
   readonly slots: number;
 }
 
-/** The surviving state. */
-interface Found {
-  readonly client: EtcdClient;
-  readonly etcd: RecoveryEtcd | null;
-  readonly folder: FolderSummary;
-  /** Null if etcd contains no cluster. */
-  readonly state: ClusterState | null;
-}
-
 const pollMilliseconds = 250;
 
 /** Margin beyond the lease duration for a restarted etcd to expire the leases of dead nodes. */
@@ -80,114 +72,83 @@ const leaseMarginMilliseconds = 10_000;
 /**
  * Disaster recovery: rebuilds a cluster from one surviving node after etcd has permanently lost its quorum. The node
  * must be stopped. An external etcd must be empty or have been restarted with `--force-new-cluster`.
+ * @param confirm gets the surviving state. Nothing is changed unless it returns true.
+ * @returns the report, or null if it was not confirmed
+ * @throws AkasaError `config_invalid` if the data does not belong to this cluster; `usage` if other nodes are running
+ * or another user owns the data; `broker_unreachable` if etcd does not respond; `store_locked` and others
  */
-export class ClusterRecovery {
-  readonly report: RecoveryReport;
-  readonly #config: ClusterNodeConfig;
-  readonly #client: EtcdClient;
-  /** Null if the cluster uses an external etcd. */
-  readonly #etcd: RecoveryEtcd | null;
-  readonly #dependencies: RecoveryDependencies;
-  readonly #folder: FolderSummary;
-  readonly #state: ClusterState | null;
-
-  private constructor(config: ClusterNodeConfig, dependencies: RecoveryDependencies, found: Found, node: string) {
-    this.#config = config;
-    this.#dependencies = dependencies;
-    this.#client = found.client;
-    this.#etcd = found.etcd;
-    this.#folder = found.folder;
-    this.#state = found.state;
-    const { position: _, slots: __, ...counts } = found.folder;
-    const names = found.state?.list.flatMap(({ name, hasLeft }) => (hasLeft ? [] : [name]));
-    const lost = (names ?? config.cluster.nodes.map(nodeName)).filter((name) => name !== node);
-    this.report = { ...counts, node, lost, hasLog: found.state?.log === found.folder.position.log };
+export async function recoverFromNode(
+  config: ClusterNodeConfig,
+  dependencies: RecoveryDependencies,
+  confirm: (report: RecoveryReport) => boolean,
+): Promise<RecoveryReport | null> {
+  using _alive = holdProcess();
+  const { cluster, data_dir: path } = config;
+  const node = await ownName(cluster);
+  await checkOwner(path);
+  const { position, slots, ...counts } = await readFolder(path, dependencies);
+  const tls = readClusterTls(cluster);
+  const client = etcdClientOf(cluster, dependencies.clock, tls);
+  const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };
+  await using etcd = cluster.etcd.length === 0 ? await RecoveryEtcd.open(options) : null;
+  // The client closes first, because etcd waits for open connections when it stops.
+  using _ = client;
+  // An inspection must not count as a write.
+  await restoreTimes(path, counts.changedAt);
+  const hasState = (await etcd?.inspectOld()) ?? true;
+  const state = hasState ? await stateWithoutNodes(client, config, dependencies.clock) : null;
+  if (etcd !== null) await checkAlone(options, storageNodeNames(state?.list ?? []));
+  if (state !== null && state.log !== position.log && state.slots.size > 0) {
+    throw new AkasaError(
+      "config_invalid",
+      "cluster.etcd: contains a different cluster; expected the cluster of this data directory, or an empty etcd",
+    );
   }
+  const names = state === null ? cluster.nodes.map(nodeName) : namesOf(state.list);
+  const report = { ...counts, node, lost: names.filter((name) => name !== node), hasLog: state?.log === position.log };
+  if (!confirm(report)) return null;
 
-  /**
-   * Inspects the surviving state without changing it.
-   * @throws AkasaError `config_invalid` if the data does not belong to this cluster; `usage` if other nodes are running
-   * or another user owns the data; `broker_unreachable` if etcd does not respond; `store_locked` and others
-   */
-  static async open(config: ClusterNodeConfig, dependencies: RecoveryDependencies): Promise<ClusterRecovery> {
-    const { cluster, data_dir: path } = config;
-    const node = await ownName(cluster);
-    await checkOwner(path);
-    const folder = await readFolder(path, dependencies);
-    const tls = readClusterTls(cluster);
-    const client = etcdClientOf(cluster, dependencies.clock, tls);
-    let etcd: RecoveryEtcd | null = null;
-    try {
-      const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };
-      if (cluster.etcd.length === 0) etcd = await keepProcessAlive(() => RecoveryEtcd.open(options));
-      // An inspection must not count as a write.
-      await restoreTimes(path, folder.changedAt);
-      const hasState = (await etcd?.inspectOld()) ?? true;
-      const state = hasState
-        ? await keepProcessAlive(() => stateWithoutNodes(client, config, dependencies.clock))
-        : null;
-      await etcd?.checkAlone(storageNodeNames(state?.list ?? []));
-      if (state !== null && state.log !== folder.position.log && state.slots.size > 0) {
-        throw new AkasaError(
-          "config_invalid",
-          "cluster.etcd: contains a different cluster; expected the cluster of this data directory, or an empty etcd",
-        );
-      }
-      return new ClusterRecovery(config, dependencies, { client, etcd, folder, state }, node);
-    } catch (error) {
-      client.close();
-      await etcd?.close();
-      throw error;
-    }
-  }
+  if (report.hasLog) await replayLog(options, position.log);
+  const bans = report.hasLog ? ((await textKey(client, bansKey).read()).text ?? "") : "";
+  const writeDocuments = report.hasLog ? await saveDocuments(client) : null;
+  await etcd?.replaceMember();
+  await writeDocuments?.();
+  if (bans !== "") await changeSharedBans(client, () => bans);
+  await startNewLog(options, state, slots);
+  return report;
+}
 
-  /** Makes this node the only node of the cluster. Afterwards it can be started, and other nodes can join. */
-  async begin(): Promise<void> {
-    const { data_dir: path } = this.#config;
-    if (this.report.hasLog) await keepProcessAlive(() => this.#replayLog(path));
-    const bans = this.report.hasLog ? ((await textKey(this.#client, bansKey).read()).text ?? "") : "";
-    const writeDocuments = this.report.hasLog ? await saveDocuments(this.#client) : null;
-    await this.#etcd?.replaceMember();
-    await writeDocuments?.();
-    if (bans !== "") await changeSharedBans(this.#client, () => bans);
-    const log = newLogId();
-    const names = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);
-    if (!names.includes(this.report.node)) names.push(this.report.node);
-    const nodes = names.map((name) => ({ name, hasLeft: name !== this.report.node }));
-    // Every slot in the data must exist, so that this node takes over its sessions.
-    const known = this.#state?.homes ?? homesOf({ nodes });
-    const homes = Array.from({ length: Math.max(known.length, this.#folder.slots) }, (_, slot) => known[slot] ?? null);
-    const position = await replaceNodeList(this.#client, { log: `${log}`, nodes, homes });
-    await using store = await DiskStore.open(path);
-    // The lost part of the log may have reserved numbers that flows have used.
-    await skipFlowNumbers(store.database);
-    await store.moveTo({ log, position });
-  }
+/** Makes this node the only node of the cluster. Afterwards it can be started, and other nodes can join. */
+async function startNewLog(options: MemberOptions, state: ClusterState | null, slots: number): Promise<void> {
+  const { config, client, name: own } = options;
+  const log = newLogId();
+  const names = state?.list.map(({ name }) => name) ?? config.cluster.nodes.map(nodeName);
+  if (!names.includes(own)) names.push(own);
+  const nodes = names.map((name) => ({ name, hasLeft: name !== own }));
+  // Every slot in the data must exist, so that this node takes over its sessions.
+  const known = state?.homes ?? homesOf({ nodes });
+  const homes = Array.from({ length: Math.max(known.length, slots) }, (_, slot) => known[slot] ?? null);
+  const position = await replaceNodeList(client, { log: `${log}`, nodes, homes });
+  await using store = await DiskStore.open(config.data_dir);
+  // The lost part of the log may have reserved numbers that flows have used.
+  await skipFlowNumbers(store.database);
+  await store.moveTo({ log, position });
+}
 
-  async close(): Promise<void> {
-    this.#client.close();
-    await this.#etcd?.close();
-  }
-
-  /** Applies the log records that the database lacks. */
-  async #replayLog(path: string): Promise<void> {
-    const { clock, logger } = this.#dependencies;
-    const log = new NodeLog({ client: this.#client, node: 0, clock });
-    const store = await DiskStore.open(path);
-    const replica = new StoreWriter(store, { storeBytesMax: this.#config.max_store_bytes }, { pace: clock, logger });
-    const frames = { sent: () => [], arrived: () => null };
-    const services = { clock, logger, onFenced: () => {} };
-    const options = { ...services, log, logId: this.#folder.position.log, replica, run: "recovery", frames };
-    const writer = await ReplicatedWriter.open(options, path);
-    try {
-      await writer.follow((reason) => {
-        logger.warn("the log cannot be replayed; recovering from the local database only", { reason });
-      });
-    } catch {
-      // Logged above. The database is still consistent.
-    } finally {
-      await writer.close();
-    }
+/** Applies the log records that the database lacks. */
+async function replayLog({ config, client, clock, logger }: MemberOptions, logId: bigint): Promise<void> {
+  const log = new NodeLog({ client, node: 0, clock });
+  const store = await DiskStore.open(config.data_dir);
+  const replica = new StoreWriter(store, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
+  const writer = await ReplicatedWriter.openPassive({ log, logId, replica, clock, logger }, config.data_dir);
+  try {
+    await writer.follow((reason) => {
+      logger.warn("the log cannot be replayed; recovering from the local database only", { reason });
+    });
+  } catch {
+    // Logged above. The database is still consistent.
+  } finally {
+    await writer.close();
   }
 }
 

@@ -16,13 +16,12 @@ import {
   type MemberConfig,
   prepareMemberConfig,
 } from "../etcd/member-config.ts";
-import { keepProcessAlive } from "../node/retry.ts";
 
 /** Startup timeout of a member, which reads all its data before it responds. */
 const startMilliseconds = 120_000;
 const pollMilliseconds = 100;
 
-/** Runs the managed etcd member of the surviving node during disaster recovery. */
+/** Runs the managed etcd member of the surviving node during disaster recovery. Does not keep the process alive. */
 export class RecoveryEtcd {
   readonly #options: MemberOptions;
   readonly #site: MemberConfig;
@@ -58,29 +57,22 @@ export class RecoveryEtcd {
     await rm(folder, { recursive: true, force: true });
     await cp(old, folder, { recursive: true });
     const site = await atOtherPorts(this.#site);
-    await keepProcessAlive(() => this.#run({ ...site, folder, beginning: { kind: "alone" } }));
+    await this.#run({ ...site, folder, beginning: { kind: "alone" } });
     return true;
-  }
-
-  /** @throws AkasaError `usage` if these nodes, which may be missing from the configuration, have a quorum */
-  checkAlone(nodes: readonly string[]): Promise<void> {
-    return keepProcessAlive(() => checkAlone(this.#options, nodes));
   }
 
   /**
    * Replaces the local member with a new, empty one and points the client at it. Members of lost nodes cannot join it.
    */
   async replaceMember(): Promise<void> {
-    await this.close();
+    await this[Symbol.asyncDispose]();
     const site = this.#site;
     await rm(join(site.folder, "member"), { recursive: true, force: true });
     await rm(memberFolders(this.#options.config, this.#options.name).other, { recursive: true, force: true });
-    await keepProcessAlive(() =>
-      this.#run({ ...site, beginning: { kind: "new", peers: [site.peer], token: randomToken() } }),
-    );
+    await this.#run({ ...site, beginning: { kind: "new", peers: [site.peer], token: randomToken() } });
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.#process?.stop();
     await rm(this.#copy, { recursive: true, force: true });
   }
@@ -108,7 +100,8 @@ export class RecoveryEtcd {
   }
 }
 
-async function checkAlone(options: MemberOptions, nodes: readonly string[]): Promise<void> {
+/** @throws AkasaError `usage` if these nodes, which may be missing from the configuration, have a quorum */
+export async function checkAlone(options: MemberOptions, nodes: readonly string[]): Promise<void> {
   const members = (await probePeers(options, nodes)).flatMap((answer) =>
     answer.kind === "member" ? answer.members : [],
   );

@@ -139,6 +139,15 @@ export class ReplicatedWriter implements SharedWriter {
     return writer;
   }
 
+  /** Like {@link open}, for a replica that never appends, and therefore needs neither a lease nor peers. */
+  static openPassive(
+    options: Pick<ReplicatedWriterOptions, "log" | "logId" | "replica" | "clock" | "logger">,
+    path: string,
+  ): Promise<ReplicatedWriter> {
+    const frames = { sent: () => [], arrived: () => null };
+    return ReplicatedWriter.open({ ...options, run: "", frames, onFenced: () => {} }, path);
+  }
+
   async #read(path: string): Promise<void> {
     const options = this.#options;
     let others = 0;

@@ -71,7 +71,7 @@ async function applyLog(
   }
 }
 
-/** Opens a replica that never appends, and therefore needs neither a lease nor peers. */
+/** Returns null if the node has only a part of a snapshot. */
 async function openReadingReplica(options: Options, logId: bigint): Promise<ReplicatedWriter | null> {
   const { config, client, index, clock, logger, health } = options;
   const database = await openReplica(config.data_dir, { logger, onDamage: (error) => health.found(error) });
@@ -82,9 +82,5 @@ async function openReadingReplica(options: Options, logId: bigint): Promise<Repl
   }
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
   const log = new NodeLog({ client, node: index, clock });
-  const frames = { sent: () => [], arrived: () => null };
-  return ReplicatedWriter.open(
-    { log, logId, replica, run: "", frames, clock, logger, onFenced: () => {} },
-    config.data_dir,
-  );
+  return ReplicatedWriter.openPassive({ log, logId, replica, clock, logger }, config.data_dir);
 }

@@ -82,15 +82,15 @@ export async function unlessStopped<T>(
   }
 }
 
-/**
- * Keeps the process alive during `run`. The clock's timers do not, and a node without shards may have no other handle.
- */
-export async function keepProcessAlive<T>(run: () => Promise<T>): Promise<T> {
+/** Keeps the process alive. The clock's timers do not, and a node without shards may have no other handle. */
+export function holdProcess(): Disposable {
   const { port1: port } = new MessageChannel();
   port.ref();
-  try {
-    return await run();
-  } finally {
-    port.close();
-  }
+  return { [Symbol.dispose]: () => port.close() };
+}
+
+/** Keeps the process alive during `run`; see {@link holdProcess}. */
+export async function keepProcessAlive<T>(run: () => Promise<T>): Promise<T> {
+  using _ = holdProcess();
+  return await run();
 }

@@ -112,13 +112,9 @@ async function checkPeersStopped(options: MemberOptions): Promise<void> {
 async function createManagedLog(options: RestoreOptions): Promise<LogPosition> {
   // Check again, because an import can take long.
   await checkPeersStopped(options);
-  const etcd = await RecoveryEtcd.open(options);
-  try {
-    await etcd.replaceMember();
-    return await createLog(options);
-  } finally {
-    await etcd.close();
-  }
+  await using etcd = await RecoveryEtcd.open(options);
+  await etcd.replaceMember();
+  return await createLog(options);
 }
 
 /** Writes the node list of the new cluster, and returns the position at which its log starts. */
