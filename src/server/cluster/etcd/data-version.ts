@@ -1,7 +1,8 @@
 // Determines the etcd version of a member's directory without starting etcd, which would already change the data.
-import { type FileHandle, open, readFile, rename, writeFile } from "node:fs/promises";
+import { type FileHandle, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { minorOf } from "./etcd-programs.ts";
+import { updateFile } from "./member-tls.ts";
 import type { DataVersion } from "./version-choice.ts";
 
 const versionFile = "akasa-etcd-version";
@@ -23,11 +24,7 @@ export async function readDataVersion(folder: string): Promise<DataVersion> {
 
 /** Records the version that is about to open a member's data. */
 export async function recordDataVersion(folder: string, minor: number): Promise<void> {
-  const [path, text] = [join(folder, versionFile), `3.${minor}`];
-  // An ordinary restart must not need free disk space.
-  if ((await readFile(path, "utf8").catch(() => null)) === text) return;
-  await writeFile(`${path}.new`, text, { flush: true });
-  await rename(`${path}.new`, path);
+  await updateFile(join(folder, versionFile), `3.${minor}`);
 }
 
 /** Every etcd 3 keeps `clusterVersion` in the bucket `cluster`. No tool that is installed with etcd prints it. */
