@@ -59,18 +59,24 @@ export function bootstrapStep(
   return empty + 1 >= emptyMin ? { kind: "found", founders } : { kind: "wait" };
 }
 
+/** What a request to an etcd peer URL needs. */
+export interface ProbeOptions {
+  readonly tls: NodeTls | null;
+  readonly clock: Clock;
+}
+
+/** Reads JSON from an etcd peer URL, which responds even without a quorum. */
+export async function readPeer(url: URL, { tls, clock }: ProbeOptions): Promise<{ status: number; body: unknown }> {
+  const timeout = { clock, milliseconds: answerMilliseconds };
+  const { status, body } = await sendHttpRequest({ url, connection: { ...tls, agent: false }, timeout });
+  return { status, body: JSON.parse(body.toString()) };
+}
+
 /** Probes an etcd peer URL. An unreachable peer yields the result `silent`. */
-export async function probePeer(
-  url: string,
-  { tls, clock }: { tls: NodeTls | null; clock: Clock },
-): Promise<ProbeResult> {
+export async function probePeer(url: string, options: ProbeOptions): Promise<ProbeResult> {
   try {
-    const { status, body } = await sendHttpRequest({
-      url: new URL(membersPath, url),
-      connection: { ...tls, agent: false },
-      timeout: { clock, milliseconds: answerMilliseconds },
-    });
-    return answerOf(status, JSON.parse(body.toString()));
+    const { status, body } = await readPeer(new URL(membersPath, url), options);
+    return answerOf(status, body);
   } catch (error) {
     return { kind: "silent", reason: errorDetail(error) };
   }

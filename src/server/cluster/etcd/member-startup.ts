@@ -18,7 +18,7 @@ import { probePeer, bootstrapStep, type BootstrapStep, type ProbeResult, serveEm
 import { readDataVersion } from "./data-version.ts";
 import type { MemberSettings } from "./etcd-process.ts";
 import { type EtcdProgram, findEtcdPrograms } from "./etcd-programs.ts";
-import { FounderVersions, probeVersion, programForMember } from "./version-choice.ts";
+import { type PeerVersion, probeVersion, programForFounder, programForMember } from "./version-choice.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { foreignData } from "../log/replicated-writer.ts";
 import type { NodeTls } from "../peer/relay.ts";
@@ -89,26 +89,27 @@ export async function planMemberStartup(options: MemberOptions): Promise<MemberS
   // A node with data belongs to an existing cluster and never bootstraps.
   const site = log === null && founders.includes(name) ? await siteOf(options) : null;
   const peers = site === null ? [] : founders.map((founder) => memberOf(config.cluster, founder).peer);
-  const versions = new FounderVersions(site === null ? [] : await findEtcdPrograms(), options);
-  const step = await awaitOthers(options, site, peers, versions);
+  const programs = site === null ? [] : await findEtcdPrograms();
+  const { step, versions } = await awaitOthers(options, site, peers, programs);
   if (step.kind === "found" && site !== null) {
     const token = founders.length === 1 ? randomToken() : bootstrapToken;
     options.logger.info("no node has data; bootstrapping a new cluster", { stores: founders.join(" ") });
     options.client.setUrls([
       ...new Set([site.client, ...founders.map((each) => memberOf(config.cluster, each).client)]),
     ]);
-    return { ...site, program: versions.choose(), beginning: { kind: "new", peers, token } };
+    return { ...site, program: programForFounder(programs, versions), beginning: { kind: "new", peers, token } };
   }
   return joinAsLearner(options, log, site);
 }
 
 /** Probes the etcd peer URLs of the other nodes, by default those in the configuration. */
-export function probePeers(
-  { config: { cluster }, name, tls, clock }: MemberOptions,
-  nodes: readonly string[] = cluster.nodes,
-): Promise<ProbeResult[]> {
-  const others = nodes.map(nodeName).filter((other) => other !== name);
-  return Promise.all(others.map((other) => probePeer(memberOf(cluster, other).peer, { tls, clock })));
+export function probePeers(options: MemberOptions, nodes?: readonly string[]): Promise<ProbeResult[]> {
+  const { cluster } = options.config;
+  return Promise.all(otherNodes(options, nodes).map((other) => probePeer(memberOf(cluster, other).peer, options)));
+}
+
+function otherNodes({ config, name }: MemberOptions, nodes: readonly string[] = config.cluster.nodes): string[] {
+  return nodes.map(nodeName).filter((other) => other !== name);
 }
 
 /**
@@ -161,11 +162,10 @@ async function restartMember(
  */
 export async function programForRestart(options: MemberOptions, folder: string): Promise<EtcdProgram> {
   const { cluster } = options.config;
-  const others = cluster.nodes.map(nodeName).filter((other) => other !== options.name);
   const [programs, data, peers] = await Promise.all([
     findEtcdPrograms(),
     readDataVersion(folder),
-    Promise.all(others.map((other) => probeVersion(memberOf(cluster, other).peer, options))),
+    Promise.all(otherNodes(options).map((other) => probeVersion(memberOf(cluster, other).peer, options))),
   ]);
   return programForMember(programs, data, peers);
 }
@@ -189,45 +189,48 @@ async function awaitOthers(
   options: MemberOptions,
   site: MemberConfig | null,
   founders: string[],
-  versions: FounderVersions,
-): Promise<BootstrapStep> {
+  programs: readonly EtcdProgram[],
+): Promise<{ readonly step: BootstrapStep; readonly versions: readonly PeerVersion[] }> {
   const { config, name, client, tls, clock, logger } = options;
   const { peer } = memberOf(config.cluster, name);
   // Nodes that joined later may be missing from this node's configuration.
   const callers = new Set<string>();
   const onCalled = (caller: string): void => void (callers.size < callersMax && callers.add(caller));
-  const responder = { port: portOf(peer), founders, tls, logger, onCalled, installed: versions.installed };
+  const installed = programs.map(({ minor }) => minor);
+  const responder = { port: portOf(peer), founders, tls, logger, onCalled, installed };
+  const versions = new Map<string, PeerVersion>();
+  const readVersion = async (founder: string): Promise<void> => {
+    const version = await probeVersion(founder, options);
+    // A node is briefly silent while it starts its member.
+    if (version.kind !== "silent") versions.set(founder, version);
+  };
   await using _ = site === null ? null : await serveEmptyStatus({ ...responder, host: site.address });
   using _step = options.onWait?.({ cause: "noPeers", message: waitingMessage(site) });
   const since = clock.now();
   for (let polls = 0, wasFound = false; ; polls++) {
     const asking = Promise.all(Array.from(callers, (caller) => probePeer(caller, { tls, clock })));
     const others = founders.filter((founder) => founder !== peer);
-    const [answers] = await Promise.all([probePeers(options), versions.probe(others)]);
+    const [answers] = await Promise.all([probePeers(options), ...others.map(readVersion)]);
     // A caller may be listed too, and must not count as two empty nodes.
     const members = (await asking).filter(({ kind }) => kind === "member");
     const step = bootstrapStep(peer, founders, [...answers, ...members], config.cluster.bootstrap);
     if (step.kind === "join") client.setUrls(clientUrlsOf(step.members));
     // Require the same result twice: a restarting member briefly reports that no member has ever run.
-    if (step.kind === "join" || (step.kind === "found" && wasFound)) return step;
+    if (step.kind === "join" || (step.kind === "found" && wasFound)) return { step, versions: [...versions.values()] };
     wasFound = step.kind === "found" && clock.now() - since >= listenMilliseconds;
     if (polls % pollsPerWarning === pollsBeforeWarning && step.kind === "wait") logWaiting(options, answers, site);
     await pause(clock, pollMilliseconds);
   }
 }
 
-function logWaiting(
-  { config, name, logger }: MemberOptions,
-  answers: readonly ProbeResult[],
-  site: MemberConfig | null,
-): void {
-  const names = config.cluster.nodes.map(nodeName).filter((other) => other !== name);
+function logWaiting(options: MemberOptions, answers: readonly ProbeResult[], site: MemberConfig | null): void {
+  const names = otherNodes(options);
   const others = answers.map((answer, at) => {
     if (answer.kind === "silent") return `${names[at]}: ${answer.reason.trim()}`;
     const members = answer.kind === "empty" ? answer.founders : answer.members.map(peerUrlOf);
     return `${names[at]}: empty, waiting for ${members.join(" ")}`;
   });
-  logger.warn(waitingMessage(site), { others: others.join("; ") });
+  options.logger.warn(waitingMessage(site), { others: others.join("; ") });
 }
 
 /** @param site null unless this node may bootstrap a cluster */

@@ -1,8 +1,7 @@
 // Chooses the etcd version of the local member. A member must run its cluster's minor version or the next one: a newer
 // member commits Raft entries that crash the other members at every start.
-import { AkasaError, type Clock } from "../../../foundation/base/mod.ts";
-import { sendHttpRequest } from "../../../foundation/async/mod.ts";
-import type { NodeTls } from "../peer/relay.ts";
+import { AkasaError } from "../../../foundation/base/mod.ts";
+import { type ProbeOptions, readPeer } from "./bootstrap.ts";
 import { currentMinor, type EtcdProgram, minorOf, oldestMinor } from "./etcd-programs.ts";
 
 /** What another node's etcd peer URL reports about versions. */
@@ -25,20 +24,10 @@ export interface DataVersion {
   readonly cluster: number | null;
 }
 
-const probeMilliseconds = 1000;
-
 /** Reads the versions at an etcd peer URL, which responds even without a quorum. */
-export async function probeVersion(
-  peer: string,
-  { tls, clock }: { readonly tls: NodeTls | null; readonly clock: Clock },
-): Promise<PeerVersion> {
+export async function probeVersion(peer: string, options: ProbeOptions): Promise<PeerVersion> {
   try {
-    const { body } = await sendHttpRequest({
-      url: new URL("/version", peer),
-      connection: { ...tls, agent: false },
-      timeout: { clock, milliseconds: probeMilliseconds },
-    });
-    const response = JSON.parse(body.toString()) as Readonly<Record<string, unknown>>;
+    const response = (await readPeer(new URL("/version", peer), options)).body as Readonly<Record<string, unknown>>;
     const { etcdserver, etcdcluster, storage = etcdcluster, installed } = response;
     const server = minorOf(etcdserver);
     const cluster = minorOf(etcdcluster);
@@ -93,36 +82,6 @@ export function programForFounder(programs: readonly EtcdProgram[], peers: reado
   if (program !== undefined) return program;
   const advice = "install the same version on all storage nodes";
   throw refusal(`the nodes have no etcd version in common, and this node has ${namesOf(programs)}: ${advice}`);
-}
-
-/** Collects the versions of the nodes that bootstrap together. A node is briefly silent while it starts its member. */
-export class FounderVersions {
-  readonly #programs: readonly EtcdProgram[];
-  readonly #options: Parameters<typeof probeVersion>[1];
-  readonly #peers = new Map<string, PeerVersion>();
-
-  constructor(programs: readonly EtcdProgram[], options: Parameters<typeof probeVersion>[1]) {
-    this.#programs = programs;
-    this.#options = options;
-  }
-
-  /** The minor versions of this node. */
-  get installed(): readonly number[] {
-    return this.#programs.map(({ minor }) => minor);
-  }
-
-  async probe(peers: readonly string[]): Promise<void> {
-    const probes = peers.map(async (peer) => {
-      const version = await probeVersion(peer, this.#options);
-      if (version.kind !== "silent") this.#peers.set(peer, version);
-    });
-    await Promise.all(probes);
-  }
-
-  /** See {@link programForFounder}. */
-  choose(): EtcdProgram {
-    return programForFounder(this.#programs, [...this.#peers.values()]);
-  }
 }
 
 function namesOf(programs: readonly EtcdProgram[]): string {
