@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { AuthenticationCounters } from "../../security/authentication/mod.ts";
 import { HookStatistics } from "../../mqtt/hooks/mod.ts";
-import { type DestinationStats, joinTenants, type StepStats, type StepStatsByName } from "../operations/mod.ts";
+import { type DestinationStats, joinTenants } from "../operations/mod.ts";
 import { Statistics } from "../../mqtt/session/mod.ts";
 import { type BrokerGauges, type BrokerStats, type ListenerStats, noneQueued } from "../shard/mod.ts";
 
@@ -16,6 +16,7 @@ const largestCounts = new Set<string>([
   "reloads",
   "messagesMax",
   "bytesMax",
+  "longest",
 ]);
 
 /** Aggregates the statistics of several shards. */
@@ -52,33 +53,30 @@ const noGauges: BrokerGauges = {
   storeBytes: 0,
   storeRefuses: false,
   storeAlmostFull: false,
+  faults: [],
   listeners: [],
 };
 
-function plus(left: BrokerStats, right: BrokerStats): BrokerStats {
-  const tenants = left.tenants ?? right.tenants;
-  const reports = joinTenants([left.tenants?.reports ?? [], right.tenants?.reports ?? []]);
-  const destinations = sumOfDestinations(left.destinations, right.destinations);
+function plus(left: BrokerStats, { tenants, destinations, ...right }: BrokerStats): BrokerStats {
+  const total = sum(left, right);
+  const { refusals, listeners } = total.gauges;
+  const sameListeners = Map.groupBy(listeners, ({ name }) => name).values();
+  const reports = joinTenants([left.tenants?.reports ?? [], tenants?.reports ?? []]);
   return {
-    ...(tenants === undefined ? {} : { tenants: { ...tenants, reports } }),
-    ...(destinations === undefined ? {} : { destinations }),
-    statistics: sum(left.statistics, right.statistics),
-    gauges: sumOfGauges(left.gauges, right.gauges),
-    authentication: sum(left.authentication, right.authentication),
-    journal: sum(left.journal, right.journal),
-    hooks: sumOfHooks(left.hooks, right.hooks),
-    flows: [...left.flows, ...right.flows],
-    queued: sum(left.queued, right.queued),
-    shards: [...left.shards, ...right.shards],
-    steps: sumOfSteps(left.steps, right.steps),
-    eventsDropped: left.eventsDropped + right.eventsDropped,
-    shardCrashes: left.shardCrashes + right.shardCrashes,
+    ...total,
+    ...(tenants && { tenants: { ...(left.tenants ?? tenants), reports } }),
+    ...(destinations && { destinations: sumOfDestinations(left.destinations, destinations) }),
+    gauges: {
+      ...total.gauges,
+      refusals: [...new Set(refusals)],
+      listeners: Array.from(sameListeners, (same) => same.reduce(bothListeners)),
+    },
   };
 }
 
 /** Every shard reports all stored messages, so only readers and workers are summed. */
-function sumOfDestinations(left?: DestinationStats, right?: DestinationStats): DestinationStats | undefined {
-  if (left === undefined || right === undefined) return left ?? right;
+function sumOfDestinations(left: DestinationStats | undefined, right: DestinationStats): DestinationStats {
+  if (left === undefined) return right;
   return {
     // Every shard reports whole consumer groups.
     ...right,
@@ -110,65 +108,23 @@ function joinByName<Report extends DestinationStats["streams" | "queues"][number
   return [...joined.values()];
 }
 
-/** During a hook reload, a rule or a counter may exist on only some of the shards. */
-function sumOfHooks(left: BrokerStats["hooks"], right: BrokerStats["hooks"]): BrokerStats["hooks"] {
-  const { rules, counters, ...others } = sum(left, right);
-  return { ...others, rules: { ...right.rules, ...rules }, counters: { ...right.counters, ...counters } };
-}
-
-function sumOfSteps(left: StepStatsByName, right: StepStatsByName): StepStatsByName {
-  const names = new Set([...Object.keys(left), ...Object.keys(right)]);
-  return Object.fromEntries(
-    Array.from(names, (name) => {
-      const [one, other] = [left[name] ?? noSteps, right[name] ?? noSteps];
-      return [name, { longest: Math.max(one.longest, other.longest), long: one.long + other.long }];
-    }),
-  );
-}
-
-const noSteps: StepStats = { longest: 0, long: 0 };
-
-function sumOfGauges(left: BrokerGauges, right: BrokerGauges): BrokerGauges {
-  const { listeners, storeRefuses, storeAlmostFull, refusals = [], faults = [], ...numbers } = left;
-  const { listeners: more, storeRefuses: otherRefuses, storeAlmostFull: otherAlmostFull, ...rest } = right;
-  const { refusals: otherRefusals = [], faults: otherFaults = [], ...others } = rest;
-  const names = new Set([...listeners, ...more].map(({ name }) => name));
-  return {
-    ...sum(numbers, others),
-    storeRefuses: storeRefuses || otherRefuses,
-    storeAlmostFull: storeAlmostFull === true || otherAlmostFull === true,
-    faults: [...faults, ...otherFaults],
-    refusals: [...new Set([...refusals, ...otherRefusals])],
-    listeners: Array.from(names, (name) => {
-      const [first, second] = [listeners, more].map((list) => list.find((listener) => listener.name === name));
-      return first === undefined || second === undefined
-        ? ((first ?? second) as ListenerStats)
-        : bothListeners(first, second);
-    }),
-  };
-}
-
 function bothListeners(left: ListenerStats, right: ListenerStats): ListenerStats {
-  return {
-    name: left.name,
-    pendingHandshakes: left.pendingHandshakes + right.pendingHandshakes,
-    failedHandshakes: sum(left.failedHandshakes, right.failedHandshakes),
-    // Each shard reads the same files.
-    certificates: left.certificates,
-  };
+  // Each shard reads the same files.
+  return { ...sum(left, right), certificates: left.certificates };
 }
 
-/** Sums all numbers recursively, including the elements of numeric arrays. */
+/** Sums all numbers recursively, including those in numeric arrays. Joins lists, and sets a flag that any shard has. */
 function sum<Numbers extends object>(left: Numbers, right: Numbers): Numbers {
   const others = right as Readonly<Record<string, unknown>>;
-  return Object.fromEntries(
-    Object.entries(left).map(([name, value]) => [name, sumOf(name, value, others[name])]),
-  ) as Numbers;
+  const sums = Object.entries(left).map(([name, value]) => [name, sumOf(name, value, others[name])] as const);
+  return { ...right, ...Object.fromEntries(sums) };
 }
 
 function sumOf(name: string, left: unknown, right: unknown): unknown {
   // During a reload, an entry may exist on only one of the shards.
-  if (right === undefined) return left;
+  if (right === undefined || typeof left === "string") return left;
+  if (typeof left === "boolean") return left || right;
+  if (Array.isArray(left)) return left.concat(right);
   if (typeof left === "number" && typeof right === "number") {
     return largestCounts.has(name) ? Math.max(left, right) : left + right;
   }
