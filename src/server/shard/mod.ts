@@ -31,7 +31,8 @@ export {
 export { openOfflineAccess, problemsInFiles, settleStore } from "./check-files.ts";
 export type { DrainProgress, DrainStep } from "./drain-shard.ts";
 export { BrokerMethods, subscriptionTargets } from "./client-methods.ts";
-export { type BrokerState, Lifetime } from "./lifetime.ts";
+export { type BrokerState, StartedBroker } from "./started-broker.ts";
+export type { RunningShard } from "./running-shard.ts";
 export { isLiveKey, renewedConfig } from "./live-config.ts";
 export { type ListenerStats, readListener } from "./listener-reading.ts";
 export { openSharedStore, sharedJournal, type StoreConnection } from "./open-journal.ts";
@@ -40,7 +41,6 @@ export {
   type Broker,
   type BrokerListener,
   type BrokerServices,
-  type OneShard,
   type OneShardDependencies,
   startShard,
 } from "./start-shard.ts";

@@ -2,26 +2,30 @@ import { type Config, completeConfig } from "../../foundation/config/mod.ts";
 import { eventData, type HookBroker } from "../../mqtt/hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import type { TransportChoice } from "../../network/transport/mod.ts";
-import type { Broker, BrokerListener, OneShard } from "./start-shard.ts";
-import { withDeprecatedAliases } from "./broker-reading.ts";
+import type { DrainProgress, DrainStep } from "./drain-shard.ts";
+import type { Broker, BrokerListener, BrokerServices } from "./start-shard.ts";
+import { type BrokerStats, withDeprecatedAliases } from "./broker-reading.ts";
 import type { CertificateService } from "./certificate-service.ts";
-import { BrokerMethods } from "./client-methods.ts";
 import { noCluster } from "./cluster-reading.ts";
 import type { HookSet } from "./hook-set.ts";
 import type { OperatorBans } from "./kept-bans.ts";
-import type { BrokerState, Lifetime } from "./lifetime.ts";
 import type { ListenerSet } from "./listener-set.ts";
 import type { StreamsLoader } from "./open-streams.ts";
 import { countQueued, noneQueued, type QueuedTotals } from "./queued-totals.ts";
-import { readShard, type ShardDependencies } from "./read-shard.ts";
+import { gaugesOf, readShard, type ShardDependencies } from "./read-shard.ts";
 import type { Logger } from "../../foundation/base/mod.ts";
 import { NodePlugins } from "../plugins/mod.ts";
+import { StartedBroker } from "./started-broker.ts";
+import { openSystemTopics, type SystemTopics } from "./system-topics.ts";
+import type { SystemStats } from "./system-values.ts";
 
 /** The components of a {@link RunningShard}. */
 export interface RunningShardDependencies extends ShardDependencies {
   readonly applyConfig: (config: Config) => Promise<void>;
   readonly attachWebSocket: Broker["attachWebSocket"];
-  readonly lifetime: Lifetime;
+  readonly config: Config;
+  readonly stopAll: (timeoutMilliseconds: number) => Promise<void>;
+  readonly onStatistics: BrokerServices["onStatistics"];
   readonly listenerSet: Pick<ListenerSet, "suspend" | "resume" | "acceptPort">;
   readonly logger: Logger;
   readonly choice: TransportChoice;
@@ -36,7 +40,7 @@ export interface RunningShardDependencies extends ShardDependencies {
 }
 
 /** A broker, or one of its shards, on this event loop. Its methods are bound, so they can be destructured. */
-export class RunningShard extends BrokerMethods implements OneShard {
+export class RunningShard extends StartedBroker implements Broker {
   readonly nodeId: string;
   readonly call: CallOperation;
   readonly transport: Broker["transport"];
@@ -47,19 +51,23 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly changeRebalance: Broker["changeRebalance"] = noCluster;
   readonly changeDrain: Broker["changeDrain"] = noCluster;
   readonly #dependencies: RunningShardDependencies;
+  readonly #systemTopics: SystemTopics | null;
 
   constructor(dependencies: RunningShardDependencies) {
     super();
-    const { shard, choice, clock, logger } = dependencies;
+    const { config, shard, choice, clock, logger } = dependencies;
     this.#dependencies = dependencies;
     this.nodeId = shard.actions.nodeId;
     this.call = shard.actions.call;
     this.plugins = new NodePlugins({ broker: this, clock, logger, accept: this.acceptPort });
     this.transport = { name: choice.name, wanted: choice.wanted, reason: choice.reason };
-  }
-
-  get state(): BrokerState {
-    return this.#dependencies.lifetime.state;
+    const read = async (): Promise<SystemStats> => {
+      const queued = await countQueued(shard.sessions.queues());
+      dependencies.onStatistics?.(() => this.#readWith(queued));
+      return { statistics: shard.statistics, ...gaugesOf(dependencies), queued };
+    };
+    // With several shards, the supervisor publishes the totals.
+    this.#systemTopics = shard.mesh === null ? openSystemTopics(config, { actions: shard.actions, clock, read }) : null;
   }
 
   get listeners(): readonly BrokerListener[] {
@@ -69,21 +77,25 @@ export class RunningShard extends BrokerMethods implements OneShard {
       .map(({ name, listener }) => ({ name, address: listener.address, port: listener.port }));
   }
 
+  /** Prepares to move the shard's slot to another node. Returns false while a session handoff is in flight. */
   drain(): boolean {
     return this.#dependencies.shard.mesh?.claims.drain() ?? true;
   }
 
-  readonly moveClients: OneShard["moveClients"] = async (step) => {
+  /** See `drainShard`. */
+  readonly moveClients = async (step: DrainStep | null): Promise<DrainProgress> => {
     const { shard, listenerSet } = this.#dependencies;
     const { drainShard } = await import("./drain-shard.ts");
     if (step?.isRebalance !== true) await (step === null ? listenerSet.resume() : listenerSet.suspend());
     return drainShard(shard, step);
   };
 
+  /** Replaces the cluster's bans. `text` is in ban file format. */
   async setClusterBans(text: string): Promise<void> {
     await this.#dependencies.bans?.setOfCluster(text);
   }
 
+  /** Reports the names of the cluster's nodes. Streams and queues that only other nodes declare become inactive. */
   setClusterNodes(names: readonly string[]): Promise<void> {
     return this.#dependencies.streams.keepDeclarationsOf(names);
   }
@@ -101,15 +113,13 @@ export class RunningShard extends BrokerMethods implements OneShard {
 
   readonly mayPublish: HookBroker["mayPublish"] = (...args) => this.#dependencies.shard.actions.mayPublish(...args);
 
-  readonly stats: Broker["stats"] = () => this.read();
-
   readonly read: Broker["read"] = async () => {
     const { sessions, actions } = this.#dependencies.shard;
     const { steps } = actions.operations;
-    return this.readWith(await countQueued(sessions.queues(), (step) => steps.time("read", step)));
+    return this.#readWith(await countQueued(sessions.queues(), (step) => steps.time("read", step)));
   };
 
-  async readWith(queued: QueuedTotals): ReturnType<Broker["read"]> {
+  async #readWith(queued: QueuedTotals): ReturnType<Broker["read"]> {
     const { actions } = this.#dependencies.shard;
     await this.#dependencies.readRepairs();
     const destinations = await actions.readDestinations();
@@ -121,7 +131,8 @@ export class RunningShard extends BrokerMethods implements OneShard {
     return destinations === null ? stats : { ...stats, destinations };
   }
 
-  readonly readCounters: OneShard["readCounters"] = () => Promise.resolve(readShard(this.#dependencies, noneQueued));
+  /** Like {@link read}, but reports zero queue totals, which would require visiting every session. */
+  readonly readCounters = (): Promise<BrokerStats> => Promise.resolve(readShard(this.#dependencies, noneQueued));
 
   readonly on: Broker["on"] = (point, listener) => ({
     [Symbol.dispose]: this.#dependencies.shard.hooks.listen(point, (event) => listener(eventData(point, event))),
@@ -134,9 +145,8 @@ export class RunningShard extends BrokerMethods implements OneShard {
     return shard.mesh === null ? this.plugins.reload(plugins, reload) : reload();
   };
 
-  readonly request: Broker["request"] = (request) => this.plugins.request(request);
-
-  readonly acceptPort: OneShard["acceptPort"] = (...args) => this.#dependencies.listenerSet.acceptPort(...args);
+  /** Serves the MQTT connection of a plugin's in-process client. */
+  readonly acceptPort: ListenerSet["acceptPort"] = (...args) => this.#dependencies.listenerSet.acceptPort(...args);
 
   readonly reload: Broker["reload"] = async () => {
     const { listeners, reloadFiles, shard } = this.#dependencies;
@@ -144,9 +154,8 @@ export class RunningShard extends BrokerMethods implements OneShard {
     shard.context.rechecks?.sourcesSettled();
   };
 
-  readonly stop: Broker["stop"] = () => this.plugins.stop(() => this.#dependencies.lifetime.end());
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
+  protected shutDown(): Promise<void> {
+    this.#systemTopics?.stop();
+    return this.#dependencies.stopAll(this.#dependencies.config.shutdown_timeout_seconds * 1000);
   }
 }

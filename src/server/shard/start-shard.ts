@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import type { MessagePort } from "node:worker_threads";
 import { RuleAuthorizer } from "../../security/authorization/mod.ts";
 import {
   type Clock,
@@ -37,7 +36,7 @@ import type { BanChange } from "./ban-change.ts";
 import type { OperatorBans } from "./kept-bans.ts";
 import type { ShardNode } from "./cluster-flows.ts";
 import { disabledPoints, hookLimitsOf, HookSet, openPlugins } from "./hook-set.ts";
-import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
+import type { EmbeddedStats } from "./broker-reading.ts";
 import type {
   ClusterAddresses,
   ClusterChange,
@@ -47,28 +46,23 @@ import type {
   RebalanceChange,
   RebalanceStatus,
 } from "./cluster-reading.ts";
-import type { DrainProgress, DrainStep } from "./drain-shard.ts";
 import type { CertificateService } from "./certificate-service.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
 import { DeferredFlows, mayHaveFlows } from "./deferred-flows.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
-import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { warnOfUnboundIssuers } from "./listener-limits.ts";
 import { ListenerSet } from "./listener-set.ts";
 import { renewedConfig, renewSettings } from "./live-config.ts";
 import { repairFaults } from "./after-repair.ts";
 import { buffersEvents, openJournal } from "./open-journal.ts";
 import { StreamsLoader } from "./open-streams.ts";
-import { countQueued } from "./queued-totals.ts";
-import { gaugesOf } from "./read-shard.ts";
 import { requireAuthentication } from "./require-authentication.ts";
 import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
 import { brokerRuleOptions } from "./rule-options.ts";
 import { RunningShard } from "./running-shard.ts";
 import { settingsOf } from "./settings.ts";
+import type { BrokerState } from "./started-broker.ts";
 import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
-import { openSystemTopics } from "./system-topics.ts";
-import type { SystemStats } from "./system-values.ts";
 import {
   type LocalClient,
   type LocalClientOptions,
@@ -240,27 +234,11 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
   stop(): Promise<void>;
 }
 
-/** One shard, as its supervisor sees it. */
-export interface OneShard extends Broker {
-  /** Serves the MQTT connection of a plugin's in-process client. */
-  acceptPort(port: MessagePort, listener: string, address: string): Promise<void>;
-  /** Like {@link Broker.read}, but reports zero queue totals, which would require visiting every session. */
-  readCounters(): Promise<BrokerStats>;
-  /** Replaces the cluster's bans: see {@link OneShardDependencies.clusterBans}. */
-  setClusterBans(text: string): Promise<void>;
-  /** Reports the names of the cluster's nodes. Streams and queues that only other nodes declare become inactive. */
-  setClusterNodes(names: readonly string[]): Promise<void>;
-  /** See `drainShard`. */
-  moveClients(step: DrainStep | null): Promise<DrainProgress>;
-  /** Prepares to move the shard's slot to another node. Returns false while a session handoff is in flight. */
-  drain(): boolean;
-}
-
 /**
  * Starts a broker on this event loop: standalone, or as one of the shards that `services.carrier` connects.
  * @throws AkasaError as `startBroker`
  */
-export async function startShard(config: Config, services: OneShardDependencies = {}): Promise<OneShard> {
+export async function startShard(config: Config, services: OneShardDependencies = {}): Promise<RunningShard> {
   const logger = services.logger ?? silentLogger;
   const clock = services.clock ?? systemClock;
   const counters = new AuthenticationCounters();
@@ -350,18 +328,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await stopAll(0);
     throw error;
   }
-  const lifetime = new Lifetime(() => {
-    systemTopics?.stop();
-    return stopAll(config.shutdown_timeout_seconds * 1000);
-  });
   const sources = { shard, counters, listeners: listenerSet.open, transport, clock };
-  const read = async (): Promise<SystemStats> => {
-    const queued = await countQueued(shard.sessions.queues());
-    services.onStatistics?.(() => running.readWith(queued));
-    return { statistics: shard.statistics, ...gaugesOf(sources), queued };
-  };
-  // With several shards, the supervisor publishes the totals.
-  const systemTopics = services.carrier === undefined ? openSystemTopics(config, { actions, clock, read }) : null;
   const applyConfig = async (next: Config): Promise<void> => {
     applied = renewedConfig(config, next);
     renewSettings(settings, next, descriptors);
@@ -377,11 +344,10 @@ export async function startShard(config: Config, services: OneShardDependencies 
     const users = authenticators.reload().then(() => void rechecks.lookUpAll());
     return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
-  const parts = { ...sources, lifetime, listenerSet, choice, hookSet, bans, streams };
+  const parts = { ...sources, config, stopAll, listenerSet, choice, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
   const calls = { applyConfig, reloadFiles, attachWebSocket, readRepairs: repairFaults(config, journal, logger) };
-  const running = new RunningShard({ ...parts, ...calls, logger, certificates });
-  return running;
+  return new RunningShard({ ...parts, ...calls, logger, certificates, onStatistics: services.onStatistics });
 }
 
 function startDelayed(shard: Shard, rechecks: AccessRechecks): void {

@@ -1,7 +1,7 @@
 import type { Config } from "../../foundation/config/mod.ts";
 import type { LocalSubscription, ObservingPoint, SubscribeOptions } from "../../mqtt/hooks/mod.ts";
 import type { OperationArgs, OperationName } from "../operations/mod.ts";
-import type { Broker, OneShard, BrokerStats } from "../shard/mod.ts";
+import type { Broker, RunningShard, BrokerStats } from "../shard/mod.ts";
 import { plainEvent } from "./plain-event.ts";
 import { plainMessage } from "./plain-message.ts";
 import type { FromThread } from "./shard-thread-message.ts";
@@ -19,7 +19,7 @@ const eventBytes = 512;
 
 /** The calls that the supervisor can make on a shard, inside its thread. The supervisor assigns subscription IDs. */
 export class ShardCalls {
-  readonly #broker: OneShard;
+  readonly #broker: RunningShard;
   readonly #queue: EventQueue;
   readonly #waiting: Int32Array;
   readonly #onConfig: (config: Config) => void;
@@ -29,7 +29,7 @@ export class ShardCalls {
   readonly #listening = new Map<ObservingPoint, Disposable>();
 
   /** @param onConfig called when a new configuration is applied */
-  constructor(broker: OneShard, queue: EventQueue, onConfig: (config: Config) => void = () => {}) {
+  constructor(broker: RunningShard, queue: EventQueue, onConfig: (config: Config) => void = () => {}) {
     this.#onConfig = onConfig;
     this.#broker = broker;
     this.#queue = queue;
@@ -39,18 +39,18 @@ export class ShardCalls {
   /** Does nothing. The response shows that the shard's event loop is alive. */
   readonly respond = (): Promise<void> => Promise.resolve();
   readonly read = async (): Promise<BrokerStats> => this.#withDropped(await this.#broker.read());
-  readonly readCounters: OneShard["readCounters"] = async () => this.#withDropped(await this.#broker.readCounters());
-  readonly reload: OneShard["reload"] = () => this.#broker.reload();
-  readonly setClusterBans: OneShard["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
-  readonly setClusterNodes: OneShard["setClusterNodes"] = (names) => this.#broker.setClusterNodes(names);
+  readonly readCounters = async (): Promise<BrokerStats> => this.#withDropped(await this.#broker.readCounters());
+  readonly reload: RunningShard["reload"] = () => this.#broker.reload();
+  readonly setClusterBans: RunningShard["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
+  readonly setClusterNodes: RunningShard["setClusterNodes"] = (names) => this.#broker.setClusterNodes(names);
   readonly drain = (): Promise<boolean> => Promise.resolve(this.#broker.drain());
-  readonly moveClients: OneShard["moveClients"] = (step) => this.#broker.moveClients(step);
+  readonly moveClients: RunningShard["moveClients"] = (step) => this.#broker.moveClients(step);
   readonly applyConfig = (config: Config): Promise<Broker["listeners"]> => {
     this.#onConfig(config);
     return this.#broker.applyConfig(config);
   };
-  readonly reloadHooks: OneShard["reloadHooks"] = (...args) => this.#broker.reloadHooks(...args);
-  readonly acceptPort: OneShard["acceptPort"] = (...args) => this.#broker.acceptPort(...args);
+  readonly reloadHooks: RunningShard["reloadHooks"] = (...args) => this.#broker.reloadHooks(...args);
+  readonly acceptPort: RunningShard["acceptPort"] = (...args) => this.#broker.acceptPort(...args);
   /** Calls an operation for the whole broker. */
   readonly operate = (name: OperationName, words: unknown): Promise<unknown> =>
     this.#broker.call(name, words as OperationArgs<typeof name>);

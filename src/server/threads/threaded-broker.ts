@@ -1,34 +1,20 @@
 import { type ChangedConfig, type HookReference, completeConfig } from "../../foundation/config/mod.ts";
-import type {
-  EventOf,
-  LocalSubscription,
-  ObservingPoint,
-  OutgoingMessage,
-  PublishReport,
-  ReadonlyMessage,
-  SubscribeOptions,
-  TenantChoice,
-} from "../../mqtt/hooks/mod.ts";
+import type { TenantChoice } from "../../mqtt/hooks/mod.ts";
 import { assert } from "../../foundation/base/mod.ts";
 import { isReservedTopic, isTopicName } from "../../foundation/protocol/mod.ts";
 import { type CallOperation, type ChangeFlowArgs, type ChangeRuleArgs, operationOf } from "../operations/mod.ts";
 import {
-  type BanChange,
   type Broker,
   type BrokerListener,
   type BrokerServices,
-  type BrokerState,
   type BrokerStats,
-  BrokerMethods,
   type CertificateService,
-  type ClusterAddresses,
-  type ClusterChange,
-  type EmbeddedStats,
-  Lifetime,
   type ClusterFiles,
+  type EmbeddedStats,
   noAttachment,
   noCluster,
   openSystemTopics,
+  StartedBroker,
   subscriptionTargets,
   type SystemStats,
   withDeprecatedAliases,
@@ -50,13 +36,13 @@ export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
 };
 
 /** A broker whose shards run in threads. This object lives on the supervisor thread, which serves no clients. */
-export class ThreadedBroker extends BrokerMethods implements Broker {
+export class ThreadedBroker extends StartedBroker implements Broker {
   readonly nodeId: string;
   readonly clusterFiles: ClusterFiles | null;
   readonly plugins: NodePlugins;
   readonly #threads: ShardThreads;
   readonly #audience: ThreadAudience;
-  readonly #lifetime: Lifetime;
+  readonly #systemTopics: ReturnType<typeof openSystemTopics>;
   readonly #peers: ClusterPeers | null;
   readonly #certificates: CertificateService | null;
 
@@ -75,14 +61,7 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
       return started[accepted++ % started.length]?.call("acceptPort", ...args) ?? Promise.reject(new ShardGone());
     };
     this.plugins = new NodePlugins({ broker: this, clock, logger: options.logger, accept });
-    const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats(options) };
-    const systemTopics = openSystemTopics(config, { actions: { publish, call: this.call }, clock, read });
-    this.#lifetime = new Lifetime(async () => {
-      systemTopics?.stop();
-      // In a cluster, an order must release its lock while etcd is still reachable.
-      await options.certificates?.close();
-      return threads.stop();
-    });
+    this.#systemTopics = openSystemTopics(config, { actions: this, clock, read: () => this.#systemStats(options) });
   }
 
   /** @throws AkasaError on a startup error. Nothing is left running. */
@@ -94,10 +73,6 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
       onStarted: (thread) => audience.join(thread),
     });
     return new ThreadedBroker(options, threads, audience);
-  }
-
-  get state(): BrokerState {
-    return this.#lifetime.state;
   }
 
   get listeners(): readonly BrokerListener[] {
@@ -112,13 +87,9 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     return this.#peers?.bans.text ?? "";
   }
 
-  changeCluster(change: ClusterChange): Promise<ClusterAddresses> {
-    return this.#peers === null ? noCluster() : this.#peers.change(change);
-  }
+  readonly changeCluster: Broker["changeCluster"] = (change) => this.#peers?.change(change) ?? noCluster();
 
-  changeClusterBans(change: BanChange): Promise<boolean> {
-    return this.#peers === null ? noCluster() : this.#peers.bans.change(change);
-  }
+  readonly changeClusterBans: Broker["changeClusterBans"] = (change) => this.#peers?.bans.change(change) ?? noCluster();
 
   readonly attachWebSocket: Broker["attachWebSocket"] = noAttachment;
 
@@ -137,13 +108,7 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     return this.#threads;
   }
 
-  stats(): Promise<EmbeddedStats> {
-    return this.read();
-  }
-
-  async read(): Promise<EmbeddedStats> {
-    return this.#withCertificates(await this.#threads.read());
-  }
+  readonly read: Broker["read"] = async () => this.#withCertificates(await this.#threads.read());
 
   async #withCertificates(own: BrokerStats): Promise<EmbeddedStats> {
     const certificates = await this.#certificates?.read();
@@ -169,52 +134,43 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     });
   }
 
-  readonly request: Broker["request"] = (request) => this.plugins.request(request);
-
   readonly call: CallOperation = (name, words) => {
-    const files = this.#lifetime.state === "running" ? this.clusterFiles : null;
+    const files = this.state === "running" ? this.clusterFiles : null;
     if (files !== null && (name === "changeRule" || name === "changeFlow")) {
       const outcome =
         name === "changeRule" ? files.changeRule(words as ChangeRuleArgs) : files.changeFlow(words as ChangeFlowArgs);
       return outcome.then(({ problem }) => problem) as Promise<never>;
     }
     const { otherwise } = operationOf(name);
-    const thread = this.#lifetime.state === "running" ? this.#threads.running[0] : undefined;
+    const thread = this.state === "running" ? this.#threads.running[0] : undefined;
     const answer = thread === undefined ? otherwise : orElse(otherwise, thread.call("operate", name, words));
     // The operation table defines the result type.
     return Promise.resolve(answer) as Promise<never>;
   };
 
-  publish(message: OutgoingMessage): Promise<PublishReport> {
+  readonly publish: Broker["publish"] = (message) => {
     checkOutgoing(message);
     return this.call("publish", plainOutgoing(message));
-  }
+  };
 
-  subscribe(
-    filter: string,
-    receive: (message: ReadonlyMessage) => void,
-    options?: SubscribeOptions,
-  ): Promise<LocalSubscription> {
+  readonly subscribe: Broker["subscribe"] = (filter, receive, options) => {
     // Validated here, so that the caller gets the error.
     subscriptionTargets(filter, options?.tenant);
     return this.#audience.subscribe({ filter, receive, options });
-  }
+  };
 
   async mayPublish(clientId: string, topic: string, tenant?: TenantChoice): Promise<boolean> {
     if (!isTopicName(topic) || isReservedTopic(topic)) return clientId === "" && isTopicName(topic);
     return clientId === "" || (await this.call("mayPublish", { clientId, tenant, topic })) === true;
   }
 
-  on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable {
-    return this.#audience.listen(point, listener);
-  }
+  readonly on: Broker["on"] = (point, listener) => this.#audience.listen(point, listener);
 
-  stop(): Promise<void> {
-    return this.plugins.stop(() => this.#lifetime.end());
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
+  protected async shutDown(): Promise<void> {
+    this.#systemTopics?.stop();
+    // In a cluster, an order must release its lock while etcd is still reachable.
+    await this.#certificates?.close();
+    return this.#threads.stop();
   }
 
   async #systemStats({ onStatistics }: ThreadedOptions): Promise<SystemStats | null> {
