@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
-import { it } from "node:test";
-import { ManualClock } from "../../foundation/base/mod.ts";
+import { it, mock } from "node:test";
+import { ManualClock, packageVersion } from "../../foundation/base/mod.ts";
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import { Statistics } from "../../mqtt/session/mod.ts";
+import type { OutgoingMessage } from "../../mqtt/hooks/mod.ts";
 import { SystemTopics } from "./system-topics.ts";
+
+mock.method(process.memoryUsage, "rss", () => 1234);
 
 /** System topics of a broker that does nothing by itself; `published` empties what it answers. */
 function systemTopics(): {
@@ -17,14 +20,12 @@ function systemTopics(): {
   let messages: Record<string, string> = {};
   const stored = { retainedMessages: 2, retainedBytes: 20, queued: { messages: 5, bytes: 50 } };
   const gauges = { sessions: 3, subscriptions: 4, sharedSubscriptions: 1, ...stored };
-  const topics = new SystemTopics({
-    clock,
-    interval: 10_000,
-    version: "1.2.3",
-    read: () => ({ statistics, ...gauges }),
-    publish: (topic, payload) => void (messages[topic] = payload),
-    memoryUsed: () => 1234,
-  });
+  const publish = ({ topic, payload }: OutgoingMessage): Promise<never> => {
+    messages[topic] = String(payload);
+    return new Promise(() => {});
+  };
+  const actions = { publish, call: () => assert.fail("there are no tenants") };
+  const topics = new SystemTopics(10_000, { clock, actions, read: () => ({ statistics, ...gauges }) });
   const published = (): Record<string, string> => {
     const all = messages;
     messages = {};
@@ -39,7 +40,7 @@ it("is published right after startup", () => {
   const all = published();
   assert.deepEqual(
     [all["$SYS/broker/version"], all["$SYS/broker/uptime"], all["$SYS/broker/clients/disconnected"]],
-    ["akasa version 1.2.3", "0 seconds", "3"],
+    [`akasa version ${packageVersion()}`, "0 seconds", "3"],
   );
 });
 

@@ -7,42 +7,14 @@ import { systemLoads, type SystemStats, systemValues, tenantValues } from "./sys
 /** Dependencies of {@link SystemTopics}. */
 export interface SystemTopicsDependencies {
   readonly clock: Clock;
-  /** Publish interval, in milliseconds. */
-  readonly interval: number;
-  readonly version: string;
   /** Returns the statistics, or null if another process publishes them. */
   readonly read: () => SystemStats | null | Promise<SystemStats | null>;
-  /** Publishes a retained message from the server. */
-  readonly publish: (topic: string, payload: string, tenant?: string) => void;
-  /** Returns the statistics of all tenants. Default: there are no tenants. */
-  readonly readTenants?: () => Promise<readonly TenantReport[]>;
-  /** Returns the resident memory of the process, in bytes. */
-  readonly memoryUsed: () => number;
+  readonly actions: Pick<Broker, "publish" | "call">;
 }
 
 /** Starts publishing `$SYS` topics. Returns null if they are disabled. */
-export function openSystemTopics(
-  { sys_interval_seconds: seconds }: Config,
-  {
-    actions,
-    clock,
-    read,
-  }: Pick<SystemTopicsDependencies, "clock" | "read"> & { readonly actions: Pick<Broker, "publish" | "call"> },
-): SystemTopics | null {
-  if (seconds === 0) return null;
-  const publish = (topic: string, payload: string, tenant?: string): void =>
-    void actions.publish({ topic, tenant, payload, retain: true });
-  const readTenants = (): Promise<readonly TenantReport[]> => actions.call("tenants", {});
-  const memoryUsed = (): number => process.memoryUsage.rss();
-  return new SystemTopics({
-    clock,
-    interval: seconds * 1000,
-    version: packageVersion(),
-    read,
-    readTenants,
-    publish,
-    memoryUsed,
-  });
+export function openSystemTopics(config: Config, dependencies: SystemTopicsDependencies): SystemTopics | null {
+  return config.sys_interval_seconds === 0 ? null : new SystemTopics(config.sys_interval_seconds * 1000, dependencies);
 }
 
 /** Minutes over which loads are averaged. */
@@ -54,6 +26,8 @@ const windows = [1, 5, 15] as const;
  */
 export class SystemTopics {
   readonly #dependencies: SystemTopicsDependencies;
+  readonly #intervalMilliseconds: number;
+  readonly #version = packageVersion();
   readonly #startedAt: number;
   readonly #published = new Map<string, string>();
   /** The published values of each tenant, in the order of `tenantValues`. */
@@ -67,7 +41,8 @@ export class SystemTopics {
   #timer: Timer | null = null;
   #stopped = false;
 
-  constructor(dependencies: SystemTopicsDependencies) {
+  constructor(intervalMilliseconds: number, dependencies: SystemTopicsDependencies) {
+    this.#intervalMilliseconds = intervalMilliseconds;
     this.#dependencies = dependencies;
     this.#startedAt = dependencies.clock.now();
     this.#last = this.#startedAt;
@@ -89,26 +64,25 @@ export class SystemTopics {
 
   #round(read: SystemStats | null): void {
     if (this.#stopped) return;
-    const { clock, interval, version, memoryUsed } = this.#dependencies;
+    const { clock, actions } = this.#dependencies;
+    this.#timer = clock.after(this.#intervalMilliseconds, () => this.#begin());
     if (read === null) {
       // If this process takes over publishing, it must publish all values again.
       this.#published.clear();
       this.#tenants.clear();
-      this.#timer = clock.after(interval, () => this.#begin());
       return;
     }
     const now = clock.now();
-    const reading = { ...read, uptime: (now - this.#startedAt) / 1000, memory: memoryUsed() };
+    const reading = { ...read, uptime: (now - this.#startedAt) / 1000, memory: process.memoryUsage.rss() };
     this.#clientsMax = Math.max(this.#clientsMax, reading.statistics.clients);
-    this.#publish("version", `akasa version ${version}`);
+    this.#publish("version", `akasa version ${this.#version}`);
     for (const value of systemValues) this.#publish(value.topic, String(value.read(reading)));
     this.#publish("clients/maximum", String(this.#clientsMax));
     this.#publishLoads(reading, (now - this.#last) / 60_000);
     if (reading.statistics.tenantClients > 0 || this.#tenants.size > 0) {
-      void this.#dependencies.readTenants?.().then((reports) => this.#publishTenants(reports));
+      void actions.call("tenants", {}).then((reports) => this.#publishTenants(reports));
     }
     this.#last = now;
-    this.#timer = clock.after(interval, () => this.#begin());
   }
 
   /** Publishes the changed values of tenants with connected clients, and deletes the values of other tenants. */
@@ -127,7 +101,7 @@ export class SystemTopics {
     for (const tenant of new Set([...before.keys(), ...this.#tenants.keys()])) {
       for (const [index, { topic }] of tenantValues.entries()) {
         const value = this.#tenants.get(tenant)?.[index] ?? "";
-        if (value !== before.get(tenant)?.[index]) this.#dependencies.publish(`$SYS/broker/${topic}`, value, tenant);
+        if (value !== before.get(tenant)?.[index]) this.#send(topic, value, tenant);
       }
     }
   }
@@ -152,6 +126,10 @@ export class SystemTopics {
   #publish(name: string, value: string): void {
     if (this.#published.get(name) === value) return;
     this.#published.set(name, value);
-    this.#dependencies.publish(`$SYS/broker/${name}`, value);
+    this.#send(name, value);
+  }
+
+  #send(name: string, payload: string, tenant?: string): void {
+    void this.#dependencies.actions.publish({ topic: `$SYS/broker/${name}`, tenant, payload, retain: true });
   }
 }
