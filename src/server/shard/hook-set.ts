@@ -5,6 +5,7 @@ import {
   type Logger,
   pollFiles,
   randomToken,
+  Semaphore,
   type Timer,
 } from "../../foundation/base/mod.ts";
 import { type Config, type HookReference, ruleFilesIn, ruleReferenceOf } from "../../foundation/config/mod.ts";
@@ -86,7 +87,7 @@ export class HookSet {
   #ruleProblems: ReadonlySet<string> = new Set();
   #timer: Timer | null = null;
   /** Serializes reloads. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #reloads = new Semaphore(1);
 
   /** @param onLoaded called when new modules are in use */
   constructor(runner: HookRunner, own: Hooks | readonly Hooks[] | undefined, logger: Logger, onLoaded: () => void) {
@@ -123,7 +124,7 @@ export class HookSet {
   /** Starts the rules that were added to `rules_dir`, and stops the rules that were removed. Logs invalid files. */
   scanRules(): Promise<void> {
     if (this.#rulesDirectory === null) return Promise.resolve();
-    this.#last = this.#last.then(async () => {
+    return this.#reloads.run(async () => {
       const problems = new Set<string>();
       const onError = (error: unknown): void => void problems.add(error instanceof Error ? error.message : "unknown");
       await this.#scanRules(onError).catch(onError);
@@ -133,7 +134,6 @@ export class HookSet {
       this.#ruleProblems = problems;
       FaultLogger.report(this.#logger, this, problems.size > 0 ? [{ kind: "reloadFailed", subject: "rule file" }] : []);
     });
-    return this.#last;
   }
 
   async #scanRules(onError: (error: AkasaError) => void): Promise<void> {
@@ -162,16 +162,13 @@ export class HookSet {
     references: readonly HookReference[] = this.#references,
     plugins: readonly HookReference[] = this.#plugins,
   ): Promise<void> {
-    const reloaded = this.#last.then(() => this.#reload(references, plugins));
-    this.#last = reloaded.catch(() => {});
-    return reloaded;
+    return this.#reloads.run(() => this.#reload(references, plugins));
   }
 
   async stop(): Promise<void> {
     this.#timer?.cancel();
     this.#rulesDirectory = null;
-    await this.#last;
-    await stopHooks(this.#runner);
+    await this.#reloads.run(() => stopHooks(this.#runner));
   }
 
   /** Configuration files of the Rust original disable hook points, which would silently ignore added hooks. */

@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { RuleAuthorizer } from "../../security/authorization/mod.ts";
-import { AkasaError, type Clock, type Fault, FaultLogger, type Logger } from "../../foundation/base/mod.ts";
+import { AkasaError, type Clock, type Fault, FaultLogger, type Logger, Semaphore } from "../../foundation/base/mod.ts";
 import {
   type AcmeFiles,
   type ClientListener,
@@ -55,7 +55,7 @@ export class ListenerSet {
   /** The latest context of each listener, by {@link lineageOf}. */
   readonly #latest = new Map<string, ListenerContext>();
   /** Serializes configuration changes. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #changes = new Semaphore(1);
   /** The latest configuration; null before the start. */
   #config: Config | null = null;
   #closed = false;
@@ -92,7 +92,7 @@ export class ListenerSet {
    * of them. A listener that fails to open is logged.
    */
   apply(config: Config): Promise<void> {
-    return this.#serialize(() => this.#apply(config));
+    return this.#changes.run(() => this.#apply(config));
   }
 
   /**
@@ -100,12 +100,12 @@ export class ListenerSet {
    * another node, but not a connection that was accepted and then closed.
    */
   suspend(): Promise<void> {
-    return this.#serialize(() => this.#closeSockets((this.#suspended ??= new Set())));
+    return this.#changes.run(() => this.#closeSockets((this.#suspended ??= new Set())));
   }
 
   /** Reopens the sockets on their previous ports. A listener that fails to open is logged. */
   resume(): Promise<void> {
-    return this.#serialize(async () => {
+    return this.#changes.run(async () => {
       const closed = [...this.#entries.values()].filter(({ open }) => this.#suspended?.has(open));
       for (const entry of closed) await this.#remove(entry);
       this.#suspended = null;
@@ -122,12 +122,6 @@ export class ListenerSet {
       closed.add(open);
       await open.listener.close();
     }
-  }
-
-  #serialize<Result>(change: () => Promise<Result>): Promise<Result> {
-    const changed = this.#last.then(change);
-    this.#last = changed.catch(() => {});
-    return changed;
   }
 
   async #apply(config: Config): Promise<void> {
@@ -159,7 +153,7 @@ export class ListenerSet {
 
   /** See `Broker.attachWebSocket`. */
   attach(server: UpgradeServer | null, settings: WebSocketSettings, config: Config): Promise<WebSocketAttachment> {
-    return this.#serialize(() => this.#attach(server, settings, config));
+    return this.#changes.run(() => this.#attach(server, settings, config));
   }
 
   async #attach(server: UpgradeServer | null, own: WebSocketSettings, config: Config): Promise<WebSocketAttachment> {
@@ -185,7 +179,7 @@ export class ListenerSet {
 
   /** Serves an in-process client. Its listener opens on first use, with the broker's global settings. */
   acceptPort(port: MessagePort, name: string, address: string): Promise<void> {
-    return this.#serialize(async () => {
+    return this.#changes.run(async () => {
       if (this.#closed || this.#config === null) return port.close();
       const known = this.#entries.get(name)?.open.listener;
       const listener = known instanceof MemoryListener ? known : await this.#openInMemory(name, this.#config);
@@ -218,10 +212,10 @@ export class ListenerSet {
 
   async close(): Promise<void> {
     this.#closed = true;
-    await this.#last;
-    await Promise.all(
-      this.open.filter((open) => this.#suspended?.has(open) !== true).map(({ listener }) => listener.close()),
-    );
+    await this.#changes.run(() => {
+      const listening = this.open.filter((open) => this.#suspended?.has(open) !== true);
+      return Promise.all(listening.map(({ listener }) => listener.close()));
+    });
   }
 
   async #openOrReport(client: ClientListener, config: Config, port = 0): Promise<void> {
