@@ -1,16 +1,9 @@
 import type { MessagePort } from "node:worker_threads";
-import {
-  AkasaError,
-  type AkasaErrorCode,
-  errorDetail,
-  FaultLogger,
-  type LogFields,
-  type Logger,
-  plainFields,
-} from "../../foundation/base/mod.ts";
+import { FaultLogger, type LogFields, type Logger, plainFields } from "../../foundation/base/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import { PortCarrier } from "../../mqtt/mesh/mod.ts";
 import { type OneShardDependencies, startShard, sharedJournal } from "../shard/mod.ts";
+import { plainError } from "../../storage/store/mod.ts";
 import type { FromThread, ThreadData, ToThread } from "./shard-thread-message.ts";
 import { ShardCalls } from "./thread-calls.ts";
 
@@ -77,7 +70,7 @@ export async function runShardThread(
       await broker.stop();
     }
   } catch (error) {
-    post({ kind: "failed", ...problemOf(error) });
+    post({ kind: "failed", ...plainError(error) });
   }
   carrier.close();
   supervisor.close();
@@ -95,13 +88,8 @@ async function answer(
     const call = calls[name] as (...words: readonly unknown[]) => Promise<unknown>;
     post({ kind: "answer", id, answer: await call.apply(calls, [...words]) });
   } catch (error) {
-    post({ kind: "fault", id, ...problemOf(error) });
+    post({ kind: "fault", id, ...plainError(error) });
   }
-}
-
-function problemOf(error: unknown): { readonly code: AkasaErrorCode | null; readonly message: string } {
-  const code = error instanceof AkasaError ? error.code : null;
-  return { code, message: errorDetail(error) };
 }
 
 /** @param level read for each log entry, because a configuration reload can change it */

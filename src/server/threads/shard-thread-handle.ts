@@ -1,12 +1,7 @@
 import { type Transferable, Worker } from "node:worker_threads";
-import {
-  errorDetail,
-  errorSummaryWithStack,
-  type Logger,
-  AkasaError,
-  type AkasaErrorCode,
-} from "../../foundation/base/mod.ts";
+import { errorDetail, errorSummaryWithStack, type Logger } from "../../foundation/base/mod.ts";
 import { PendingCalls } from "../../foundation/async/mod.ts";
+import { errorOf } from "../../storage/store/mod.ts";
 import type { FromThread, ThreadData, ThreadStarted, ToThread } from "./shard-thread-message.ts";
 import type { ShardCalls } from "./thread-calls.ts";
 
@@ -88,8 +83,7 @@ export class ShardThread {
     return this.#isStarted;
   }
 
-  send(message: ToThread): void {
-    const ports = message.kind === "call" && message.name === "acceptPort" ? [message.words[0] as Transferable] : [];
+  send(message: ToThread, ports: readonly Transferable[] = []): void {
     this.worker.postMessage(message, ports);
   }
 
@@ -101,8 +95,9 @@ export class ShardThread {
     name: Name,
     ...words: Parameters<ShardCalls[Name]>
   ): ReturnType<ShardCalls[Name]> {
+    const ports = name === "acceptPort" ? [words[0] as Transferable] : [];
     const answer = this.#running
-      ? this.#calls.call((id) => this.send({ kind: "call", id, name, words }))
+      ? this.#calls.call((id) => this.send({ kind: "call", id, name, words }, ports))
       : Promise.reject(new ShardGone());
     return answer as ReturnType<ShardCalls[Name]>;
   }
@@ -121,11 +116,11 @@ export class ShardThread {
       case "prepared":
         return this.#preparing.resolve();
       case "failed":
-        return this.#failed(errorOf(message.code, message.message));
+        return this.#failed(errorOf(message));
       case "answer":
         return this.#calls.resolve(message.id, message.answer);
       case "fault":
-        return this.#calls.reject(message.id, errorOf(message.code, message.message));
+        return this.#calls.reject(message.id, errorOf(message));
       case "log":
         return this.#dependencies.logger[message.level](message.message, message.fields);
       case "message":
@@ -151,8 +146,4 @@ export class ShardGone extends Error {
   constructor() {
     super("the shard has exited");
   }
-}
-
-function errorOf(code: AkasaErrorCode | null, message: string): Error {
-  return code === null ? new Error(message) : new AkasaError(code, message);
 }

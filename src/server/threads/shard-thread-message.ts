@@ -1,9 +1,10 @@
 import type { MessagePort } from "node:worker_threads";
-import type { LogFields, AkasaErrorCode } from "../../foundation/base/mod.ts";
+import type { LogFields } from "../../foundation/base/mod.ts";
 import type { PortEnd, ShardEnd } from "../../mqtt/mesh/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import type { ObservingPoint } from "../../mqtt/hooks/mod.ts";
 import type { Broker, BrokerListener, StoreConnection, ShardNode } from "../shard/mod.ts";
+import type { PlainError } from "../../storage/store/mod.ts";
 import type { PlainEvent } from "./plain-event.ts";
 import type { PlainMessage } from "./plain-message.ts";
 import type { ShardCalls } from "./thread-calls.ts";
@@ -49,14 +50,9 @@ export type ToThread =
 export type FromThread =
   | { readonly kind: "prepared" }
   | ({ readonly kind: "started" } & ThreadStarted)
-  | { readonly kind: "failed"; readonly code: AkasaErrorCode | null; readonly message: string }
+  | ({ readonly kind: "failed" } & PlainError)
   | { readonly kind: "answer"; readonly id: number; readonly answer: unknown }
-  | {
-      readonly kind: "fault";
-      readonly id: number;
-      readonly code: AkasaErrorCode | null;
-      readonly message: string;
-    }
+  | ({ readonly kind: "fault"; readonly id: number } & PlainError)
   | { readonly kind: "message"; readonly subscription: number; readonly message: PlainMessage; readonly bytes: number }
   | { readonly kind: "event"; readonly point: ObservingPoint; readonly event: PlainEvent; readonly bytes: number }
   | {

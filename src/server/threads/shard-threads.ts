@@ -17,7 +17,7 @@ import { type FromStore, type SharedStore, ThreadPort, type ToStore } from "../.
 import { ShardWatchdog } from "./shard-watchdog.ts";
 import { countersOf, emptyStats, sumStats } from "./sum-stats.ts";
 import { openThread, ShardThread, type ThreadChannel, type ThreadEvent } from "./shard-thread-handle.ts";
-import type { ThreadData, ToThread } from "./shard-thread-message.ts";
+import type { ThreadData } from "./shard-thread-message.ts";
 import type { ThreadListeners } from "./thread-listeners.ts";
 
 /** The cluster, as the shard supervisor uses it. */
@@ -355,12 +355,12 @@ export class ShardThreads {
       const { port1, port2 } = new MessageChannel();
       this.#store.attach(shardIndex, new ThreadPort<FromStore, ToStore>(port1));
       const lease = this.#store.lease?.memory ?? null;
-      thread.worker.postMessage({ kind: "store", shardIndex, port: port2, lease } satisfies ToThread, [port2]);
+      thread.send({ kind: "store", shardIndex, port: port2, lease }, [port2]);
     }
-    for (const [other, { worker }] of this.#threads) {
+    for (const [other, sibling] of this.#threads) {
       const [one, two] = newChannel();
-      worker.postMessage({ kind: "join", shard, end: one } satisfies ToThread, [one.port]);
-      thread.worker.postMessage({ kind: "join", shard: other, end: two } satisfies ToThread, [two.port]);
+      sibling.send({ kind: "join", shard, end: one }, [one.port]);
+      thread.send({ kind: "join", shard: other, end: two }, [two.port]);
     }
     this.#threads.set(shard, thread);
     peers?.joined(shard, thread);

@@ -58,7 +58,7 @@ export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-
 export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
 export type { StoreServer } from "./ports/store-server.ts";
-export { ThreadPort } from "./ports/thread-port.ts";
+export { errorOf, type PlainError, plainError, ThreadPort } from "./ports/thread-port.ts";
 export {
   type QueueRequest,
   sequenceGap,

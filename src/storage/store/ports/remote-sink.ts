@@ -1,4 +1,3 @@
-import { AkasaError } from "../../../foundation/base/mod.ts";
 import { PendingCalls } from "../../../foundation/async/mod.ts";
 import { conditionOf, healthy, isFailing, type StoreCondition } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
@@ -9,6 +8,7 @@ import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import { type FromStore, type LiveMarks, newStatistics, type StorePort, type ToStore } from "./store-message.ts";
+import { errorOf } from "./thread-port.ts";
 
 /** An event sink for a store on another thread. */
 export class RemoteSink implements EventSink {
@@ -92,9 +92,4 @@ export class RemoteSink implements EventSink {
         return undefined;
     }
   }
-}
-
-/** Rebuilds an error that the store's thread reported. */
-export function errorOf({ code, message }: Extract<FromStore, { kind: "failed" }>): Error {
-  return code === null ? new Error(message) : new AkasaError(code, message);
 }

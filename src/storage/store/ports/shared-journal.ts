@@ -17,9 +17,10 @@ import { unpackValues } from "../packed-values.ts";
 import { inboxBodyBytesMin } from "../writer/inbox-bodies.ts";
 import { ForwardedReader, type MessageReceiver } from "./forwarded-reader.ts";
 import { LiveSender } from "./live-sender.ts";
-import { errorOf, RemoteSink } from "./remote-sink.ts";
+import { RemoteSink } from "./remote-sink.ts";
 import { RetainedFollower } from "./retained-follower.ts";
 import type { FromStore, LivePage, SessionOwner, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
+import { errorOf } from "./thread-port.ts";
 
 /** Dependencies of a {@link SharedJournal}. */
 export interface SharedJournalDependencies extends JournalDependencies {

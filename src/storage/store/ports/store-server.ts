@@ -1,4 +1,4 @@
-import { AkasaError, assert, errorDetail, freeBuffer, type Lease } from "../../../foundation/base/mod.ts";
+import { assert, freeBuffer, type Lease } from "../../../foundation/base/mod.ts";
 import { isFailing, roomBytesMax } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
@@ -17,6 +17,7 @@ import { RetainedFeed } from "./retained-feed.ts";
 import type { SharedStore } from "./shared-store.ts";
 import type { SharedWriter } from "./shared-writer.ts";
 import type { FromStore, SessionOwner, StorePort, ToStore } from "./store-message.ts";
+import { plainError } from "./thread-port.ts";
 
 type Port = StorePort<FromStore, ToStore>;
 
@@ -494,5 +495,5 @@ async function flush(parts: readonly PartWriter[]): Promise<void> {
 }
 
 function failure(id: number, error: unknown): FromStore {
-  return { kind: "failed", id, code: error instanceof AkasaError ? error.code : null, message: errorDetail(error) };
+  return { kind: "failed", id, ...plainError(error) };
 }
