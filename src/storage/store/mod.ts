@@ -87,7 +87,8 @@ export {
 } from "./retained.ts";
 export { EventType, formatVersion, ForwardedContentKind, messageLayout } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
-export { type PackedValues, packValues } from "./packed-values.ts";
+export { asBuffer } from "./engine/entries.ts";
+export { joinBytes, type PackedValues, packValues } from "./packed-values.ts";
 export { decodeAuthor, decodeSender, encodeAuthor, encodeSender } from "./message-author.ts";
 export {
   decodeLastConnection,

@@ -1,3 +1,5 @@
+import { asBuffer } from "./engine/entries.ts";
+
 /** Length-prefixed (4 bytes) values in one buffer, which can be transferred between threads without a copy. */
 export type PackedValues = Uint8Array<ArrayBuffer>;
 
@@ -27,4 +29,12 @@ export function unpackValues(packed: PackedValues): Buffer[] {
     at = end;
   }
   return values;
+}
+
+/** Like `Buffer.concat`, but the result has its own `ArrayBuffer`, which can be transferred. */
+export function joinBytes(parts: readonly Uint8Array[]): Buffer<ArrayBuffer> {
+  const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const part of parts) at += asBuffer(part).copy(bytes, at);
+  return bytes;
 }

@@ -3,7 +3,7 @@
 // crossed the network is replaced by its number.
 import { crc32 } from "node:zlib";
 import { assert } from "../../../foundation/base/mod.ts";
-import { eventEnd } from "../../../storage/store/mod.ts";
+import { asBuffer, eventEnd, joinBytes } from "../../../storage/store/mod.ts";
 import type { FromReplica, ReplicaResponse } from "./replica-message.ts";
 
 /** A response whose page may have been reduced to the messages that the receiver does not have. */
@@ -95,19 +95,13 @@ export class ReplicaPages {
 }
 
 function pageOf(message: ReplicaResponse): Buffer | null {
-  if (message.kind === "retainedChanges") return viewOf(message.events);
-  if (message.kind === "forwardedMessages") return viewOf(message.page.values);
-  return message.kind === "part" ? viewOf(message.values) : null;
-}
-
-function viewOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
-  return Buffer.from(buffer, byteOffset, length);
+  if (message.kind === "retainedChanges") return asBuffer(message.events);
+  if (message.kind === "forwardedMessages") return asBuffer(message.page.values);
+  return message.kind === "part" ? asBuffer(message.values) : null;
 }
 
 function withPage(message: ReplicaResponse, messages: readonly Buffer[]): ReplicaResponse {
-  const page = Buffer.allocUnsafeSlow(messages.reduce((bytes, { length }) => bytes + length, 0));
-  let at = 0;
-  for (const each of messages) at += each.copy(page, at);
+  const page = joinBytes(messages);
   if (message.kind === "forwardedMessages") return { ...message, page: { ...message.page, values: page } };
   if (message.kind === "part") return { ...message, values: page };
   return message.kind === "retainedChanges" ? { ...message, events: page } : message;

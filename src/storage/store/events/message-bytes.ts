@@ -167,6 +167,11 @@ export function readMessage(
   return publication;
 }
 
+/** Returns the topic of the stored message at `at`, without validating it. */
+export function topicAt(source: Buffer, at: number): Buffer {
+  return source.subarray(at + layout.topic, at + layout.topic + source.readUInt16BE(at + layout.topicLength));
+}
+
 /** For a short range, a loop is faster than a call into the runtime. */
 function isSame(known: Buffer, source: Buffer, start: number, end: number): boolean {
   let index = end - start;

@@ -1,4 +1,5 @@
 import type { ForwardedEntry, ForwardedRequest } from "../writer/read-forwarded.ts";
+import { joinBytes } from "../packed-values.ts";
 import { pageOf } from "./part-writer.ts";
 import type { ForwardedPage } from "./store-message.ts";
 
@@ -73,14 +74,8 @@ export class RecentPages {
 }
 
 function joined(pages: readonly ForwardedPage[]): ForwardedPage {
-  const values = new Uint8Array(pages.reduce((sum, page) => sum + page.values.length, 0));
-  let at = 0;
-  for (const page of pages) {
-    values.set(page.values, at);
-    at += page.values.length;
-  }
   return {
-    values,
+    values: joinBytes(pages.map((page) => page.values)),
     shardIndexes: pages.flatMap((page) => page.shardIndexes),
     numbers: pages.flatMap((page) => page.numbers),
   };

@@ -3,6 +3,7 @@
 import { EventType } from "../events/event-type.ts";
 import { eventEnd } from "../events/stored-event.ts";
 import type { StoreWriter } from "../writer/store-writer.ts";
+import { joinBytes } from "../packed-values.ts";
 import {
   type FromStore,
   pagesPerRequest,
@@ -138,9 +139,7 @@ function sendPage(
   parts: readonly Buffer[],
   snapshot: RetainedFeedPage["snapshot"],
 ): void {
-  const events = new Uint8Array(parts.reduce((bytes, { length }) => bytes + length, 0));
-  let at = 0;
-  for (const part of parts) at += part.copy(events, at);
+  const events = joinBytes(parts);
   follower.credit--;
   const isCurrent = follower.progress.kind === "following" && follower.queue.length === 0;
   port.send({ kind: "retainedChanges", events, snapshot, isCurrent }, [events.buffer]);

@@ -1,6 +1,6 @@
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
-import { eventHead, EventType, messageLayout } from "../events/event-type.ts";
-import { readMessage } from "../events/message-bytes.ts";
+import { eventHead, EventType } from "../events/event-type.ts";
+import { readMessage, topicAt } from "../events/message-bytes.ts";
 import { eventEnd, readWillCondition } from "../events/stored-event.ts";
 import type { Publication } from "../publication.ts";
 import { pagesPerRequest, type RetainedFeedPage } from "./store-message.ts";
@@ -69,12 +69,7 @@ export class RetainedFollower {
     if (bytes[at] === EventType.cleared) {
       return { topic: bytes.toString("utf8", start, end) as TopicName, preview, read: () => null };
     }
-    const topicStart = start + messageLayout.topic;
-    const topic = bytes.toString(
-      "utf8",
-      topicStart,
-      topicStart + bytes.readUInt16BE(start + messageLayout.topicLength),
-    );
+    const topic = topicAt(bytes, start).toString();
     const read = (): Publication => readMessage(bytes, start, end, { monotonicOf: this.#monotonicOf, topics: null });
     return { topic: topic as TopicName, preview, read };
   }

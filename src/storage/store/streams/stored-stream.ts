@@ -1,6 +1,7 @@
 import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
 import { timestampAt } from "../clock-steps.ts";
 import type { Database } from "../engine/database.ts";
+import { joinBytes } from "../packed-values.ts";
 import { CompactionIndex } from "./compaction-index.ts";
 import type { StreamLimits } from "./destination.ts";
 import { purgeTest } from "./erasure-rules.ts";
@@ -299,8 +300,7 @@ function pageOf(blocks: readonly Block[], start: number, lost: number): StreamPa
     for (let offset = first; offset < start && at < records.length; offset++) at = recordEnd(records, at);
     return records.subarray(at);
   });
-  const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + part.length, 0));
-  parts.reduce((at, part) => at + part.copy(bytes, at), 0);
+  const bytes = joinBytes(parts);
   let count = 0;
   for (let at = 0; at < bytes.length; at = recordEnd(bytes, at)) count++;
   const bounds = new Uint32Array(count * 2);

@@ -5,6 +5,7 @@ import { eventEnd } from "../events/stored-event.ts";
 import { type Database, entriesOf, getValue } from "../engine/database.ts";
 import { keyAfter } from "../engine/entries.ts";
 import { openValue } from "../events/value-checksum.ts";
+import { topicAt } from "../events/message-bytes.ts";
 
 /** Stored `retained` events in key order. */
 export interface RetainedEntries {
@@ -61,9 +62,7 @@ function keyOf(event: Buffer): string | null {
   const space = String.fromCharCode(KeySpace.retained);
   if (event[0] === EventType.cleared) return space + event.toString("latin1", eventHead);
   if (event[0] === EventType.expired) return space + event.toString("latin1", eventHead + numberBytes);
-  if (event[0] !== EventType.retained) return null;
-  const start = eventHead + messageLayout.topic;
-  return space + event.toString("latin1", start, start + event.readUInt16BE(eventHead + messageLayout.topicLength));
+  return event[0] === EventType.retained ? space + topicAt(event, eventHead).toString("latin1") : null;
 }
 
 async function readStored(database: Database, key: Buffer): Promise<Buffer | null> {
