@@ -70,7 +70,7 @@ export class StoredStream {
   /** Adds the new records and rules to a commit. */
   flush(changes: KeyChanges): void {
     this.tail.flush(changes);
-    this.purges.rules.flush(changes);
+    this.purges.flush(changes);
   }
 
   /** See {@link StreamTail.advance}. */
@@ -86,7 +86,7 @@ export class StoredStream {
     const end = this.tail.committed;
     const { lastTimestamp, erasure } = end;
     const next = Math.max(first.offset, this.compaction.index?.to ?? end.next);
-    const isErasing = this.purges.rules.all.some(({ kind }) => kind === "purge");
+    const isErasing = this.purges.rules.some(({ kind }) => kind === "purge");
     const { messages, bytes } = this.compaction.index ?? (await this.purges.amountFrom(first, end));
     const isEmpty = messages === 0;
     const oldest = isEmpty || !this.purges.maySkip(first.offset) ? first.timestamp : await this.#oldestTimestamp(first);

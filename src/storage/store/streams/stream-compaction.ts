@@ -82,7 +82,7 @@ export class StreamCompaction {
     if (!("basis" in this.#state) || this.#state.basis !== basis) {
       const from = Math.max(this.#retention.first.offset, this.index?.from ?? 0, end.removedTo?.offset ?? 0);
       // A raised limit applies before its commit, so its rule must apply then too.
-      const rules = [...this.#purges.committedRules, ...this.#purges.rules.all.filter(({ kind }) => kind === "limit")];
+      const rules = [...this.#purges.committedRules, ...this.#purges.rules.filter(({ kind }) => kind === "limit")];
       this.index?.[Symbol.dispose]();
       this.#state = {
         kind: "rebuilding",

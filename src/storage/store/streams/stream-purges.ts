@@ -1,9 +1,11 @@
-import type { Database } from "../engine/database.ts";
-import { type Erasure, type ErasureRule, ErasureRules } from "./erasure-rules.ts";
+import { type Database, readEntries } from "../engine/database.ts";
+import { EntryList } from "../engine/entries.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import type { Erasure, ErasureRule } from "./erasure-rules.ts";
 import { type BlockSummary, recordHead, type RecordPlace, recordsOf } from "./stream-block.ts";
 import type { StreamCommand } from "./stream-command.ts";
 import { blockBytes, type StreamEnd } from "./stream-tail.ts";
-import type { KeyChanges } from "./stream-values.ts";
+import { jsonValue, type KeyChanges, offsetKey, rangeOf, readJson } from "./stream-values.ts";
 import { type BlockReader, summariesPerRead } from "./block-reader.ts";
 import type { StreamRetention } from "./stream-retention.ts";
 
@@ -18,7 +20,9 @@ type BlockGaps = Pick<BlockSummary, "start" | "erased" | "erasedBytes">;
 
 /** Records which messages of a stream are to be erased, and accounts for the gaps that they leave. */
 export class StreamPurges {
-  readonly rules: ErasureRules;
+  /** The rules that this node has not applied to its files, oldest first and even uncommitted. A change replaces it. */
+  rules: readonly ErasureRule[] = [];
+  readonly #unwritten: ErasureRule[] = [];
   readonly #blocks: BlockReader;
   readonly #retention: StreamRetention;
   /** The blocks that had gaps when the stream had these rules, up to an offset. */
@@ -26,22 +30,23 @@ export class StreamPurges {
     null;
 
   constructor(blocks: BlockReader, retention: StreamRetention) {
-    this.rules = new ErasureRules(blocks.id);
     this.#blocks = blocks;
     this.#retention = retention;
   }
 
+  /** @throws AkasaError `store_damaged`, also if the stream has had rules and a rule may be lost */
   async load(database: Database): Promise<void> {
-    const { tail } = this.#blocks;
-    await this.rules.load(database, tail.erasure);
-    const rules = this.rules.all.at(-1)?.number ?? 0;
+    const { id, tail } = this.#blocks;
+    const range = { ...rangeOf(KeySpace.delivery, id), gte: this.#keyOf(1), needsAllRows: tail.erasure.rules > 0 };
+    this.rules = (await readEntries(database, range)).map(([key, stored]) => readJson(key, stored) as ErasureRule);
+    const rules = this.rules.at(-1)?.number ?? 0;
     // A repair may have lost the counter, and a purge must still apply.
     if (rules > tail.erasure.rules) tail.counters.erasure = { ...tail.erasure, rules, gapsEnd: tail.counters.next };
   }
 
   /** The rules that readers may see. */
   get committedRules(): readonly ErasureRule[] {
-    return this.rules.all.filter(({ number }) => number <= (this.#blocks.tail.committed.erasure?.rules ?? 0));
+    return this.rules.filter(({ number }) => number <= (this.#blocks.tail.committed.erasure?.rules ?? 0));
   }
 
   erase({ filter, first = 0, before, messages }: StreamCommand & { kind: "erase" }, changes: KeyChanges): void {
@@ -81,8 +86,8 @@ export class StreamPurges {
       if (block !== null) records.push(...recordsOf(block, place.offset));
       [messages, bytes] = [end.tailStart - head.end, end.tail.position - head.position - head.size];
       const to = Math.min(gapsEnd, end.tailStart);
-      if (this.#gaps?.rules !== this.rules.all || this.#gaps.to !== to)
-        this.#gaps = { rules: this.rules.all, to, blocks: this.#readGaps(to) };
+      if (this.#gaps?.rules !== this.rules || this.#gaps.to !== to)
+        this.#gaps = { rules: this.rules, to, blocks: this.#readGaps(to) };
       for (const { start, erased, erasedBytes } of await this.#gaps.blocks) {
         if (start >= head.end) [messages, bytes] = [messages - erased, bytes - erasedBytes];
       }
@@ -93,10 +98,27 @@ export class StreamPurges {
     };
   }
 
+  flush(changes: KeyChanges): void {
+    for (const rule of this.#unwritten.splice(0)) changes.push([this.#keyOf(rule.number), jsonValue(rule)]);
+  }
+
+  async deleteRules(database: Database, rules: readonly ErasureRule[]): Promise<void> {
+    const batch = new EntryList();
+    for (const { number } of rules) batch.delete(this.#keyOf(number));
+    await database.write(batch, "later");
+    this.rules = this.rules.filter((rule) => !rules.includes(rule));
+  }
+
+  #keyOf(number: number): Buffer {
+    return offsetKey(KeySpace.delivery, this.#blocks.id, number + 1);
+  }
+
   #addRule(erasure: Erasure): void {
     const number = this.#blocks.tail.erasure.rules + 1;
     this.#blocks.tail.counters.erasure = { ...this.#blocks.tail.erasure, rules: number };
-    this.rules.add({ ...erasure, number });
+    const rule = { ...erasure, number };
+    this.rules = [...this.rules, rule];
+    this.#unwritten.push(rule);
   }
 
   async #readGaps(to: number): Promise<BlockGaps[]> {

@@ -61,7 +61,7 @@ export class StreamRewriter {
       left -= read;
     }
     if (pass.rules.length > 0 && (await this.#scrub())) {
-      await this.#stream.purges.rules.delete(this.#database, pass.rules);
+      await this.#stream.purges.deleteRules(this.#database, pass.rules);
     }
     this.#pass = null;
     return false;
