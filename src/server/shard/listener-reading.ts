@@ -23,7 +23,7 @@ export function readListener(
     name,
     pendingHandshakes: counters.pending,
     failedHandshakes: counters.failed,
-    certificates: listener.certificates().map(({ file, expiresAt }) => ({
+    certificates: (listener.certificates?.() ?? []).map(({ file, expiresAt }) => ({
       file,
       daysLeft: (expiresAt - wallTime) / dayMilliseconds,
     })),

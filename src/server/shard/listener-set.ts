@@ -194,8 +194,6 @@ export class ListenerSet {
       name,
       listener: new MemoryListener(turn, accept),
       counters: gate.counters,
-      certificates: () => [],
-      reload: () => Promise.resolve(),
     }));
     this.#attached.add(client);
     return listener;

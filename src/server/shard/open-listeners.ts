@@ -57,10 +57,10 @@ export interface OpenListener {
   readonly name: string;
   readonly listener: ListeningSocket;
   readonly counters: HandshakeCounters;
-  /** The certificates in use; empty without TLS. */
-  certificates(): readonly CertificateStatus[];
+  /** The certificates in use; absent or empty without TLS. */
+  certificates?(): readonly CertificateStatus[];
   /** Reloads the TLS files. */
-  reload(): Promise<void>;
+  reload?(): Promise<void>;
   /** Checks a client's certificate or pre-shared key against the current files. */
   recheckTls?(peer: Peer, tenant: string | undefined): TlsRecheck | undefined;
   readonly tlsMarks?: TlsMarks | undefined;
@@ -100,7 +100,7 @@ export async function openListener(client: ClientListener, dependencies: Listene
   return {
     ...first,
     listener: { address: first.listener.address, port: first.listener.port, close },
-    reload: async () => void (await Promise.all(opened.map((one) => one.reload()))),
+    reload: async () => void (await Promise.all(opened.map(async (one) => one.reload?.()))),
   };
 }
 
@@ -131,8 +131,6 @@ export async function attachListener(
     name: options.name,
     counters: options.counters,
     listener,
-    certificates: () => [],
-    reload: () => Promise.resolve(),
     handleUpgrade: (request, socket, head) => attached.handleUpgrade(request, socket, head),
   };
 }
@@ -143,15 +141,7 @@ async function openAt(
   dependencies: ListenerDependencies,
 ): Promise<OpenListener> {
   const { name, counters } = options;
-  if (client.kind === "mqtt") {
-    return {
-      name,
-      counters,
-      listener: await openPlain(options, dependencies),
-      certificates: () => [],
-      reload: () => Promise.resolve(),
-    };
-  }
+  if (client.kind === "mqtt") return { name, counters, listener: await openPlain(options, dependencies) };
   const listener = await openClientListener({ ...options, ...dependencies, ...beforeMqtt(client, dependencies) });
   return {
     name,

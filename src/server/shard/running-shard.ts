@@ -150,7 +150,7 @@ export class RunningShard extends StartedBroker implements Broker {
 
   readonly reload: Broker["reload"] = async () => {
     const { listeners, reloadFiles, shard } = this.#dependencies;
-    await Promise.all([...listeners.map((listener) => listener.reload()), reloadFiles()]);
+    await Promise.all([...listeners.map(async (listener) => listener.reload?.()), reloadFiles()]);
     shard.context.rechecks?.sourcesSettled();
   };
 
