@@ -12,6 +12,7 @@ import type { Logger, Peer } from "../../foundation/base/mod.ts";
 
 /** Returns the client limits of a listener: its own values, with the global values as defaults. */
 export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): ClientLimits {
+  const { tenant_defaults: tenantDefaults } = config;
   const inflight = own.max_inflight;
   return {
     connectTimeoutMilliseconds: (own.connect_timeout_seconds ?? config.connect_timeout_seconds) * 1000,
@@ -45,9 +46,10 @@ export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): Clien
       messagesOut: config.max_user_messages_out_per_second,
       bytesOut: config.max_user_bytes_out_per_second,
     },
-    groupRates: groupRatesOf(config),
-    tenantRates: new Map(Object.entries(config.tenants).map(([name, one]) => [name, tenantRatesOf(config, one)])),
-    otherTenantRates: tenantRatesOf(config, {}),
+    // Use a Map, so that a group name from a token cannot match an inherited property such as `constructor`.
+    groupRates: new Map(Object.entries(config.group_limits).map(([name, one]) => [name, ratesOf(one)])),
+    tenantRates: new Map(Object.entries(config.tenants).map(([name, one]) => [name, ratesOf(one, tenantDefaults)])),
+    otherTenantRates: ratesOf(tenantDefaults),
     listenerRates: {
       messagesIn: own.total_messages_per_second ?? 0,
       bytesIn: own.total_bytes_per_second ?? 0,
@@ -57,22 +59,7 @@ export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): Clien
   };
 }
 
-function groupRatesOf({ group_limits: groups }: Config): ReadonlyMap<string, Rates> {
-  // Use a Map, so that a group name from a token cannot match an inherited property such as `constructor`.
-  return new Map(
-    Object.entries(groups).map(([name, own]) => [
-      name,
-      {
-        messagesIn: own.messages_per_second ?? 0,
-        bytesIn: own.bytes_per_second ?? 0,
-        messagesOut: own.messages_out_per_second ?? 0,
-        bytesOut: own.bytes_out_per_second ?? 0,
-      },
-    ]),
-  );
-}
-
-function tenantRatesOf({ tenant_defaults: defaults }: Config, own: TenantQuotasConfig): Rates {
+function ratesOf(own: TenantQuotasConfig, defaults: TenantQuotasConfig = {}): Rates {
   return {
     messagesIn: own.messages_per_second ?? defaults.messages_per_second ?? 0,
     bytesIn: own.bytes_per_second ?? defaults.bytes_per_second ?? 0,
