@@ -244,25 +244,20 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const counters = new AuthenticationCounters();
   let rechecks: AccessRechecks | null = null;
   const onChange = (): void => rechecks?.sourceChanged();
+  using opening = new DisposableStack();
   const authenticators = await Authenticators.open(
     { ...config, shards: services.localShards ?? config.shards },
     { clock, logger, counters, onChange },
   );
+  opening.defer(() => authenticators.close());
   await authenticators.logReconnectTime(logger);
-  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), { clock, logger, onChange }).catch(
-    (error: unknown) => {
-      authenticators.close();
-      throw error;
-    },
-  );
+  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), { clock, logger, onChange });
+  opening.defer(() => authorizer.close());
   const descriptors = connectionsByDescriptors();
   // This call blocks in the kernel, so overlap it with opening the database on another thread.
   runImmediately(() => preallocateDescriptors(descriptors));
-  const journal = await (services.openJournal ?? openJournal)(config, { clock, logger }).catch((error: unknown) => {
-    authenticators.close();
-    authorizer.close();
-    throw error;
-  });
+  const journal = await (services.openJournal ?? openJournal)(config, { clock, logger });
+  const accessSources = opening.move();
   const choice = transportOf(config, descriptors, logger);
   const { transport } = choice;
   const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
@@ -299,8 +294,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     actions.operations.stop();
     await hookSet.stop();
     transport.close();
-    authenticators.close();
-    authorizer.close();
+    accessSources.dispose();
     bans?.close();
   };
   try {
