@@ -57,8 +57,9 @@ interface Arrived extends Pick<LogRecord, "memory"> {
   readonly bytes: number;
 }
 
-/** A caller that waits until this node has applied the log up to a position. */
+/** A caller that waits until this node has applied or flushed the log up to a position. */
 interface Waiting {
+  readonly needsFlush: boolean;
   readonly position: number;
   readonly resolve: () => void;
 }
@@ -94,8 +95,6 @@ export class ReplicatedWriter implements SharedWriter {
   /** True while the batch being applied includes an fsync. */
   #flushes = false;
   #flushTimer: Timer | null = null;
-  /** Callers of {@link flush}. */
-  #flushWaiting: Waiting[] = [];
   #waiting: Waiting[] = [];
   /** Resumes reading the log after it was paused to limit memory use. */
   #resume: (() => void) | null = null;
@@ -216,7 +215,7 @@ export class ReplicatedWriter implements SharedWriter {
     if (position <= this.#flushed) return Promise.resolve();
     if (skips) this.#options.log.skipTo(position);
     this.#flushedAt = -Infinity;
-    const flushed = new Promise<void>((resolve) => void this.#flushWaiting.push({ position, resolve }));
+    const flushed = new Promise<void>((resolve) => void this.#waiting.push({ needsFlush: true, position, resolve }));
     if (isIdle) this.#arrived.push({ position, record: null, bytes: 0 });
     this.#applyNext();
     return flushed;
@@ -312,11 +311,13 @@ export class ReplicatedWriter implements SharedWriter {
     this.#position = applied.at(-1)?.position ?? this.#position;
     if (this.#flushes) this.#flushed = this.#position;
     assert(this.#flushed <= this.#position, "a node allows the compaction only of records that it has applied");
-    const reached = this.#waiting.filter(({ position }) => position <= this.#position);
-    this.#waiting = this.#waiting.filter(({ position }) => position > this.#position);
-    for (const { resolve } of reached) resolve();
+    const isReached = (each: Waiting): boolean => each.position <= (each.needsFlush ? this.#flushed : this.#position);
+    for (const { resolve } of this.#waiting.filter(isReached)) resolve();
+    this.#waiting = this.#waiting.filter((each) => !isReached(each));
     if (applied.some(({ record }) => record !== null && this.#own.isPending(record))) this.#committed();
-    this.#settleFlushes();
+    // A flush was requested during a batch without an fsync, and no record has followed.
+    if (this.#waiting.some(({ needsFlush }) => needsFlush) && this.#arrived.length === 0 && !this.#closed)
+      this.#arrived.push({ position: this.#position, record: null, bytes: 0 });
     if (this.#options.isExternal === true) this.#flushSoon();
     this.#applyNext();
   }
@@ -327,15 +328,6 @@ export class ReplicatedWriter implements SharedWriter {
       this.#flushTimer = null;
       void this.flush(null);
     });
-  }
-
-  #settleFlushes(): void {
-    if (this.#flushWaiting.length === 0) return;
-    for (const { position, resolve } of this.#flushWaiting) if (position <= this.#flushed) resolve();
-    this.#flushWaiting = this.#flushWaiting.filter(({ position }) => position > this.#flushed);
-    // The request came during a batch without an fsync, and no record has followed.
-    if (this.#flushWaiting.length > 0 && this.#arrived.length === 0 && !this.#closed)
-      this.#arrived.push({ position: this.#position, record: null, bytes: 0 });
   }
 
   /**
@@ -355,7 +347,7 @@ export class ReplicatedWriter implements SharedWriter {
   async #reachEnd(): Promise<void> {
     const end = await this.#options.log.end();
     if (end <= this.#position) return;
-    await new Promise<void>((resolve) => void this.#waiting.push({ position: end, resolve }));
+    await new Promise<void>((resolve) => void this.#waiting.push({ needsFlush: false, position: end, resolve }));
   }
 }
 
