@@ -1,4 +1,5 @@
 import { unpredictableRandom, type Lease } from "../../../foundation/base/mod.ts";
+import type { OwnRecordsOptions } from "../log/own-records.ts";
 import { type ClusterState, type Membership, replicasIn } from "./membership.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
 import type { NodeLog } from "../log/node-log.ts";
@@ -71,10 +72,10 @@ export interface IncarnationParts {
 /** A stateless node switches to another storage node if the current one is silent for this long. */
 const replicaMilliseconds = 1000;
 
-const fenced = "log append was fenced";
-
 /** A joining storage node. */
 export type StorageOptions = Joining & { readonly config: Config; readonly health: ReplicaHealth };
+
+type Opening = StorageOptions & StorageParts & { readonly folder: string; readonly onDamage: (error: Error) => void };
 
 type StorageParts = IncarnationParts & { readonly state: ClusterState; readonly meet: (state: ClusterState) => void };
 
@@ -87,19 +88,18 @@ export async function storageData(joining: StorageOptions, parts: StorageParts):
   const { config, health } = joining;
   const Server = await loadStoreServer();
   const folder = config.data_dir;
-  const copying = { ...joining, ...parts, folder, random: unpredictableRandom() };
   let isOpen = false;
   const onDamage = (error: Error): void => {
     health.found(error);
     if (isOpen) parts.onGone("the store is corrupt");
   };
+  const copying = { ...joining, ...parts, folder, onDamage, random: unpredictableRandom() };
   for (;;) {
     if (health.state !== "intact") await repairReplica(copying);
     try {
-      const writer = await openWriter(copying, onDamage);
+      const writer = await openWriter(copying);
       isOpen = health.state === "intact";
-      if (isOpen)
-        return serve(new Server(writer, slotsMax, parts.lease, parts.slots), writer, { ...copying, onDamage });
+      if (isOpen) return serve(new Server(writer, slotsMax, parts.lease, parts.slots), writer, copying);
       await writer.close();
     } catch (error) {
       if (!isDamage(error) || !holdsStore(folder)) throw error;
@@ -108,20 +108,23 @@ export async function storageData(joining: StorageOptions, parts: StorageParts):
   }
 }
 
-async function openWriter(
-  options: StorageOptions & StorageParts & { readonly folder: string },
-  onDamage: (error: Error) => void,
-): Promise<ReplicatedWriter> {
-  const { config, folder, clock, logger, membership, relay, log, protocol, onGone, state } = options;
+function recordOptions({ clock, logger }: Joining, parts: IncarnationParts): OwnRecordsOptions {
+  const { log, membership, relay, protocol, onGone } = parts;
+  const onFenced = (): void => onGone("log append was fenced");
+  return { log, run: membership.run, frames: relay, protocol, clock, logger, onFenced };
+}
+
+async function openWriter(options: Opening): Promise<ReplicatedWriter> {
+  const { config, folder, clock, logger, log, state, onDamage } = options;
   const database = await openReplica(folder, { logger, onDamage, shutdownSeconds: config.shutdown_timeout_seconds });
   await catchUp({ ...options, database }).catch(async (error: unknown) => {
     await database.close();
     throw error;
   });
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
-  const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger, protocol };
+  const common = recordOptions(options, options);
   const isExternal = (config.cluster?.etcd.length ?? 0) > 0;
-  return ReplicatedWriter.open({ ...common, isExternal, onFenced: () => onGone(fenced) }, folder);
+  return ReplicatedWriter.open({ ...common, log, logId: state.log, replica, isExternal }, folder);
 }
 
 /** Yields a snapshot, and fails instead of yielding a corrupt value, so that this node repairs its store. */
@@ -137,15 +140,7 @@ async function* verifiedSnapshot(
   }
 }
 
-function serve(
-  store: StoreServer,
-  writer: ReplicatedWriter,
-  {
-    relay,
-    health,
-    onDamage,
-  }: { readonly relay: Relay; readonly health: ReplicaHealth; readonly onDamage: (error: Error) => void },
-): StorageData {
+function serve(store: StoreServer, writer: ReplicatedWriter, { relay, health, onDamage }: Opening): StorageData {
   writer.given = () => store.lastNumbers;
   const service = new ReplicaService({
     server: store,
@@ -178,20 +173,14 @@ function serve(
 }
 
 /** Creates the store of a stateless node, which has no database and reads from storage nodes. */
-export function statelessData({ index, clock, logger }: Joining, parts: IncarnationParts): StatelessData {
-  const { membership, relay, log, lease, slots, onGone } = parts;
+export function statelessData(joining: Joining, parts: IncarnationParts): StatelessData {
+  const { relay, lease, slots, onGone } = parts;
   const store = new StatelessStore({
-    index,
-    run: membership.run,
-    log,
+    ...recordOptions(joining, parts),
+    index: joining.index,
     lease,
     slots,
-    frames: relay,
-    protocol: parts.protocol,
-    clock,
-    logger,
     send: (to, message) => relay.toReplica(to, message),
-    onFenced: () => onGone(fenced),
     onInterrupted: () => onGone("the storage node failed while sessions were being restored from it"),
   });
   relay.onFromReplica = (message) => store.take(message);
