@@ -5,6 +5,7 @@ import type { ClusterState, Progress } from "../node/membership.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { ReplicatedWriter } from "./replicated-writer.ts";
 import { budgetBytes, compactionRevision, type ReplicaPosition, roomBytes } from "./retention-policy.ts";
+import { storageNodes } from "./snapshot-copy.ts";
 
 /** The part of the cluster state that decides how much log is retained. */
 export interface RetentionState extends Pick<ClusterState, "revision" | "end" | "list" | "progress" | "log"> {
@@ -278,10 +279,8 @@ export const spaceMessages: Readonly<Record<SpaceProblem, string>> = {
 };
 
 /** Storage nodes, except those that were added but have never started. They will copy a snapshot. */
-function storageNodesIn({ list, progress }: RetentionState): number[] {
-  return list.flatMap(({ hasLeft, servesOnly }, node) =>
-    hasLeft || servesOnly === true || progress.get(node)?.isNew === true ? [] : [node],
-  );
+function storageNodesIn(state: RetentionState): number[] {
+  return storageNodes(state).filter((node) => state.progress.get(node)?.isNew !== true);
 }
 
 /** A node that is registered but waits, for example for its clock to be corrected, does not count as running. */

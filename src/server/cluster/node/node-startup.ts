@@ -11,9 +11,9 @@ import { addressOf, etcdClientOf, listedAs, ownName, readClusterTls } from "./cl
 import type { ClusterNodeConfig, IncarnationOptions } from "./incarnation.ts";
 import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
 import { localNodeInfo } from "./node-info.ts";
+import { reportRefusal } from "./refusal.ts";
 import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
 import type { WantedShards } from "./slot-homes.ts";
-import { reportRefusal } from "./unready-reason.ts";
 
 /** Dependencies of a cluster node. */
 export interface ClusterDependencies {

@@ -2,15 +2,20 @@
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { encoded, Prefix, putOf, transact } from "../etcd/etcd-keys.ts";
 import type { RefusedNode } from "../../shard/mod.ts";
+import type { Joining } from "./unready-reason.ts";
 
 /** How long a report is kept. */
 const rememberedSeconds = 600;
 
-/** Publishes a join failure. @throws EtcdUnavailable, EtcdError */
-export async function noteRefusal(client: EtcdClient, refusal: RefusedNode): Promise<void> {
-  const grant = await client.call("/v3/lease/grant", { TTL: `${rememberedSeconds}` });
-  const { ID } = grant as { readonly ID: string };
-  await transact(client, [putOf(keyOf(refusal), refusal, ID)]);
+/** Publishes why this node cannot join. Best effort. */
+export async function reportRefusal(node: Omit<Joining, "index">, reason: string): Promise<void> {
+  const refusal: RefusedNode = { name: node.name, host: node.about.host, reason, time: node.clock.wallTime() };
+  try {
+    const { ID } = (await node.client.call("/v3/lease/grant", { TTL: `${rememberedSeconds}` })) as { ID: string };
+    await transact(node.client, [putOf(keyOf(refusal), refusal, ID)]);
+  } catch {
+    // The reason is also in the local log.
+  }
 }
 
 /** Deletes a report after the machine has joined. @throws EtcdUnavailable, EtcdError */

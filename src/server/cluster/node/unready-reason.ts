@@ -5,7 +5,7 @@ import { skewMillisecondsMax, isClockOutlier } from "./clock-skew.ts";
 import { type ClusterState, replicasIn } from "./membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { noteRefusal } from "./refusal.ts";
+import { reportRefusal } from "./refusal.ts";
 import type { Waiting } from "./retry.ts";
 
 /** A node that is joining. */
@@ -45,16 +45,6 @@ export async function waitUntilJoinable(joining: Joining, check: () => Promise<s
     if (isStopping()) throw new Error("aborted: the node is stopping or was evicted");
   }
   if (reportedAt > -Infinity) logger.info("this node can now join the cluster");
-}
-
-/** Publishes why this node cannot join. Best effort. */
-export async function reportRefusal(
-  { client, name, about, clock }: Omit<Joining, "index">,
-  reason: string,
-): Promise<void> {
-  await noteRefusal(client, { name, host: about.host, reason, time: clock.wallTime() }).catch(() => {
-    // The reason is also in the local log.
-  });
 }
 
 /** True if another healthy storage node is running, which can hold this node's sessions. */
