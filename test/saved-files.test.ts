@@ -28,26 +28,26 @@ const secret = "a secret that is long enough, and not a short one";
 const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
 const pem = publicKey.export({ format: "pem", type: "spki" });
 
-const source = { secretFile: null, keysFile: null, keysUrl: null, cacheSeconds: 0 };
+const source = { secret_file: null, keys_file: null, keys_url: null, keys_cache_seconds: 0 };
 const tokenOptions = {
   from: "password",
   algorithms: [],
   issuer: null,
   audience: null,
-  userNameClaim: "sub",
-  clientIdClaim: null,
-  groupsClaim: "groups",
-  aclClaim: "acl",
-  limitsClaim: "limits",
-  requireExpiry: false,
-  toleranceSeconds: 0,
+  user_name_claim: "sub",
+  client_id_claim: null,
+  groups_claim: "groups",
+  acl_claim: "acl",
+  limits_claim: "limits",
+  require_expiry: false,
+  tolerance_seconds: 0,
 } as const;
 
 /** What becomes of a client with a token that these keys have signed. */
 async function judge(keys: Partial<TokenKeySource>, algorithm: string, key: KeyObject): Promise<unknown> {
   const token = await new SignJWT({ sub: "ann" }).setProtectedHeader({ alg: algorithm }).sign(key);
   const opening = { ...services, limits: { concurrentMax: 1, waitingMax: 1 }, counters: new AuthenticationCounters() };
-  const authenticator = await openJwtAuthenticator({ ...source, ...keys }, tokenOptions, opening);
+  const authenticator = await openJwtAuthenticator({ ...source, ...keys, ...tokenOptions }, opening);
   const peer = { address: "192.0.2.7", port: 1, proxy: null, tls: null, certificate: null, identity: null };
   const password = Buffer.from(token);
   const { kind } = await authenticator.authenticate({ clientId: "c", userName: "", password, peer, listener: "mqtt" });
@@ -72,12 +72,12 @@ const readers: Readonly<Record<string, readonly [text: string, read: (file: stri
   ],
   passwords: [`# Köln\nann:sha256,${hash},${hash}\nJörg:sha256,${hash},${hash}\n`, countUsers],
   "scram-users": [`# Köln\nann:SCRAM-SHA-256$4096:${base64}$${base64}:${base64}\n`, readScramFile],
-  secret: [`${secret}\n`, (secretFile) => judge({ secretFile }, "HS256", createSecretKey(Buffer.from(secret)))],
+  secret: [`${secret}\n`, (secret_file) => judge({ secret_file }, "HS256", createSecretKey(Buffer.from(secret)))],
   "keys.json": [
     `${JSON.stringify({ keys: [{ ...publicKey.export({ format: "jwk" }), name: "Köln" }] }, null, 2)}\n`,
-    (keysFile) => judge({ keysFile }, "ES256", privateKey),
+    (keys_file) => judge({ keys_file }, "ES256", privateKey),
   ],
-  "keys.pem": [pem, (keysFile) => judge({ keysFile }, "ES256", privateKey)],
+  "keys.pem": [pem, (keys_file) => judge({ keys_file }, "ES256", privateKey)],
   "certificate.pem": [pem, (file) => readPemFile(file).replaceAll("\r", "").trimEnd()],
   "api-keys": [`# Köln\nann:admin:${"ab".repeat(32)}\n`, readApiKeys],
   "schema.json": [

@@ -221,8 +221,12 @@ async function openEntry(entry: AuthenticatorConfig, services: Opening): Promise
     return PasswordFileAuthenticator.open(file, { ...services, format, limits: services.passwordLimits });
   }
   if (scram !== null) return openScram(scram.mechanisms, { kind: "file", path: scram.file }, services);
-  if (jwt !== null) return openJwt(jwt, services);
-  if (http !== null) return openHttp(http, services);
+  const limitedTo = (concurrentMax: number) => ({
+    ...services,
+    limits: { concurrentMax, waitingMax: services.waitingMax },
+  });
+  if (jwt !== null) return openJwtAuthenticator(jwt, limitedTo(tokensMax));
+  if (http !== null) return openCallOut(http, http.bearer_file, limitedTo(http.max_concurrent));
   if (go_auth_http !== null) return openGoAuthHttp(go_auth_http, services);
   const forDatabase = { ...services, limits: services.passwordLimits };
   if (postgresql !== null) return openDatabaseAuthenticator({ kind: "postgresql", settings: postgresql }, forDatabase);
@@ -231,42 +235,4 @@ async function openEntry(entry: AuthenticatorConfig, services: Opening): Promise
   if (anyone !== null) return new AnonymousAuthenticator("everyone");
   assert(client_certificate !== null, "a validated authenticator has a kind");
   return new CertificateAuthenticator({ matchClientId: client_certificate.match_client_id });
-}
-
-function openJwt(jwt: NonNullable<AuthenticatorConfig["jwt"]>, services: Opening): Promise<Authenticator> {
-  const options = {
-    from: jwt.from,
-    algorithms: jwt.algorithms,
-    issuer: jwt.issuer,
-    audience: jwt.audience,
-    userNameClaim: jwt.user_name_claim,
-    clientIdClaim: jwt.client_id_claim,
-    tenantClaim: jwt.tenant_claim,
-    groupsClaim: jwt.groups_claim,
-    aclClaim: jwt.acl_claim,
-    limitsClaim: jwt.limits_claim,
-    requireExpiry: jwt.require_expiry,
-    toleranceSeconds: jwt.tolerance_seconds,
-  };
-  const source = {
-    secretFile: jwt.secret_file,
-    keysFile: jwt.keys_file,
-    keysUrl: jwt.keys_url,
-    cacheSeconds: jwt.keys_cache_seconds,
-  };
-  const limits = { concurrentMax: tokensMax, waitingMax: services.waitingMax };
-  return openJwtAuthenticator(source, options, { ...services, limits });
-}
-
-function openHttp(http: NonNullable<AuthenticatorConfig["http"]>, services: Opening): Promise<Authenticator> {
-  const options = {
-    url: http.url,
-    recheckUrl: http.recheck_url,
-    timeoutMilliseconds: http.timeout_milliseconds,
-    onFailure: http.on_failure,
-    tenantField: http.tenant_field,
-    cache: { seconds: http.cache_seconds, entriesMax: http.max_cache_entries },
-  };
-  const limits = { concurrentMax: http.max_concurrent, waitingMax: services.waitingMax };
-  return openCallOut(options, http.bearer_file, { ...services, limits });
 }

@@ -63,13 +63,13 @@ const tokenOptions = {
   algorithms: [],
   issuer: null,
   audience: null,
-  userNameClaim: "sub",
-  clientIdClaim: null,
-  groupsClaim: "groups",
-  aclClaim: "acl",
-  limitsClaim: "limits",
-  requireExpiry: false,
-  toleranceSeconds: 0,
+  user_name_claim: "sub",
+  client_id_claim: null,
+  groups_claim: "groups",
+  acl_claim: "acl",
+  limits_claim: "limits",
+  require_expiry: false,
+  tolerance_seconds: 0,
 } as const;
 
 /** Milliseconds of work: 20 on the machine that this was written on, and some for a slower one. */
@@ -108,8 +108,8 @@ describe("clients are served while a file is replaced", () => {
       return { ...publicKey.export({ format: "jwk" }), kid: `${index}` };
     });
     writeFileSync(file, JSON.stringify({ keys: keys.slice(1) }));
-    const source = { secretFile: null, keysFile: file, keysUrl: null, cacheSeconds: 0 };
-    const reader = await openJwtAuthenticator(source, tokenOptions, { ...services, limits, counters });
+    const source = { secret_file: null, keys_file: file, keys_url: null, keys_cache_seconds: 0 };
+    const reader = await openJwtAuthenticator({ ...source, ...tokenOptions }, { ...services, limits, counters });
     const change = (): void => {
       keys.push(...keys.splice(0, 1));
       writeFileSync(file, JSON.stringify({ keys }));

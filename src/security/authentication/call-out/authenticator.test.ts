@@ -35,8 +35,8 @@ function setUp(url: string, more: Partial<CallOutOptions> = {}, limits = { concu
     ...silentLogger,
     error: (message, fields) => void log.push(`${message} ${JSON.stringify(fields)}`),
   };
-  const cache = { seconds: 60, entriesMax: 100 };
-  const options: CallOutOptions = { url, timeoutMilliseconds: 3000, onFailure: "refuse", cache, ...more };
+  const cache = { cache_seconds: 60, max_cache_entries: 100 };
+  const options: CallOutOptions = { url, timeout_milliseconds: 3000, on_failure: "refuse", ...cache, ...more };
   const authenticator = new CallOutAuthenticator(options, { clock, logger, limits, counters, bearer: null });
   return { authenticator, clock, counters, log };
 }
@@ -53,7 +53,7 @@ function inWords(verdict: Verdict): string {
 test("the server receives the client's credentials, and decides", async () => {
   let answer: unknown = { result: "allow" };
   await using server = await startHttpServer(() => json(answer));
-  const { authenticator } = setUp(server.url, { cache: { seconds: 0, entriesMax: 0 } });
+  const { authenticator } = setUp(server.url, { cache_seconds: 0, max_cache_entries: 0 });
   assert.equal(inWords(await authenticator.authenticate(request)), "accepted ann");
   assert.deepEqual(JSON.parse(server.requests[0]?.body ?? ""), {
     client_id: "c",
@@ -126,7 +126,7 @@ test("a response is cached for its lifetime, only for the same client, password,
 
 test("the cache is bounded: the oldest response is evicted", async () => {
   await using server = await startHttpServer(() => json({ result: "deny" }));
-  const { authenticator } = setUp(server.url, { cache: { seconds: 60, entriesMax: 2 } });
+  const { authenticator } = setUp(server.url, { cache_seconds: 60, max_cache_entries: 2 });
   for (const clientId of ["1", "2", "3", "3", "2", "1"]) await authenticator.authenticate({ ...request, clientId });
   assert.equal(server.requests.length, 4);
 });
@@ -152,12 +152,12 @@ const failures: readonly (readonly [what: string, reply: (request: ServedRequest
 for (const [what, reply] of failures) {
   test(`a response with ${what} fails as configured, is counted, logged once and not cached`, async () => {
     await using server = await startHttpServer(reply);
-    for (const [onFailure, expected] of [
+    for (const [on_failure, expected] of [
       ["refuse", "refused 0x88"],
       ["next", "unknown"],
       ["allow", "accepted null"],
     ] as const) {
-      const { authenticator, counters, log } = setUp(server.url, { onFailure });
+      const { authenticator, counters, log } = setUp(server.url, { on_failure });
       for (let round = 0; round < 2; round++) {
         assert.equal(inWords(await authenticator.authenticate(request)), expected);
       }

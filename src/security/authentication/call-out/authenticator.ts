@@ -28,13 +28,14 @@ export type OnFailure =
 export interface CallOutOptions {
   readonly url: string;
   /** The URL that decides on connected clients. Default: they are not checked again. */
-  readonly recheckUrl?: string | null;
-  readonly timeoutMilliseconds: number;
-  readonly onFailure: OnFailure;
+  readonly recheck_url?: string | null;
+  readonly timeout_milliseconds: number;
+  readonly on_failure: OnFailure;
   /** Time to live and size of the cache of verdicts. */
-  readonly cache: { readonly seconds: number; readonly entriesMax: number };
+  readonly cache_seconds: number;
+  readonly max_cache_entries: number;
   /** The field of a response that has the client's tenant. Default: responses set no tenant. */
-  readonly tenantField?: string | null;
+  readonly tenant_field?: string | null;
 }
 
 /** Dependencies of a {@link CallOutAuthenticator}. */
@@ -91,7 +92,7 @@ export class CallOutAuthenticator implements Authenticator {
     this.#options = options;
     this.#services = services;
     this.#work = new BoundedWork(services.limits, services.counters);
-    this.#cache = new ExpiringCache(options.cache.seconds === 0 ? 0 : options.cache.entriesMax, services.clock);
+    this.#cache = new ExpiringCache(options.cache_seconds === 0 ? 0 : options.max_cache_entries, services.clock);
   }
 
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict> {
@@ -113,14 +114,14 @@ export class CallOutAuthenticator implements Authenticator {
   }
 
   get canLookUp(): boolean {
-    return typeof this.#options.recheckUrl === "string";
+    return typeof this.#options.recheck_url === "string";
   }
 
   /** The groups, rules and limits in an allow response replace the client's. Omitted fields stay as they are. */
   async lookUp(client: Principal): Promise<Recheck> {
     const { identity, tenant = null } = client;
     const body = JSON.stringify({ ...fieldsOf({ ...client, userName: identity.userName }), tenant });
-    const verdict = await this.#ask(this.#options.recheckUrl ?? "", body, identity.userName, null);
+    const verdict = await this.#ask(this.#options.recheck_url ?? "", body, identity.userName, null);
     if (verdict === null) return rechecks.unavailable;
     if (verdict.kind !== "accepted") {
       // Otherwise the client could reconnect from the cache, whose keys do not reveal the user.
@@ -147,17 +148,17 @@ export class CallOutAuthenticator implements Authenticator {
   }
 
   async #request(body: string, key: string, userName: string | null): Promise<Verdict> {
-    const answer = await this.#ask(this.#options.url, body, userName, this.#options.tenantField ?? null);
-    if (answer === null) return this.#closed ? closed : onFailure[this.#options.onFailure];
+    const answer = await this.#ask(this.#options.url, body, userName, this.#options.tenant_field ?? null);
+    if (answer === null) return this.#closed ? closed : onFailure[this.#options.on_failure];
     const verdict = answer.kind === "accepted" ? { ...answer, credential: this.#credential } : answer;
-    this.#cache.set(key, { verdict, end: this.#services.clock.now() + this.#options.cache.seconds * 1000 });
+    this.#cache.set(key, { verdict, end: this.#services.clock.now() + this.#options.cache_seconds * 1000 });
     return verdict;
   }
 
   /** Resolves to null if there is no valid response. */
   async #ask(url: string, body: string, userName: string | null, tenantField: string | null): Promise<Verdict | null> {
     const { clock, bearer } = this.#services;
-    const { timeoutMilliseconds } = this.#options;
+    const { timeout_milliseconds: timeoutMilliseconds } = this.#options;
     const authorization = bearer === null ? {} : { authorization: `Bearer ${bearer.content}` };
     const headers = { "content-type": "application/json", accept: "application/json", ...authorization };
     const request = { url, method: "POST", headers, body, timeoutMilliseconds, bytesMax: responseBytesMax } as const;
@@ -176,7 +177,7 @@ export class CallOutAuthenticator implements Authenticator {
   }
 
   #warnOfTenant(): void {
-    if (this.#hasWarnedOfTenant || typeof this.#options.tenantField === "string") return;
+    if (this.#hasWarnedOfTenant || typeof this.#options.tenant_field === "string") return;
     this.#hasWarnedOfTenant = true;
     const message = "HTTP authenticator returns a tenant, which is ignored; set tenant_field to separate tenants";
     this.#services.logger.warn(message, { server: serverOf(this.#options.url) });

@@ -27,13 +27,13 @@ const options: JwtOptions = {
   algorithms: [],
   issuer: null,
   audience: null,
-  userNameClaim: "sub",
-  clientIdClaim: null,
-  groupsClaim: "groups",
-  aclClaim: "acl",
-  limitsClaim: "limits",
-  requireExpiry: true,
-  toleranceSeconds: 0,
+  user_name_claim: "sub",
+  client_id_claim: null,
+  groups_claim: "groups",
+  acl_claim: "acl",
+  limits_claim: "limits",
+  require_expiry: true,
+  tolerance_seconds: 0,
 };
 
 async function secretFile(content: Buffer | string = secret): Promise<TokenKeys> {
@@ -132,13 +132,18 @@ const refusals: readonly (readonly [what: string, payload: JWTPayload, more: Par
   ["without an expiry", { sub: "ann" }, {}, /exp claim is missing/],
   ["for another audience", { ...claims, aud: "them" }, { audience: "us" }, /aud/],
   ["without a name", { exp: claims.exp }, {}, /no name in sub/],
-  ["whose name is a number that has lost digits", { ...claims, id: 2 ** 53 }, { userNameClaim: "id" }, /no name in id/],
-  ["for another client identifier", { ...claims, cid: "d" }, { clientIdClaim: "cid" }, /client identifier/],
-  ["without a client identifier", claims, { clientIdClaim: "cid" }, /client identifier/],
+  [
+    "whose name is a number that has lost digits",
+    { ...claims, id: 2 ** 53 },
+    { user_name_claim: "id" },
+    /no name in id/,
+  ],
+  ["for another client identifier", { ...claims, cid: "d" }, { client_id_claim: "cid" }, /client identifier/],
+  ["without a client identifier", claims, { client_id_claim: "cid" }, /client identifier/],
   [
     "whose groups are inside a claim that is no object",
     { ...claims, a: "b" },
-    { groupsClaim: "a.roles" },
+    { groups_claim: "a.roles" },
     /invalid grants/,
   ],
   ["with rules that cannot be read", { ...claims, acl: ["all"] }, {}, /invalid grants/],
@@ -157,27 +162,31 @@ const groupClaims: readonly (readonly [path: string, more: JWTPayload, groups: r
   ["https://example.org/app.roles", { "https://example.org/app": { roles: ["a"] } }, ["a"]],
   ["a.constructor", { a: {} }, undefined],
 ];
-for (const [groupsClaim, more, groups] of groupClaims) {
-  test(`the groups are read from the claim ${groupsClaim}`, async () => {
-    const verdict = await judge(await signed({ ...claims, ...more }), { groupsClaim });
+for (const [groups_claim, more, groups] of groupClaims) {
+  test(`the groups are read from the claim ${groups_claim}`, async () => {
+    const verdict = await judge(await signed({ ...claims, ...more }), { groups_claim });
     assert.deepEqual(verdict.kind === "accepted" ? verdict.groups : verdict, groups);
   });
 }
 
 test("an integer can be the user name, the client identifier and the tenant", async () => {
   const token = await signed({ ...claims, user: { id: 42 }, device: 7, org: 9 });
-  const verdict = await judge(token, { userNameClaim: "user.id", clientIdClaim: "device", tenantClaim: "org" }, "7");
+  const verdict = await judge(
+    token,
+    { user_name_claim: "user.id", client_id_claim: "device", tenant_claim: "org" },
+    "7",
+  );
   assert.deepEqual(verdict.kind === "accepted" && [verdict.userName, verdict.tenant], ["42", "9"]);
 });
 
 test("a token that fits all that is asked of it is accepted", async () => {
   const token = await signed({ ...claims, aud: ["them", "us"], cid: "c", name: "bob" });
-  const more = { issuer: "us", audience: "us", clientIdClaim: "cid", userNameClaim: "name" };
+  const more = { issuer: "us", audience: "us", client_id_claim: "cid", user_name_claim: "name" };
   assert.equal(inWords(await judge(token, more)), "bob");
 });
 
 test("a token without an expiry is accepted if that is allowed, and never expires", async () => {
-  assert.deepEqual(withoutCredential(await judge(await signed({ sub: "ann" }), { requireExpiry: false })), {
+  assert.deepEqual(withoutCredential(await judge(await signed({ sub: "ann" }), { require_expiry: false })), {
     kind: "accepted",
     userName: "ann",
   });
@@ -281,8 +290,8 @@ test("a token has a tenant only if a tenant claim is configured, and then it mus
     return verdict.kind === "accepted" ? verdict.tenant : verdict.kind;
   };
   assert.equal(await tenantOf("acme", {}), undefined);
-  assert.equal(await tenantOf("acme", { tenantClaim: "org" }), "acme");
+  assert.equal(await tenantOf("acme", { tenant_claim: "org" }), "acme");
   for (const org of [undefined, null, "", "a/b", 7.5, ["acme"]]) {
-    assert.equal(await tenantOf(org, { tenantClaim: "org" }), "refused");
+    assert.equal(await tenantOf(org, { tenant_claim: "org" }), "refused");
   }
 });

@@ -33,18 +33,18 @@ export interface JwtOptions {
   readonly issuer: string | null;
   /** Required value in the `aud` claim. Null: any audience. */
   readonly audience: string | null;
-  readonly userNameClaim: string;
+  readonly user_name_claim: string;
   /** The claim that must be the client identifier. Null: none. */
-  readonly clientIdClaim: string | null;
+  readonly client_id_claim: string | null;
   /** The claim that must contain the tenant. Default: tokens specify no tenant. */
-  readonly tenantClaim?: string | null;
-  readonly groupsClaim: string;
-  readonly aclClaim: string;
-  readonly limitsClaim: string;
+  readonly tenant_claim?: string | null;
+  readonly groups_claim: string;
+  readonly acl_claim: string;
+  readonly limits_claim: string;
   /** Refuse tokens without `exp`. */
-  readonly requireExpiry: boolean;
+  readonly require_expiry: boolean;
   /** Accepted clock skew between the issuer and the broker. */
-  readonly toleranceSeconds: number;
+  readonly tolerance_seconds: number;
 }
 
 /** Dependencies of a {@link JwtAuthenticator}. */
@@ -123,13 +123,13 @@ export class JwtAuthenticator implements Authenticator {
   }
 
   async #verify(token: string, clientId: string): Promise<Verdict> {
-    const { algorithms, issuer, audience, requireExpiry, toleranceSeconds } = this.#options;
+    const { algorithms, issuer, audience, require_expiry, tolerance_seconds } = this.#options;
     const options = {
       algorithms: [...(algorithms.length > 0 ? algorithms : this.#keys.algorithms)],
       ...(issuer === null ? {} : { issuer }),
       ...(audience === null ? {} : { audience }),
-      requiredClaims: requireExpiry ? ["exp"] : [],
-      clockTolerance: toleranceSeconds,
+      requiredClaims: require_expiry ? ["exp"] : [],
+      clockTolerance: tolerance_seconds,
       currentDate: new Date(this.#clock.wallTime()),
     };
     try {
@@ -141,28 +141,29 @@ export class JwtAuthenticator implements Authenticator {
   }
 
   #accept({ claims, fingerprint }: VerifiedToken, clientId: string): Accepted | Refused {
-    const { userNameClaim, clientIdClaim, groupsClaim, aclClaim, limitsClaim, toleranceSeconds } = this.#options;
-    const userName = nameIn(claimAt(claims, userNameClaim));
-    if (userName === null || userName === "") return refusal(`the token has no name in ${userNameClaim}`);
-    if (clientIdClaim !== null && nameIn(claimAt(claims, clientIdClaim)) !== clientId) {
-      return refusal(`the client identifier is not the one in the token's ${clientIdClaim}`);
+    const { user_name_claim, client_id_claim, groups_claim, acl_claim, limits_claim, tolerance_seconds } =
+      this.#options;
+    const userName = nameIn(claimAt(claims, user_name_claim));
+    if (userName === null || userName === "") return refusal(`the token has no name in ${user_name_claim}`);
+    if (client_id_claim !== null && nameIn(claimAt(claims, client_id_claim)) !== clientId) {
+      return refusal(`the client identifier is not the one in the token's ${client_id_claim}`);
     }
-    const groups = claimAt(claims, groupsClaim);
+    const groups = claimAt(claims, groups_claim);
     if (groups === undefined) this.#warnOfGroups();
-    const grants = readGrants({ groups, acl: claimAt(claims, aclClaim), limits: claimAt(claims, limitsClaim) });
+    const grants = readGrants({ groups, acl: claimAt(claims, acl_claim), limits: claimAt(claims, limits_claim) });
     if ("wrong" in grants) return refusal(`the token has invalid grants: ${grants.wrong}`);
-    const expiry = claims.exp === undefined ? {} : { expiresAt: (claims.exp + toleranceSeconds) * 1000 };
+    const expiry = claims.exp === undefined ? {} : { expiresAt: (claims.exp + tolerance_seconds) * 1000 };
     const credential = new Credential(this, fingerprint);
     const accepted: Accepted = { kind: "accepted", userName, ...grants, ...expiry, credential };
-    const { tenantClaim = null } = this.#options;
-    if (tenantClaim === null) return accepted;
-    const tenant = nameIn(claimAt(claims, tenantClaim));
-    return isTenantName(tenant) ? { ...accepted, tenant } : refusal(`the token has no valid tenant in ${tenantClaim}`);
+    const { tenant_claim = null } = this.#options;
+    if (tenant_claim === null) return accepted;
+    const tenant = nameIn(claimAt(claims, tenant_claim));
+    return isTenantName(tenant) ? { ...accepted, tenant } : refusal(`the token has no valid tenant in ${tenant_claim}`);
   }
 
   /** A misspelled claim would disable all rules for groups. The default name is not a sign that groups are expected. */
   #warnOfGroups(): void {
-    const { groupsClaim: claim } = this.#options;
+    const { groups_claim: claim } = this.#options;
     if (this.#hasWarnedOfGroups || claim === "groups") return;
     this.#hasWarnedOfGroups = true;
     this.#logger?.warn("token lacks the groups_claim; rules for groups do not apply to its client", { claim });

@@ -5,11 +5,11 @@ import type { TokenKeys } from "./token-keys.ts";
 
 /** The source of verification keys. Exactly one of the first three fields is not null. */
 export interface TokenKeySource {
-  readonly secretFile: string | null;
-  readonly keysFile: string | null;
-  readonly keysUrl: string | null;
+  readonly secret_file: string | null;
+  readonly keys_file: string | null;
+  readonly keys_url: string | null;
   /** Seconds after which the keys of a URL are fetched again. */
-  readonly cacheSeconds: number;
+  readonly keys_cache_seconds: number;
 }
 
 /** Dependencies of {@link openJwtAuthenticator}. */
@@ -25,25 +25,24 @@ export interface JwtOpening extends JwtDependencies {
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`
  */
 export async function openJwtAuthenticator(
-  source: TokenKeySource,
-  options: JwtOptions,
+  options: TokenKeySource & JwtOptions,
   services: JwtOpening,
 ): Promise<Authenticator> {
   const { JwtAuthenticator } = await import("./authenticator.ts");
-  return new JwtAuthenticator(await openTokenKeys(source, services), options, services);
+  return new JwtAuthenticator(await openTokenKeys(options, services), options, services);
 }
 
 async function openTokenKeys(source: TokenKeySource, services: JwtOpening): Promise<TokenKeys> {
-  const { secretFile, keysFile, keysUrl: url, cacheSeconds } = source;
-  if (secretFile !== null) {
+  const { secret_file, keys_file, keys_url: url, keys_cache_seconds } = source;
+  if (secret_file !== null) {
     const { SecretFile } = await import("./secret-file.ts");
-    return SecretFile.open(secretFile, services);
+    return SecretFile.open(secret_file, services);
   }
-  if (keysFile !== null) {
+  if (keys_file !== null) {
     const { KeyFile } = await import("./key-file.ts");
-    return KeyFile.open(keysFile, services);
+    return KeyFile.open(keys_file, services);
   }
   assert(url !== null, "the configuration is checked: tokens have keys");
   const { KeyUrl } = await import("./key-url.ts");
-  return KeyUrl.open({ url, cacheSeconds }, services);
+  return KeyUrl.open({ url, cacheSeconds: keys_cache_seconds }, services);
 }
