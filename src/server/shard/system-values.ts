@@ -1,16 +1,13 @@
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import type { TenantReport } from "../operations/mod.ts";
-import type { BrokerStatistics } from "./broker-reading.ts";
+import type { BrokerGauges, BrokerStatistics } from "./broker-reading.ts";
 import type { QueuedTotals } from "./queued-totals.ts";
 
+type SystemGauge = "sessions" | "subscriptions" | "sharedSubscriptions" | "retainedMessages" | "retainedBytes";
+
 /** The statistics behind the `$SYS/broker` topics. */
-export interface SystemStats {
+export interface SystemStats extends Pick<BrokerGauges, SystemGauge> {
   readonly statistics: BrokerStatistics;
-  readonly sessions: number;
-  readonly subscriptions: number;
-  readonly sharedSubscriptions: number;
-  readonly retainedMessages: number;
-  readonly retainedBytes: number;
   readonly queued: Pick<QueuedTotals, "messages" | "bytes">;
 }
 

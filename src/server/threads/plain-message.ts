@@ -1,16 +1,9 @@
-import { type Client, type OutgoingMessage, type ReadonlyMessage, plainClient } from "../../mqtt/hooks/mod.ts";
-import type { Properties, Qos } from "../../foundation/protocol/mod.ts";
+import { type OutgoingMessage, type ReadonlyMessage, plainClient } from "../../mqtt/hooks/mod.ts";
+import type { Properties } from "../../foundation/protocol/mod.ts";
 
 /** A message as plain values that can be posted to another thread. */
-export interface PlainMessage {
-  readonly client: Client | null;
-  readonly publisherId: string;
-  readonly tenant?: string;
-  readonly topic: string;
+export interface PlainMessage extends Omit<ReadonlyMessage, "payload" | "payloadBytes"> {
   readonly payload: Uint8Array;
-  readonly qos: Qos;
-  readonly retain: boolean;
-  readonly properties: Readonly<Properties>;
 }
 
 /** Converts a message to plain values. */

@@ -44,7 +44,7 @@ export async function runShardThread(
     const stopped = stopping.promise.then(() => null);
     const prepare = await Promise.race([preparing.promise, stopped]);
     if (prepare !== null) {
-      const { config, localShards, ticketSecret, clusterBans } = prepare;
+      const { kind: _, config, ...place } = prepare;
       const beforeListeners = (): Promise<Config | null> => {
         post({ kind: "prepared" });
         return Promise.race([starting.promise, stopped]);
@@ -54,10 +54,7 @@ export async function runShardThread(
         ...services,
         logger: new FaultLogger(logger),
         carrier,
-        localShards,
-        node: prepare.node,
-        ticketSecret,
-        clusterBans,
+        ...place,
         beforeListeners,
       });
       const queue = { post, eventBytesWaiting: data.eventBytesWaiting, eventBytesMax: config.max_shard_waiting_bytes };

@@ -3,7 +3,7 @@ import type { LogFields } from "../../foundation/base/mod.ts";
 import type { PortEnd, ShardEnd } from "../../mqtt/mesh/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import type { ObservingPoint } from "../../mqtt/hooks/mod.ts";
-import type { Broker, BrokerListener, StoreConnection, ShardNode } from "../shard/mod.ts";
+import type { Broker, BrokerListener, OneShardDependencies, StoreConnection } from "../shard/mod.ts";
 import type { PlainError } from "../../storage/store/mod.ts";
 import type { PlainEvent } from "./plain-event.ts";
 import type { PlainMessage } from "./plain-message.ts";
@@ -24,6 +24,8 @@ export interface ThreadStarted {
   readonly transport: Broker["transport"];
 }
 
+type ShardPlace = Pick<OneShardDependencies, "localShards" | "node" | "ticketSecret" | "clusterBans">;
+
 /** A message from the supervisor to a shard thread. */
 export type ToThread =
   /** Provides the port for all data to other machines. */
@@ -33,14 +35,7 @@ export type ToThread =
   /** Provides the port to the shared store. */
   | ({ readonly kind: "store" } & StoreConnection)
   /** Makes the shard restore its state. */
-  | {
-      readonly kind: "prepare";
-      readonly config: Config;
-      readonly localShards: number;
-      readonly node?: ShardNode | undefined;
-      readonly ticketSecret: string;
-      readonly clusterBans: string;
-    }
+  | ({ readonly kind: "prepare"; readonly config: Config } & ShardPlace)
   /** Makes the shard open its listeners. */
   | { readonly kind: "start"; readonly config: Config }
   | { readonly kind: "call"; readonly id: number; readonly name: keyof ShardCalls; readonly words: readonly unknown[] }

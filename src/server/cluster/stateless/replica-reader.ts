@@ -1,17 +1,13 @@
 import type { FromStore, StorePort, ToStore } from "../../../storage/store/mod.ts";
 import { decodeState, type StateReport } from "./state-flags.ts";
-import type { FrameCounts } from "../log/own-records.ts";
-import type { FromReplica, IncarnationRef, Reading, ReplicaResponse, ToReplica } from "./replica-message.ts";
+import type { FromReplica, IncarnationRef, Reading, ReplicaResponse } from "./replica-message.ts";
+import type { StatelessStoreOptions } from "./stateless-store.ts";
 
 /** The state of a replica that has not reported a problem. */
 export const working: StateReport = { kind: "state", state: "open", storeBytes: 0 };
 
 /** What the readers of one stateless node have in common. */
-export interface ReaderContext {
-  readonly frames: FrameCounts;
-  readonly send: (to: IncarnationRef, message: ToReplica) => void;
-  /** Upper bound (exclusive) of the slots that have ever had a shard. */
-  readonly slots: () => number;
+export interface ReaderContext extends Pick<StatelessStoreOptions, "frames" | "send" | "slots" | "onInterrupted"> {
   /** Returns a visit number that is unique within the incarnation. */
   readonly nextVisit: () => number;
   /** Returns the bytes that the node has committed so far. */
@@ -20,8 +16,6 @@ export interface ReaderContext {
   readonly onState: (reader: ReplicaReader) => void;
   /** Called when the replica has reported its progress. */
   readonly onProgress: () => void;
-  /** Called if the replica is lost in the middle of a restore, which cannot be resumed elsewhere. */
-  readonly onInterrupted: () => void;
 }
 
 /** A read session on a replica. */

@@ -49,6 +49,7 @@ export interface Presence {
   readonly sentTo: number;
   /** Number of messages after {@link sentTo} that may also have been sent. */
   readonly quota: number;
+  /** Index of the owning shard; null if there is only one shard. */
   readonly shardIndex: number | null;
   /** The result of `encodeLastConnection`; absent or empty if unknown. */
   readonly lastConnection?: string;

@@ -1,17 +1,15 @@
+import type { LogPosition } from "../writer/restore.ts";
 import { eventHead, EventType, lastForwardedAt, numberBytes } from "./event-type.ts";
 
 /** The fields of a {@link positionEvent}. */
-export interface ReplicaPosition {
-  /** Identifies the log. */
-  readonly log: bigint;
-  readonly position: number;
+export interface ReplicaPosition extends LogPosition {
   /** The largest numbers ever allocated. They cannot be reused: other replicas may still be deleting their data. */
   readonly lastSession: number;
   readonly lastBody: number;
 }
 
 /** Rewrites the log and position of a position event in place. */
-export function movePosition(event: Buffer, { log, position }: Pick<ReplicaPosition, "log" | "position">): void {
+export function movePosition(event: Buffer, { log, position }: LogPosition): void {
   event.writeUIntBE(position, event.writeBigUInt64BE(log, eventHead), numberBytes);
 }
 

@@ -1,6 +1,8 @@
 import type { Qos } from "../../../foundation/protocol/mod.ts";
+import type { StoredDelayed, StoredMessage } from "../stored-message.ts";
 import { numberAt } from "./big-endian.ts";
 import { damaged } from "./damaged.ts";
+import type { Presence } from "./event-log.ts";
 import {
   delayedMessageAt,
   eventHead,
@@ -22,17 +24,7 @@ export type StoredEvent =
       readonly expirySeconds: number;
       readonly clientId: string;
     }
-  | {
-      readonly kind: "presence";
-      readonly session: number;
-      readonly offlineSince: number;
-      readonly sentTo: number;
-      readonly quota: number;
-      /** Index of the owning shard; null if there was only one shard. */
-      readonly shardIndex: number | null;
-      /** The encoded `LastConnection`, if it was recorded. */
-      readonly lastConnection?: string;
-    }
+  | ({ readonly kind: "presence"; readonly session: number } & Presence)
   | {
       readonly kind: "subscribed";
       readonly session: number;
@@ -41,18 +33,7 @@ export type StoredEvent =
       readonly filter: string;
     }
   | { readonly kind: "recorded"; readonly session: number; readonly record: StateRecord }
-  | {
-      readonly kind: "queued";
-      readonly session: number;
-      readonly sequence: number;
-      readonly body: number;
-      readonly qos: Qos;
-      readonly retain: boolean;
-      readonly retainAsPublished: boolean;
-      readonly storedBytes: number;
-      readonly identifiers: readonly number[] | null;
-      readonly shared: string;
-    }
+  | ({ readonly kind: "queued"; readonly session: number } & Omit<StoredMessage, "publication" | "isLost">)
   | { readonly kind: "retained"; readonly message: Buffer }
   | { readonly kind: "will"; readonly session: number; readonly delaySeconds: number; readonly message: Buffer }
   | { readonly kind: "taken"; readonly session: number; readonly packetId: number }
@@ -67,13 +48,7 @@ export type StoredEvent =
       /** Empty for a control record. */
       readonly message: Buffer;
     }
-  | {
-      readonly kind: "delayed" | "lastWill";
-      readonly shardIndex: number;
-      readonly number: number;
-      readonly due: number;
-      readonly message: Buffer;
-    }
+  | ({ readonly kind: "delayed" | "lastWill"; readonly message: Buffer } & Omit<StoredDelayed, "publication">)
   | ({ readonly kind: "position"; readonly lastForwarded: number } & ReplicaPosition);
 
 /** Minimum data length of each event type, indexed by type. */
