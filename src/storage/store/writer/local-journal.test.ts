@@ -110,8 +110,7 @@ describe("the journal of the level local", () => {
     const seen: string[] = [];
     const again = await openLocal(folder.path, { ...noVisitor, session: (_, clientId) => void seen.push(clientId) });
     assert.deepEqual(seen, ["d"]);
-    await again.swept();
-    assert.deepEqual(await again.readQueue(all(1)), []);
+    while ((await again.readQueue(all(1))).length > 0) await new Promise(setImmediate);
     assert.equal((await again.readQueue({ ...all(2), messagesMax: 9999 })).length, 2500);
     await again.close();
   });

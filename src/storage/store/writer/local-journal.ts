@@ -74,9 +74,4 @@ export class LocalJournal extends EventJournal {
   hasForwarded(): Promise<boolean> {
     return this.#writer.hasForwarded();
   }
-
-  /** Resolves when no cleanup of ended sessions is running. */
-  swept(): Promise<void> {
-    return this.#writer.swept();
-  }
 }

@@ -448,11 +448,6 @@ export class StoreWriter {
     return this.#readWithRetry(() => readRetainedPage(this.#database, after));
   }
 
-  /** Resolves when no cleanup of ended sessions is running. */
-  swept(): Promise<void> {
-    return this.#sweeper.settled();
-  }
-
   /**
    * Closes the store. Unwritten events are lost.
    * @param hasLog true if a replicated log also has the events, so nothing is lost
