@@ -117,10 +117,10 @@ describe("three nodes as a whole", () => {
     await using watcher = await nodes.client(1);
     await watcher.client.subscribeAsync("wills/#", { qos: 2 });
     const will = (name: string) => ({ topic: `wills/${name}`, payload: Buffer.from(name), qos: 2 }) as const;
-    // Its will is published when it has not come back within one and a half times its Keep Alive.
+    // A will is published when its client has not come back within one and a half times its Keep Alive.
     await using _passing = await nodes.client(0, { ...passing, keepalive: 2, will: will("passing") });
     // This CONNACK waits for the store, which then has the other will as well.
-    await using _lasting = await nodes.client(0, { will: will("lasting") });
+    await using _lasting = await nodes.client(0, { keepalive: 2, will: will("lasting") });
     await nodes.kill(0);
     const wills = await watcher.receive(2);
     assert.deepEqual(wills.map(({ text }) => text).toSorted(), ["lasting", "passing"]);

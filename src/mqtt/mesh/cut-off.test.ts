@@ -146,3 +146,39 @@ for (const [who, properties] of [
     assert.deepEqual(watcher.words(), ["gone qos2 #1"]);
   });
 }
+
+/** Replaces a shard, as the next owner of its slot does. */
+async function failOver(cluster: DurableCluster, shard: number): Promise<void> {
+  cluster.crash(shard);
+  const successor = await cluster.replace();
+  // A crashed shard keeps running, and its journal would never settle.
+  for (const each of cluster.journals.keys())
+    if (cluster.hasCrashed(each)) cluster.journals[each] = cluster.journals[successor] ?? assert.fail();
+  await cluster.settled();
+}
+
+for (const [what, cleanStart, failures] of [
+  ["resumes its session", false, 1],
+  ["returns with Clean Start", true, 1],
+  ["returns after its slot has moved again", false, 2],
+] as const) {
+  test(`a node failure publishes the will of an absent persistent client, but not of one that ${what}`, async () => {
+    using folder = testFolder();
+    await using cluster = await DurableCluster.start({ ...options, leaseMilliseconds: 1e6, folder: folder.path });
+    for (const name of ["returning", "absent"]) {
+      const will = { topic: name, payload: Buffer.from(name), qos: 0, retain: true, properties: {} } as const;
+      await cluster.persistent(0, name, { will, keepAlive: 10 });
+    }
+    await failOver(cluster, 0);
+    for (let second = 0; second < 12; second++) await cluster.advance(1);
+    // Successors take the slots in turn.
+    if (failures === 2) for (const shard of [1, 2]) await failOver(cluster, shard);
+    await cluster.advance(1);
+    const client = await cluster.persistent(failures === 2 ? 3 : 1, "returning", { cleanStart });
+    client.subscribe("#", { qos: 0 });
+    await cluster.settled();
+    assert.deepEqual(client.words().slice(1), ["suback 0"]);
+    for (let second = 0; second < 5; second++) await cluster.advance(1);
+    assert.deepEqual(client.words(), ["absent qos0"]);
+  });
+}

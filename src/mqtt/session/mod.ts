@@ -58,3 +58,4 @@ export { releaseSession, sessionUser } from "./session-user.ts";
 export { AckTracker } from "./ack-tracker.ts";
 export type { UnstoredPeers } from "./store-admission.ts";
 export type { UnstoredDelivery } from "./unstored-delivery.ts";
+export { willGraceMilliseconds } from "./session-records.ts";

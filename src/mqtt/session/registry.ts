@@ -371,6 +371,7 @@ export class SessionRegistry {
     const session = this.get(clientId);
     // [MQTT-3.1.2-4]
     if (session === null || !cleanStart) return session;
+    if (session.will?.hasGrace === true) this.wills.cancel(session);
     this.#notifyDiscarded(clientId, "cleanStart");
     this.end(session);
     return null;

@@ -44,16 +44,17 @@ export function recordOpen(
   return !present || !journal.isSafe(durable.begunAt) || isLonger || will !== null;
 }
 
-/** Milliseconds that a client without Keep Alive has to reconnect after a restart. */
-const defaultGraceMilliseconds = 90_000;
+/** Milliseconds that a client has to notice a restart or a failover and reconnect, before its will is published. */
+export function willGraceMilliseconds(keepAliveSeconds: number): number {
+  return keepAliveSeconds === 0 ? 90_000 : keepAliveSeconds * 1500;
+}
 
 /**
  * Records the will of a client without a stored session, so that it is still published if the broker and the client
  * fail together. CONNACK does not wait for this record.
  */
 export function recordLastWill(will: ArmedWill, log: EventLog, keepAliveSeconds: number): void {
-  const graceMilliseconds = keepAliveSeconds === 0 ? defaultGraceMilliseconds : keepAliveSeconds * 1500;
-  const key = log.lastWill(will.publication, graceMilliseconds);
+  const key = log.lastWill(will.publication, willGraceMilliseconds(keepAliveSeconds));
   will.forget = () => log.lastWillGone(key);
 }
 

@@ -22,7 +22,9 @@ import type { DurableQueue } from "./durable-queue.ts";
 import { BacklogQueue } from "./groups/backlog-queue.ts";
 import { LocalSession } from "./local-session.ts";
 import type { SessionRegistry } from "./registry.ts";
+import { willGraceMilliseconds } from "./session-records.ts";
 import { Session } from "./session.ts";
+import type { ArmedWill } from "./will.ts";
 
 /** Dependencies of {@link SessionRestorer}. */
 export interface RestorerDependencies {
@@ -350,11 +352,20 @@ export class SessionRestorer implements StoreVisitor {
     for (const restored of this.#sessions.values()) {
       const { session, offlineSince } = restored;
       if (restored.disconnectedAt === 0) this.#absent.push(restored);
-      if (session.will !== null) session.will.restoredConnection = session.lastConnection;
+      if (session.will !== null) session.will = restoredWill(session.will, session);
       session.sweepAt(restored.sweepAt);
       this.#dependencies.registry.resume(session, offlineSince);
     }
   }
+}
+
+/** The stored connection shows that it ended with its node, so the grace period also survives a failback. */
+function restoredWill(will: ArmedWill, { lastConnection: restoredConnection, context }: Session): ArmedWill {
+  if (context.journal.isReplicated !== true) return { ...will, restoredConnection };
+  const { cause, reasonCode, keepAliveSeconds } = decodeLastConnection(restoredConnection);
+  const graceSeconds = Math.ceil(willGraceMilliseconds(keepAliveSeconds ?? 0) / 1000);
+  const hasGrace = cause === "server_shutdown" && reasonCode === null && graceSeconds > will.delaySeconds;
+  return { ...will, restoredConnection, hasGrace, delaySeconds: hasGrace ? graceSeconds : will.delaySeconds };
 }
 
 function recordPresence({ disconnectedAt, sentTo, quota, session }: RestoredSession, log: EventLog): void {

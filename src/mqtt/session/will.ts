@@ -12,6 +12,8 @@ export interface ArmedWill {
   isRevoked?: () => boolean;
   /** Only for a will from the store: the encoded last connection of its session, or empty if that is unknown. */
   restoredConnection?: string;
+  /** True if the delay is the grace period after a node failure, which even a Clean Start ends without the will. */
+  readonly hasGrace?: boolean;
 }
 
 /** Returns the memory that a pending will uses, in bytes. */
