@@ -41,6 +41,16 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/sbin/haproxy"),
   },
   {
+    debianPackage: "keepalived",
+    usedFor: "tests of a floating address",
+    isInstalled: () => existsSync("/usr/sbin/keepalived"),
+  },
+  {
+    debianPackage: "curl",
+    usedFor: "tests of keepalived's readiness check",
+    isInstalled: () => existsSync("/usr/bin/curl"),
+  },
+  {
     debianPackage: "nginx",
     usedFor: "tests of the dashboard behind a reverse proxy",
     isInstalled: () => existsSync("/usr/sbin/nginx"),

@@ -42,7 +42,7 @@ export async function applicationFolder(packageFolder: string, architecture: Arc
   addRuntimeLicenses(folder);
   await buildNativeAddons(join(folder, "native/prebuilt"), [systemOf(architecture)]);
   removeForeignAddons(folder, architecture);
-  for (const path of ["native/src", "native/install.js"]) rmSync(join(folder, path), { recursive: true });
+  for (const path of ["native/src", "native/install.js", "packaging"]) rmSync(join(folder, path), { recursive: true });
   writeFileSync(file, `${JSON.stringify({ name, version, type })}\n`);
   return folder;
 }

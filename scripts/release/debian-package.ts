@@ -50,6 +50,7 @@ function fillTree(tree: string, source: string, node: NodeRuntime): void {
   take("akasa.yaml", "etc/akasa/akasa.yaml");
   // `akasa init --service` recognizes an unchanged configuration by this copy.
   take("akasa.yaml", "usr/share/akasa/akasa.yaml");
+  take("../keepalived/keepalived.conf", "usr/share/akasa/keepalived.conf");
   take("logrotate", "etc/logrotate.d/akasa");
   take("copyright", "usr/share/doc/akasa/copyright");
   take("lintian-overrides", "usr/share/lintian/overrides/akasa");
@@ -87,7 +88,7 @@ function writeControl(tree: string, architecture: string): void {
     "Installed-Size": sizes.reduce((sum, size) => sum + size, 0),
     Depends: "adduser, libatomic1, libc6 (>= 2.28), libgcc-s1, libstdc++6",
     // A cluster that was created on etcd 3.4 needs that version until it is upgraded.
-    Suggests: "etcd-server",
+    Suggests: "curl, etcd-server, keepalived",
     Provides: "mqtt-broker",
     Section: "net",
     Priority: "optional",

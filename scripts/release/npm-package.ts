@@ -7,7 +7,16 @@ import { packagePlaces, readLock } from "./package-places.ts";
 import { root, run, runStep, version } from "./run.ts";
 
 /** Files in the package besides package.json. dist/ and the addons are built separately. */
-const files = ["bin", "dist", "native/install.js", "native/src", "templates", "README.md", "LICENSE"];
+const files = [
+  "bin",
+  "dist",
+  "native/install.js",
+  "native/src",
+  "packaging/keepalived",
+  "templates",
+  "README.md",
+  "LICENSE",
+];
 
 /**
  * The only dependency with an install script. npm warns about such scripts, and pnpm fails until the user approves

@@ -83,6 +83,23 @@ export const clusterKeys = {
     deprecated: true,
     description: "Alias of `storage_nodes`.",
   },
+  witness: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Run only an etcd member, as the third vote for two storage nodes. A witness has no store and opens no listeners.",
+      "Set `node` to its address, and list only the storage nodes in `nodes`.",
+    ],
+  },
+  floating_address: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "The address or host name that keepalived moves to a ready node. A node without a lease then disconnects and refuses",
+      "all clients. Changes the defaults of `lease_seconds` (2), `drain_delay_seconds` (0), `drain_clients_per_second`",
+      "(1000000), `drain_will_delay_seconds` (90) and `server_reference` (this address).",
+    ],
+  },
   lease_seconds: {
     type: "integer",
     minimum: 2,

@@ -23,8 +23,8 @@ export function clusterProblems({ cluster, durability }: Config): Problem[] {
   else if (bound !== null && tls === null && !isTrusted && !isLocal({ kind: "tcp", host: bound, port: 0 })) {
     refuse("bind_address", "expected a loopback address, unless cluster.tls or cluster.trusted_network is set");
   }
-  if (cluster.server_reference !== null && parseNodeAddress(cluster.server_reference) === null) {
-    refuse("server_reference", "expected host or host:port");
+  for (const key of ["server_reference", "floating_address"] as const) {
+    if (cluster[key] !== null && parseNodeAddress(cluster[key]) === null) refuse(key, "expected host or host:port");
   }
   if (!levels.includes("quorum") || levels.includes("local") || levels.includes("interval")) {
     problems.push({ path: ["durability"], message: "expected quorum, because there is a cluster" });
@@ -33,6 +33,9 @@ export function clusterProblems({ cluster, durability }: Config): Problem[] {
   const names = nodes.map(nodeName);
   const duplicate = names.find((name, index) => names.indexOf(name) !== index);
   if (duplicate !== undefined) refuse("nodes", `${duplicate} is in the list twice`);
+  if (cluster.witness && (node === null || names.includes(nodeName(node))))
+    refuse("node", "expected the address of the witness, which must not be in cluster.nodes");
+  if (cluster.witness && cluster.etcd.length > 0) refuse("witness", "expected false, because etcd is external");
   const all = [...nodes, ...(node === null ? [] : [node])];
   const ports = cluster.etcd.length === 0 ? memberPortsProblem(all) : null;
   if (ports !== null) refuse("nodes", ports);

@@ -11,6 +11,7 @@ import type { ChangedConfig, Config, ConfigSettings } from "./config.ts";
 import { isMapping, withDefaults } from "./defaults.ts";
 import type { KeySchema } from "./key-schema.ts";
 import { type EnvironmentResult, variableOf, withEnvironment } from "./environment.ts";
+import { withFloatingDefaults } from "./floating-address.ts";
 import { cancelledSettings, incompleteSettings } from "./ineffective-settings.ts";
 import { withAnonymousFile, withManagedFiles } from "./managed-files.ts";
 import { withBufferDefaults, withMemoryDefaults } from "./memory-defaults.ts";
@@ -317,7 +318,8 @@ function completed(given: unknown, directory: string, placeOf: PlaceOf): Config 
   const secured = withImpliedAuthentication({ ...config, hooks, plugins, flows_dir, rules_dir }, given);
   const withFiles = withManagedFiles(withAnonymousFile(secured, given));
   const sized = withBufferDefaults(withFiles, isMapping(given) ? given : {});
-  return deepFreeze(withAliases(withImpliedKeys(withMemoryDefaults(sized), given), given)) as Config;
+  const tuned = withFloatingDefaults(withMemoryDefaults(sized), given);
+  return deepFreeze(withAliases(withImpliedKeys(tuned, given), given)) as Config;
 }
 
 function referencesOf(

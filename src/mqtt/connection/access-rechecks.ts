@@ -22,6 +22,8 @@ export interface RecheckSettings {
   readonly disconnectsOnPasswordChange: boolean;
   /** How long a cluster node that is cut off keeps accepting clients. */
   readonly cutOffSecondsMax: number;
+  /** True if such a node serves no client at all, because it loses the address that the clients use. */
+  readonly hasFloatingAddress: boolean;
 }
 
 /** Sessions that one turn searches for pending wills. */
@@ -133,9 +135,14 @@ export class AccessRechecks {
     }
   }
 
+  /** True while all clients must leave this node. */
+  get isIsolated(): boolean {
+    return this.#settings.hasFloatingAddress && (this.#context.dependencies.journal.cutOffMilliseconds ?? 0) > 0;
+  }
+
   /** @throws ConnectRefused if this node has been cut off from its cluster for too long to trust its users and bans */
   checkCutOff(): void {
-    const { cutOffSecondsMax } = this.#settings;
+    const cutOffSecondsMax = this.isIsolated ? 0 : this.#settings.cutOffSecondsMax;
     if (cutOffSecondsMax === Infinity) return;
     if ((this.#context.dependencies.journal.cutOffMilliseconds ?? 0) <= cutOffSecondsMax * 1000) return;
     throw new ConnectRefused(ReasonCode.serverUnavailable, "this node has lost contact with its cluster");

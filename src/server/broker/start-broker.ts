@@ -38,6 +38,8 @@ import type { LoadedPlugin } from "../plugins/mod.ts";
 export async function startBroker(input: ChangedConfig, services: BrokerServices = {}): Promise<Broker> {
   const config = completeConfig(input);
   for (const { key, message } of securityWarnings(config)) services.logger?.warn(`configuration: ${key}: ${message}`);
+  if (config.cluster?.witness === true)
+    throw new AkasaError("config_invalid", "cluster.witness: a witness is not a broker; run it with akasa start");
   checkOwnHooks(config, services);
   await checkRuntime(config);
   const plugins = await openPlugins(config.plugins, services.plugins);

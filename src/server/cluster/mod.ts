@@ -14,6 +14,7 @@ export {
 export { admit, type ClusterVersions, raise } from "./lifecycle/version-negotiation.ts";
 export { ClusterDrain } from "./lifecycle/cluster-drain.ts";
 export { ClusterNode } from "./node/cluster-node.ts";
+export { connectNode } from "./node/node-startup.ts";
 export type { ClusterNodeConfig } from "./node/incarnation.ts";
 export { EtcdClient, EtcdUnavailable } from "./etcd/etcd-client.ts";
 export { Membership } from "./node/membership.ts";

@@ -35,6 +35,7 @@ import {
   SessionRegistry,
   SessionRestorer,
   Statistics,
+  willGraceMilliseconds,
 } from "../../mqtt/session/mod.ts";
 import {
   isSharedJournal,
@@ -415,7 +416,7 @@ export class Shard {
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
     if (this.journal.admit("replace") !== "admitted" || this.journal.isIdle) this.context.resumePausedForStore();
-    if (this.journal.isTaken) this.#disconnectDurableClients();
+    this.#disconnectCutOffClients();
     this.context.denials.flush();
     this.#followRepairs();
     this.#sweepRetained();
@@ -431,10 +432,14 @@ export class Shard {
     this.#lockedTenants = lockedTenants;
   }
 
-  /** Disconnects clients with durable sessions. Other nodes may own those sessions now and receive their messages. */
-  #disconnectDurableClients(): void {
+  /** Disconnects clients whose durable sessions other nodes may own by now; behind a floating address, all clients. */
+  #disconnectCutOffClients(): void {
+    const isIsolated = this.context.rechecks?.isIsolated === true;
+    if (!isIsolated && !this.journal.isTaken) return;
     for (const connection of this.context.connections) {
-      if (connection.session === null || connection.session.durable === null) continue;
+      const { session, keepAliveTimeoutMilliseconds } = connection;
+      if (session === null || (session.durable === null && !isIsolated)) continue;
+      if (isIsolated) this.sessions.awaited.hold(session, keepAliveTimeoutMilliseconds || willGraceMilliseconds(0));
       closeConnection(connection, ReasonCode.useAnotherServer, "this node has lost contact with its cluster");
     }
   }

@@ -406,6 +406,7 @@ function recheckSettingsOf(
     disconnectsPerSecond: auth.max_revocations_per_second / localShards,
     disconnectsOnPasswordChange: auth.disconnect_on_password_change,
     cutOffSecondsMax: cluster?.refuse_logins_after_seconds ?? Infinity,
+    hasFloatingAddress: typeof cluster?.floating_address === "string",
   };
 }
 

@@ -83,6 +83,11 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   for (const warning of warnings) {
     if (!isAmong(loggedByBroker, warning)) logger.warn(`configuration: ${warningLine(warning)}`);
   }
+  if (config.cluster?.witness === true) {
+    await (await import("../run-witness.ts")).runWitness({ ...config, cluster: config.cluster }, logger, stop);
+    await log.close();
+    process.exit(ExitCode.success);
+  }
   const reloadOf = (broker: Broker, onReload: () => Promise<void>): ConfigReload => {
     const source = { file: options.config, env: process.env, hasStartDefaults: true };
     const load = async (): Promise<ReadConfig> => {

@@ -4,7 +4,7 @@ import { AkasaError, type Clock, errorDetail } from "../../../foundation/base/mo
 import { type ClusterConfig, etcdUrls, memberOf } from "../../../foundation/config/mod.ts";
 import { readClusterTls } from "../node/cluster-connection.ts";
 import { readClusterState } from "../node/membership.ts";
-import { storageNodeNames } from "../node/node-list.ts";
+import { memberNames } from "../node/witness.ts";
 import { holdProcess, retryFor } from "../node/retry.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { encoded, putOf, readKeys, transact, unchangedSince, upgradeKey, valueOf } from "./etcd-keys.ts";
@@ -110,8 +110,9 @@ async function readNodes({ client, cluster, clock }: Upgrade): Promise<readonly 
   const { members } = await survey.read(listed);
   const unhealthy = members.find((member) => member.state !== "healthy");
   if (unhealthy !== undefined) throw new Error(`the etcd member ${unhealthy.url} is not healthy`);
-  const nodes = storageNodeNames(state.list).map(async (name): Promise<UpgradedNode> => {
-    const entry = state.nodes.get(state.list.findIndex((node) => node.name === name && !node.hasLeft));
+  const nodes = memberNames(state).map(async (name): Promise<UpgradedNode> => {
+    const index = state.list.findIndex((node) => node.name === name && !node.hasLeft);
+    const entry = name === state.witness?.name ? state.witness : state.nodes.get(index);
     const version = await probeVersion(memberOf(cluster, name).peer, { tls: client.settings.tls, clock });
     if (entry === undefined || version.kind !== "member") throw new Error(`${name} is not running`);
     if (version.isMigrating === true) throw new Error(`the etcd member of ${name} is migrating its data`);

@@ -21,7 +21,7 @@ import { checkQuorumWithout } from "./member-health.ts";
 import { MemberSurvey } from "./member-survey.ts";
 import type { Obstacle } from "../node/join-status.ts";
 import { type Membership, readClusterState } from "../node/membership.ts";
-import { storageNodeNames } from "../node/node-list.ts";
+import { memberNames } from "../node/witness.ts";
 import { memberOf } from "../../../foundation/config/mod.ts";
 import { enrollLearner, planMemberStartup, type MemberOptions, programForLearner } from "./member-startup.ts";
 import { leaveCheck } from "./leave-check.ts";
@@ -163,7 +163,7 @@ export class ManagedEtcd {
     if (state === null) return;
     // A removed node keeps its member until it has shut down.
     const running = Array.from(state.nodes.keys(), (node) => state.list[node]?.name ?? "");
-    const wanted = this.#peersOf([...storageNodeNames(state.list), ...running]);
+    const wanted = this.#peersOf([...memberNames(state), ...running]);
     for (const member of members) {
       const peer = peerUrlOf(member);
       if (wanted.has(peer)) continue;
@@ -284,7 +284,7 @@ export class ManagedEtcd {
       throw new Error("the other members have no quorum: keep all data directories, and see akasa cluster status");
     if (listed.some((each) => each.isLearner === true && peerUrlOf(each) !== peer))
       throw new Error("another member is being added");
-    if (!storageNodeNames((await readClusterState(client))?.list ?? []).includes(name)) return;
+    if (!memberNames((await readClusterState(client)) ?? { list: [] }).includes(name)) return;
     // Fails before anything has changed if this node lacks the cluster's version.
     await programForLearner(this.#options);
     if (this.#isStopping) return;

@@ -12,6 +12,7 @@ import {
 } from "../../../foundation/config/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { ensureNodeList, namesOf } from "./node-list.ts";
+import { recordWitness } from "./witness.ts";
 import type { NodeTls } from "../peer/relay.ts";
 
 /** The peer address of the node with this name. */
@@ -72,7 +73,7 @@ export async function ownName(
   );
 }
 
-/** A node's entry in the node list. */
+/** A node's entry in the node list. The index of a witness matches no entry. */
 export interface NodeListing {
   readonly index: number;
   readonly servesOnly: boolean;
@@ -85,6 +86,7 @@ export interface NodeListing {
  * @throws AkasaError `config_invalid` if the node is not in the cluster; EtcdUnavailable, EtcdError
  */
 export async function listedAs(name: string, client: EtcdClient, config: ClusterConfig): Promise<NodeListing> {
+  if (config.witness) return recordWitness(client, name).then(() => ({ index: -1, servesOnly: false, unlisted: [] }));
   const configured = config.nodes.map(nodeName);
   const { nodes } = await ensureNodeList(client, configured, config.storage_nodes);
   const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);

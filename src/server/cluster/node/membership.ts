@@ -82,6 +82,7 @@ export interface ClusterState {
   /** The node list, by node index. */
   readonly list: readonly ListedNode[];
   readonly homes: SlotHomes;
+  readonly witness?: NodeList["witness"];
   /** Running nodes, by node index. */
   readonly nodes: ReadonlyMap<number, NodeEntry & { readonly revision: number }>;
   /** Running nodes whose event loop is late, although it is not hung. */
@@ -376,6 +377,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     revision: Number(header.revision),
     list: whole.nodes,
     homes: homesOf(whole),
+    witness: whole.witness,
     nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision<NodeEntry>(entry)])),
     busy: new Set(busy.map((entry) => numberOf(entry, Prefix.busy))),
     drains: drains

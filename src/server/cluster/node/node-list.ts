@@ -33,6 +33,8 @@ export interface NodeList {
   readonly homes?: readonly (number | null)[];
   /** True if all of the cluster's data has passed through its log. Absent after a restore or a recovery. */
   readonly beganEmpty?: boolean;
+  /** A machine that runs only an etcd member. It has no index, slots or links, so it is not among the nodes. */
+  readonly witness?: { readonly name: string; readonly etcdVersions: readonly string[] } | undefined;
 }
 
 /** Maximum length of the node list, including removed nodes whose indexes have not been reused. */
@@ -71,6 +73,7 @@ export async function addToNodeList(client: EtcdClient, name: string, stores: nu
   return changeNodeList(client, (before) => {
     const { nodes, ...rest } = known(before);
     if (nodes.some((node) => node.name === name && !node.hasLeft)) throw usage(`${name} is already in the cluster`);
+    if (rest.witness?.name === name) throw usage(`${name} is the witness of the cluster`);
     // A removed node keeps its index until it has stopped.
     const free = nodes.map(({ hasLeft }, number) => hasLeft && !running.has(number));
     const own = free.findIndex((isFree, number) => isFree && nodes[number]?.name === name);
@@ -94,6 +97,10 @@ export function removeFromNodeList(
 ): Promise<NodeList> {
   return changeNodeList(client, (before) => {
     const { nodes, ...rest } = known(before);
+    if (rest.witness?.name === name) {
+      check(storageNodeNames(nodes));
+      return { list: { ...rest, nodes, witness: undefined } };
+    }
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
     if (number < 0) throw usage(`${name} is not in the cluster, whose nodes are ${namesOf(nodes).join(", ")}`);
     if (storageNodeNames(nodes).every((each) => each === name)) {

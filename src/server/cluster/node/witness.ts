@@ -1,0 +1,25 @@
+import { AkasaError } from "../../../foundation/base/mod.ts";
+import type { EtcdClient } from "../etcd/etcd-client.ts";
+import { findEtcdPrograms } from "../etcd/etcd-programs.ts";
+import { type ClusterState, readClusterState } from "./membership.ts";
+import { changeNodeList, namesOf, storageNodeNames } from "./node-list.ts";
+
+/** Names of the machines that run a member of the managed etcd. */
+export function memberNames({ list, witness }: Pick<ClusterState, "list" | "witness">): string[] {
+  return [...storageNodeNames(list), ...(witness === undefined ? [] : [witness.name])];
+}
+
+/** Records this machine as the witness. @throws AkasaError `config_invalid`; Error if the caller should retry */
+export async function recordWitness(client: EtcdClient, name: string): Promise<void> {
+  const running = [...((await readClusterState(client))?.nodes.values() ?? [])];
+  if (running.some(({ version }) => version.startsWith("0.4.")))
+    throw new AkasaError("config_invalid", "cluster.witness: Akasa 0.4 would remove a witness; upgrade all nodes");
+  const etcdVersions = (await findEtcdPrograms()).map(({ version }) => version);
+  await changeNodeList(client, (list) => {
+    if (list === null) throw new Error("the storage nodes have not formed their cluster yet");
+    const { name: other = name } = list.witness ?? {};
+    if (other !== name || namesOf(list.nodes).includes(name))
+      throw new AkasaError("config_invalid", `cluster.witness: first remove ${other} with akasa cluster leave`);
+    return { list: { ...list, witness: { name, etcdVersions } } };
+  });
+}
