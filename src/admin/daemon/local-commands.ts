@@ -86,7 +86,8 @@ export async function serveJoiningStatus(
   }
 }
 
-async function hasRunningBroker(dataDirectory: string): Promise<boolean> {
+/** True if a broker takes commands for this data directory. */
+export async function hasRunningBroker(dataDirectory: string): Promise<boolean> {
   const key = readControlKey(dataDirectory);
   if (key === null) return false;
   try {

@@ -14,4 +14,4 @@ export {
   openControlChannel,
   readControlKey,
 } from "./control-channel.ts";
-export { serveJoiningStatus, serveLocalCommands } from "./local-commands.ts";
+export { hasRunningBroker, serveJoiningStatus, serveLocalCommands } from "./local-commands.ts";

@@ -26,6 +26,7 @@ import { clientAddress } from "./auth/client-address.ts";
 import { addClientProblemRoutes } from "./routes/client-problem-routes.ts";
 import { addOfflineSessionRoutes } from "./routes/offline-session-routes.ts";
 import { addClientRoutes } from "./routes/client-routes.ts";
+import { addClusterCaRoutes } from "./routes/cluster-ca-routes.ts";
 import { addClusterRoutes, addClusterStatusRoute } from "./routes/cluster-routes.ts";
 import { addConnectionRoutes } from "./routes/connection-routes.ts";
 import type { ConfigControl } from "./config-control.ts";
@@ -210,6 +211,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addConfigRoutes(api, files);
       addTalkerRoutes(api, files);
       addBackupRoutes(api, files, logger, broker);
+      addClusterCaRoutes(api, files);
       addRepairRoutes(api, files);
       addRateRoutes(api, broker, dependencies.control);
       const monitor = new StatusMonitor(clock, read);

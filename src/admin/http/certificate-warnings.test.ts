@@ -65,7 +65,7 @@ test("certificates of the cluster, connections and authenticators warn until the
   } as unknown as typeof plain;
   const clock = new ManualClock(systemClock.wallTime() + 1000);
   const certificates = new BrokerCertificates(config, { clock, logger: silentLogger });
-  await certificates.start({ node: "a", documentOf: () => assert.fail() });
+  await certificates.start({ node: "a", documentOf: () => assert.fail(), sharedText: () => assert.fail() });
   const warnings = async (): Promise<string[]> => certificateWarnings([], await certificates.read());
   assert.deepEqual(await warnings(), [
     "cluster: the certificate of this node expires in 4 days",

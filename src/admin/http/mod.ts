@@ -35,3 +35,13 @@ export { Problem } from "./problem.ts";
 export type { RegisteredUser } from "./register/register-files.ts";
 export { type RegisterSources, registerSourcesOf, sourcesBeside } from "./register/register-sources.ts";
 export { type Register, removeAccess, revokeAccess, type RevokedAccess } from "./register/remove-access.ts";
+export type { JoinPlan } from "./join/join-plan.ts";
+export {
+  joinAddressOf,
+  type JoinOffer,
+  type JoinRequest,
+  type JoinStep,
+  type JoinToken,
+  parseJoinToken,
+} from "./join/join-protocol.ts";
+export { serveJoins } from "./join/join-server.ts";

@@ -56,6 +56,7 @@ export { isIntendedDrop } from "./intended-drop.ts";
 export { isError } from "./is-error.ts";
 export { runImmediately } from "./real-timers.ts";
 export { runtimeName } from "./runtime.ts";
+export { readShared, type SharedText, updateShared } from "./shared-text.ts";
 export { Semaphore } from "./semaphore.ts";
 export { freeBuffer, SpareBuffers } from "./spare-buffers.ts";
 export { finishInSlices, finishNow, type Steps } from "./steps.ts";

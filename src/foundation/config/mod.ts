@@ -12,6 +12,7 @@ export {
   acmeFilesOf,
   listenerOnAcmePort,
 } from "./acme.ts";
+export { clusterCaFolderOf, clusterTlsOf, usesClusterCa } from "./cluster-ca.ts";
 export { deviceCaFolderOf, deviceListsIn, mutualTlsKeysOf } from "./device-ca.ts";
 export type {
   AcmeConfig,

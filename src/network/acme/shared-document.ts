@@ -1,9 +1,7 @@
-/** A text that all nodes read, and replace by compare-and-swap. */
-export interface SharedDocument {
-  /** Returns null for the text if the document does not exist. */
-  read(): Promise<{ readonly text: string | null; readonly version: string }>;
-  /** Returns false, and changes nothing, if the document no longer has that version. */
-  replace(version: string, text: string): Promise<boolean>;
+import type { SharedText } from "../../foundation/base/mod.ts";
+
+/** The state of a certificate, which all nodes share. */
+export interface SharedDocument extends SharedText {
   /** The names of the other running nodes. */
   peers(): readonly string[];
 }

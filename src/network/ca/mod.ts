@@ -1,4 +1,4 @@
-/** The broker's own CAs. One signs and renews the server certificates, and another signs device certificates. */
+/** The broker's own CAs. They sign the server certificates, device certificates, and the certificates of nodes. */
 export {
   type Authority,
   authorityFiles,
@@ -18,7 +18,9 @@ export {
   type Revocation,
   type RevocationResult,
 } from "./device-records.ts";
+export { ClusterNames, type NameChanges, withNameChanges } from "./cluster-names.ts";
+export { issueNodeCertificate } from "./node-certificate.ts";
 export { LocalRenewal } from "./local-renewal.ts";
-export { currentServerFolder, serverFiles, serverNamesOf } from "./server-folder.ts";
+export { currentServerFolder, localServerOf, checkServerNames, serverFiles, serverNamesOf } from "./server-folder.ts";
 export { loadSigning } from "./load-signing.ts";
 export type { IssuedCertificate, ServerRenewal } from "./signing.ts";

@@ -5,12 +5,19 @@ import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { AkasaError, systemReason } from "../../foundation/base/mod.ts";
 import { managedFolder } from "../../foundation/config/mod.ts";
-import { authorityFiles, type CertificatePaths, type KeyType, readCertificateFile } from "./authority-folder.ts";
+import {
+  authorityFiles,
+  type CertificatePaths,
+  type KeyType,
+  keyTypes,
+  readCertificateFile,
+} from "./authority-folder.ts";
 
 /** `akasa init` adds a number if the CA of an existing folder has no key. */
 const folderName = /^tls(?:-\d+)?$/;
 /** Leaves an operator time to fetch an offline key. */
 const renewalMilliseconds = 90 * 86_400_000;
+const serverNamesMax = 200;
 
 /** Returns the files of a server certificate. */
 export function serverFiles(folder: string, type: KeyType): CertificatePaths {
@@ -51,6 +58,28 @@ export function serverNamesOf(folder: string): string[] {
   if (certificate === null) throw new AkasaError("usage", `${certFile} is from another CA; move it away first`);
   // Each address is a DNS name too.
   return Array.from(certificate.subjectAltName?.matchAll(/DNS:([^,]+)/g) ?? [], ([, name = ""]) => name);
+}
+
+/** @throws AkasaError `usage` unless a server certificate can have that many names */
+export function checkServerNames({ length }: readonly string[]): void {
+  if (length === 0 || length > serverNamesMax)
+    throw new AkasaError("usage", `expected 1 to ${serverNamesMax} names in the certificate, got ${length}`);
+}
+
+/**
+ * Returns the files of the server certificates, and their names, beginning with the common name. Both lists are empty
+ * unless the local CA has signed the certificates.
+ * @throws AkasaError `file_unreadable`, `file_malformed`
+ */
+export function localServerOf(dataDirectory: string): Record<"names" | "files", readonly string[]> {
+  const folder = currentServerFolder(dataDirectory);
+  const subject = folder === null ? undefined : ownCertificate(folder, "ecdsa")?.subject;
+  if (folder === null || subject === undefined) return { names: [], files: [] };
+  const names = serverNamesOf(folder);
+  return {
+    names: [...new Set([...names.filter((name) => subject === `CN=${name}`), ...names])],
+    files: keyTypes.map((type) => serverFiles(folder, type)).flatMap(({ certFile, keyFile }) => [certFile, keyFile]),
+  };
 }
 
 /**

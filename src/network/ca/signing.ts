@@ -25,7 +25,7 @@ import {
   readKeyFile,
 } from "./authority-folder.ts";
 import type { DeviceRecord } from "./device-records.ts";
-import { serverFiles, serverNamesOf } from "./server-folder.ts";
+import { checkServerNames, serverFiles, serverNamesOf } from "./server-folder.ts";
 
 export { signCrl } from "./crl-signing.ts";
 
@@ -33,7 +33,6 @@ const dayMilliseconds = 86_400_000;
 const authorityDays = 7305;
 /** Apple's systems refuse a server certificate that lasts more than 825 days. */
 const serverDays = 730;
-const serverNamesMax = 200;
 const requestBytesMax = 64 * 1024;
 const { digitalSignature, keyEncipherment, keyCertSign, cRLSign } = x509.KeyUsageFlags;
 
@@ -63,9 +62,9 @@ export function pemOf(key: KeyObject): string {
 
 /**
  * Devices get a CA of their own, which no device trusts: small TLS libraries ignore the extended key usage, and would
- * accept a device as the server.
+ * accept a device as the server. Nodes trust only the cluster CA, so neither a device nor a server can act as a node.
  */
-type Role = "server" | "device";
+type Role = "server" | "device" | "cluster";
 
 /** Creates a CA in memory. */
 export async function newAuthority(role: Role, keyType: KeyType, now: number): Promise<Authority> {
@@ -119,8 +118,7 @@ export async function renewServer(folder: string, authority: Authority, options:
   const before = existsSync(first) ? readFileSync(first) : null;
   const current = serverNamesOf(folder);
   const names = [...new Set(change?.(current) ?? current)];
-  if (names.length === 0 || names.length > serverNamesMax)
-    throw new AkasaError("usage", `expected 1 to ${serverNamesMax} names in the certificate, got ${names.length}`);
+  checkServerNames(names);
   const addresses = names.filter((name) => isIP(name) !== 0);
   const ordered = [...names.filter((name) => isIP(name) === 0), ...addresses];
   const alternativeNames = new x509.SubjectAlternativeNameExtension([
@@ -150,6 +148,21 @@ export async function renewServer(folder: string, authority: Authority, options:
 /** Signs a certificate that is valid only for a client. */
 export function signDevice(authority: Authority, subject: Subject): Promise<X509Certificate> {
   return sign(authority, subject, leafExtensions(subject.key, x509.ExtendedKeyUsage.clientAuth));
+}
+
+/**
+ * Signs the certificate of a cluster node, whose name is its host. The certificate lasts as long as the CA: an expiry
+ * would stop the cluster, and would protect nothing while the nodes hold the CA's key.
+ */
+export function signNode(authority: Authority, subject: Omit<Subject, "days">): Promise<X509Certificate> {
+  const { name, key } = subject;
+  // etcd checks the source address of a peer, which is 127.0.0.1 for every loopback address.
+  const hosts = new Set(isIP(name) === 4 && name.startsWith("127.") ? [name, "127.0.0.1"] : [name]);
+  const names = Array.from(hosts, (value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const);
+  return sign(authority, { ...subject, name: name.slice(0, 64), days: authorityDays }, [
+    ...leafExtensions(key, x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth),
+    new x509.SubjectAlternativeNameExtension(names),
+  ]);
 }
 
 /** A certificate with its key as PEM. The key is null if it stays on the device. */
@@ -196,12 +209,12 @@ export async function keyOfRequest(file: string, given?: Buffer): Promise<KeyObj
   return key;
 }
 
-function leafExtensions({ asymmetricKeyType: type }: KeyObject, usage: x509.ExtendedKeyUsage): x509.Extension[] {
+function leafExtensions({ asymmetricKeyType: type }: KeyObject, ...usages: x509.ExtendedKeyUsage[]): x509.Extension[] {
   return [
     new x509.BasicConstraintsExtension(false, undefined, true),
     // Without elliptic curves, a client encrypts the session's secret with the server's RSA key.
     new x509.KeyUsagesExtension(type === "rsa" ? digitalSignature | keyEncipherment : digitalSignature, true),
-    new x509.ExtendedKeyUsageExtension([usage]),
+    new x509.ExtendedKeyUsageExtension(usages),
   ];
 }
 

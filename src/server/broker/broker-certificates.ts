@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import type { AutomaticCertificate, AutomaticCertificateOptions } from "../../network/acme/mod.ts";
-import { type Clock, type Logger, unpredictableRandom } from "../../foundation/base/mod.ts";
+import { type Clock, type Logger, type SharedText, unpredictableRandom } from "../../foundation/base/mod.ts";
 import type { DeviceCheck, LocalRenewal } from "../../network/ca/mod.ts";
 import {
   acmeFilesOf,
@@ -18,7 +18,10 @@ const dayMilliseconds = 86_400_000;
 const scanMilliseconds = 2000;
 
 /** A cluster node, with the expiry of the certificate that it uses. */
-type RenewingNode = AutomaticCertificateOptions["cluster"] & { readonly expiresAt?: () => number | null };
+type RenewingNode = AutomaticCertificateOptions["cluster"] & {
+  readonly sharedText: (id: string) => SharedText;
+  readonly expiresAt?: () => number | null;
+};
 
 /** Runs automatic TLS for a broker, and reports when its other certificates expire. */
 export class BrokerCertificates implements CertificateService {
@@ -95,7 +98,7 @@ export class BrokerCertificates implements CertificateService {
 
   #startRenewal(): void {
     if (!this.#isRunning || tlsListeners(this.#config.listeners, null).length === 0) return;
-    const options = { ...this.#services, config: () => this.#config };
+    const options = { ...this.#services, config: () => this.#config, cluster: this.#node };
     this.#renewal ??= import("../../network/ca/mod.ts").then((loaded) => new loaded.LocalRenewal(options));
   }
 

@@ -38,6 +38,7 @@ export interface ReplicatedFilesOptions {
   readonly host: FileHost;
   readonly configuration: NodeConfiguration;
   readonly broker: Pick<Broker, "call">;
+  readonly sharedText: ClusterFiles["sharedText"];
 }
 
 /** Changes the files of all nodes through the replicated configuration. */
@@ -77,6 +78,8 @@ export class ReplicatedFiles implements ClusterFiles {
     if (secret !== null) throw new AkasaError("config_invalid", `${secret}: looks like a secret: ${secretAdvice}`);
     return this.#options.configuration.swapFile(change);
   }
+
+  readonly sharedText: ClusterFiles["sharedText"] = (id) => this.#options.sharedText(id);
 
   setHooks(hooks: readonly HookReference[]): void {
     this.#options.host.catalog.setHooks(hooks);

@@ -135,8 +135,9 @@ async function startNode(
   const shards = { count: shardCount, isAutomatic: config.shards === "auto" };
   for (;;) {
     const node = await ClusterNode.join(config, { clock, logger, shards, onJoining: onJoining && whileJoining }, host);
+    const sharedText: ClusterFiles["sharedText"] = (id) => node.sharedDocument(id);
     const filesOf = (broker: Pick<Broker, "call">): ClusterFiles =>
-      new ReplicatedFiles({ config, host, configuration: node.configuration, broker });
+      new ReplicatedFiles({ config, host, configuration: node.configuration, broker, sharedText });
     const { slots: count, listeners, openThread: open } = node;
     const certificates = new BrokerCertificates(config, { clock, logger });
     try {
@@ -157,7 +158,8 @@ async function startNode(
       node.supervise(broker.threads);
       await certificates.start({
         node: node.cluster.node,
-        documentOf: (id) => node.acmeDocument(id),
+        documentOf: (id) => node.sharedDocument(`acme/${id}`),
+        sharedText,
         expiresAt: () => node.certificateExpiresAt,
       });
       if (shardCount > 1) logger.info("shards started", { shards: node.homeSlots.length });

@@ -1,3 +1,4 @@
+import type { SharedText } from "../../foundation/base/mod.ts";
 import type { HookReference } from "../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs } from "../operations/mod.ts";
 
@@ -51,6 +52,8 @@ export interface ClusterFiles {
    * @throws AkasaError `config_invalid` if a flow or rule has a literal secret
    */
   swap(change: FileSwap): Promise<readonly string[] | null>;
+  /** Returns state that the nodes share without a file, such as the join tokens. */
+  readonly sharedText: (id: string) => SharedText;
   /** Updates the list of rule files after the hook modules were replaced. */
   setHooks(hooks: readonly HookReference[]): void;
   /** Calls `load` after files have changed. The change counts as applied when it resolves. */

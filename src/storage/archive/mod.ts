@@ -22,3 +22,4 @@ export { backupEnd, type Manifest } from "./complete/backup-format.ts";
 export { BackupReader } from "./complete/backup-reader.ts";
 export type { BackupSource } from "./complete/collect-files.ts";
 export { RestoreTarget } from "./complete/restore-target.ts";
+export { RestoredLayout } from "./complete/restored-layout.ts";

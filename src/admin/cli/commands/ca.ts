@@ -35,7 +35,7 @@ export function addCa(program: Command): void {
   const addSigning = (name: string, description: string): Command =>
     add(name, description).option("--ca-key <file>", "the CA's key, if it is kept offline");
   add("show", "Show the CAs and the server certificate.").action(showAuthorities);
-  addSigning("update", "Change the names in the server certificate.")
+  addSigning("update", "Change the names in the server certificate, in a cluster on all nodes.")
     .option("--add-name <names...>", "host names or IP addresses to add", hostList)
     .option("--remove-name <names...>", "host names or IP addresses to remove", hostList)
     .action(updateNames);

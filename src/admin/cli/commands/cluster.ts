@@ -1,11 +1,13 @@
 // `akasa cluster`: shows the status of the nodes, and adds or removes nodes through the HTTP API.
 
 import type { Command } from "commander";
-import { formatDuration, nameInProxiedPath } from "../../../foundation/base/mod.ts";
+import { AkasaError, formatDuration, nameInProxiedPath } from "../../../foundation/base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import type { DrainOptions } from "./drain-node.ts";
 import { nodeName } from "../../../foundation/config/mod.ts";
+import type { JoinOptions } from "../join/join-cluster.ts";
+import { addSetupCommands, addTokenOptions, tokenFlags } from "../join/join-commands.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 
 type ClusterResponse = ApiSchemas["Cluster"];
@@ -16,7 +18,10 @@ type AddressesResponse = ApiSchemas["ClusterAddresses"];
 const more = `
 Examples:
   akasa cluster                                      list the nodes and the session slots that they own
-  akasa cluster join mqtt-4.example.com              add a node and print its configuration
+  akasa cluster init --node 10.0.0.1                 turn a stopped broker into the first node
+  akasa cluster token                                on a node: print a token for one more machine
+  akasa cluster join 10.0.0.1 --token TOKEN          on that machine: get its configuration and certificates
+  akasa cluster join mqtt-4.example.com              add a node that you configure yourself
   akasa cluster leave mqtt-2.example.com             remove a node permanently; its sessions fail over
   akasa cluster drain --url http://mqtt-2:8881       move the clients of a node to the other nodes
   akasa cluster recover --config /etc/akasa/akasa.yaml    rebuild from this node after losing quorum
@@ -33,11 +38,12 @@ export function addCluster(program: Command): void {
     .command("status", { isDefault: true })
     .description("List the nodes and the session slots that they own.");
   addApiOptions(status).action(showStatus);
+  addSetupCommands(cluster);
   const join = cluster
     .command("join")
-    .description("Add a node to the cluster.")
-    .argument("<node>", "cluster address of the node, as host or host:port");
-  addApiOptions(join).action(joinNode);
+    .description("Add a node to the cluster. With --token, run it on the new machine, which it configures.")
+    .argument("<node>", "host or host:port of the new node or, with --token, of a running member");
+  addApiOptions(addTokenOptions(join)).action(joinNode);
   const leave = cluster
     .command("leave")
     .description("Remove a node permanently. Another node takes over its sessions.")
@@ -217,7 +223,16 @@ function adviceFor(node: ClusterResponse["nodes"][number], cluster: ClusterRespo
   return advice;
 }
 
-async function joinNode(node: string, options: ApiOptions): Promise<void> {
+async function joinNode(node: string, options: ApiOptions & Partial<JoinOptions>, command: Command): Promise<void> {
+  const { token } = options;
+  if (token !== undefined) {
+    if (["url", "key", "cafile"].some((flag) => command.getOptionValueSource(flag) === "cli"))
+      throw new AkasaError("usage", "--token replaces --url, --key and --cafile");
+    const { joinCluster } = await import("../join/join-cluster.ts");
+    return joinCluster(node, { ...options, token });
+  }
+  if (tokenFlags.some((flag) => flag in options))
+    throw new AkasaError("usage", "configuring this machine needs --token; run akasa cluster token on a member");
   const response = await callApi(options, "/cluster/nodes", { method: "POST", json: { name: node } });
   const { nodes, etcd } = (await response.json()) as AddressesResponse;
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd })}\n`);

@@ -50,7 +50,8 @@ async function isFolderSource(source: string): Promise<boolean> {
   throw new AkasaError("file_missing", `${source}: not an Akasa data folder (it has no FORMAT file)`);
 }
 
-async function* linesOfFolder(source: string, scratch: string): AsyncGenerator<string> {
+/** Exports a data directory. @throws AkasaError `store_locked` while a broker uses it */
+export async function* linesOfFolder(source: string, scratch: string): AsyncGenerator<string> {
   try {
     yield* linesOf(source, { onInterrupted: reportInterrupted }, dirname(scratch));
   } catch (error) {

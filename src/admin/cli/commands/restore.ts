@@ -135,7 +135,10 @@ function restoredConfig(
   { set = [] }: RestoreOptions,
 ): { readonly text: string; readonly config: Config } {
   if (set.some((pair) => pair.startsWith("data_dir="))) throw usage("the data directory is always inside the folder");
-  const values = { ...withSettings(target.withPaths(saved.values, saved.edits), set), data_dir: target.dataFolder };
+  const values = {
+    ...withSettings(target.layout.withPaths(saved.values, saved.edits), set),
+    data_dir: target.dataFolder,
+  };
   const load = (wanted: Readonly<Record<string, unknown>>): ReturnType<typeof restoredConfig> => {
     const isMovable = wanted["relative_paths"] === "config_file";
     const text = patchYaml(saved.text, isMovable ? withPathsRelativeTo(target.configFile, wanted) : wanted);

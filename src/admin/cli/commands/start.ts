@@ -17,6 +17,7 @@ import {
   type LoadedConfig,
   parseListenerAddress,
   securityWarnings,
+  usesClusterCa,
 } from "../../../foundation/config/mod.ts";
 import { BrokerSignals } from "../broker-signals.ts";
 import { asConfigError } from "../config-error.ts";
@@ -134,6 +135,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const { broker, admin, reload, read } = started;
   // The metric history of the API takes snapshots already.
   if ((admin?.serveLocal ?? null) === null) watch.start(read, config);
+  const joins = usesClusterCa(config) ? await startJoins(started, logger) : null;
   const localCommands = await serveLocalCommands({ broker, admin, read, control: reload, log: logger });
   for (const { name, address } of broker.listeners) logger.info("listening", { listener: name, address });
   if (admin !== null) logger.info("listening", { listener: "http", address: admin.address });
@@ -153,6 +155,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const signal = await Promise.race([stop, left.promise]);
   logger.info("stopping", { signal });
   watch.stop();
+  joins?.[Symbol.dispose]();
   await manager?.stopping();
   if (broker.cluster !== null) await broker.changeDrain({ kind: "shutdown" });
   exit.limitTo(stopSeconds);
@@ -303,6 +306,15 @@ async function startAdmin(
     await services.broker.stop();
     throw asConfigError(error);
   }
+}
+
+/** Opens the join port. A failure is only logged, because clients do not need the port. */
+async function startJoins({ broker, reload }: Started, logger: Logger): Promise<Disposable | null> {
+  const { serveJoins } = await import("../../http/mod.ts");
+  return serveJoins({ broker, control: reload, clock: systemClock, logger }).catch((error: unknown) => {
+    logger.error("cannot open the join port; machines must join through another node", { reason: String(error) });
+    return null;
+  });
 }
 
 /** Returns null unless systemd expects notifications. */

@@ -2,8 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { AkasaError } from "../../../foundation/base/mod.ts";
-import { installed, inWorkingDirectory, loadConfig, managedFolder } from "../../../foundation/config/mod.ts";
+import { managedFolder } from "../../../foundation/config/mod.ts";
 import { loadSigning } from "../../../network/ca/mod.ts";
 import {
   changedFileOf,
@@ -18,6 +17,7 @@ import { changeCredentials } from "../change-credentials.ts";
 import { asOwnerOf } from "../data-owner.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
+import { configOfStopped } from "../stopped-config.ts";
 
 export { fileChanges, removeAccess, revokeAccess } from "../../http/mod.ts";
 
@@ -57,21 +57,11 @@ export function sourcesOfFile(path: string): RegisterSources {
 
 /** Returns null if the configuration of the data directory is in none of the usual places. */
 function configuredSources(dataDirectory: string): RegisterSources | null {
-  const candidates = [inWorkingDirectory.file, join(dirname(dataDirectory), inWorkingDirectory.file), installed.file];
-  for (const file of candidates.filter((path) => existsSync(path))) {
-    try {
-      const { config } = loadConfig({ file, env: process.env, hasStartDefaults: true });
-      // The broker runs in the folder of its configuration.
-      const from = (path: string): string => resolve(dirname(file), path);
-      if (from(config.data_dir) !== dataDirectory) continue;
-      const sources = registerSourcesOf({ ...config, data_dir: dataDirectory });
-      return { ...sources, secrets: Array.from(sources.secrets, (each) => ({ ...each, path: from(each.path) })) };
-    } catch (error) {
-      // An invalid configuration must not prevent a revocation.
-      if (!(error instanceof AkasaError)) throw error;
-    }
-  }
-  return null;
+  const found = configOfStopped(dataDirectory);
+  if (found === null) return null;
+  const from = (path: string): string => resolve(dirname(found.file), path);
+  const sources = registerSourcesOf({ ...found.config, data_dir: dataDirectory });
+  return { ...sources, secrets: Array.from(sources.secrets, (each) => ({ ...each, path: from(each.path) })) };
 }
 
 /** Returns the sources of a stopped broker. Warns if its configuration is not found. */

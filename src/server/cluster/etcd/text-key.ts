@@ -1,9 +1,9 @@
-import type { SharedDocument } from "../../../network/acme/mod.ts";
+import type { SharedText } from "../../../foundation/base/mod.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { decoded, encoded, readKeys, transact, unchangedSince } from "./etcd-keys.ts";
 
 /** A text that all nodes read, and change by compare-and-swap. Its methods throw EtcdUnavailable and EtcdError. */
-export function textKey(client: EtcdClient, key: string): Pick<SharedDocument, "read" | "replace"> {
+export function textKey(client: EtcdClient, key: string): SharedText {
   return {
     async read() {
       const [entry] = await readKeys(client, key);

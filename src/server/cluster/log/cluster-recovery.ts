@@ -250,7 +250,7 @@ export async function checkOwner(path: string, file: string = join(path, formatF
     ({ uid }) => uid,
     () => 0,
   );
-  if (owner === 0 || process.getuid?.() !== 0) return;
+  if (owner === 0 || process.geteuid?.() !== 0) return;
   const advice = "run this command as that user, for example with runuser -u akasa --";
   throw new AkasaError(
     "usage",

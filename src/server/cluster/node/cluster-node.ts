@@ -21,6 +21,7 @@ import { raiseVersions } from "../lifecycle/stored-versions.ts";
 import { type ConfigurationHost, NodeConfiguration } from "../configuration/node-configuration.ts";
 import { keyPrefix } from "../etcd/etcd-keys.ts";
 import { textKey } from "../etcd/text-key.ts";
+import { nodeRecorder } from "./known-nodes.ts";
 import { ClusterBans } from "./cluster-bans.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -85,6 +86,7 @@ export class ClusterNode implements ClusterPeers {
   /** Null if the cluster uses an external etcd. */
   readonly #etcd: ManagedEtcd | null;
   readonly #changes: NodeChanges;
+  readonly #recordNodes: ReturnType<typeof nodeRecorder>;
   readonly #disk: DiskHealth;
   readonly #drain: ClusterDrain;
   readonly #rebalance: ClusterRebalance;
@@ -124,6 +126,7 @@ export class ClusterNode implements ClusterPeers {
     this.bans = new ClusterBans(options.client, options.clock);
     this.configuration = new NodeConfiguration(options, host);
     this.#changes = new NodeChanges(this.#options, etcd, () => this.#latest);
+    this.#recordNodes = nodeRecorder(options);
     this.#disk = new DiskHealth(options);
     const shards: ClusterDrainOptions["shards"] = () => {
       const started = [...this.#threads].filter(([, thread]) => thread.isStarted);
@@ -260,12 +263,12 @@ export class ClusterNode implements ClusterPeers {
     run?.relay.remove(shard);
   }
 
-  /** Returns the shared state of an automatic certificate. */
-  acmeDocument(id: string): SharedDocument {
+  /** Returns a document that all nodes share. */
+  sharedDocument(id: string): SharedDocument {
     const { client, name: own } = this.#options;
     const peers = (): string[] =>
       this.cluster.nodes.flatMap(({ name, state }) => (name === own || state === "gone" ? [] : [name]));
-    return { ...textKey(client, `${keyPrefix}acme/${id}`), peers };
+    return { ...textKey(client, `${keyPrefix}${id}`), peers };
   }
 
   change(change: ClusterChange): Promise<ClusterAddresses> {
@@ -401,6 +404,7 @@ export class ClusterNode implements ClusterPeers {
     run.log.checkProgress(state.end);
     run.meet(state);
     this.#reportNodes(state);
+    this.#recordNodes(state.list);
     run.relay.onQuestion = async () => serialize(await threads.readCounters());
     this.isCoordinator =
       index === Math.min(...[...state.nodes].flatMap(([node, { isReady }]) => (isReady ? [node] : [])));

@@ -10,6 +10,7 @@ import { CertificateRenewal } from "./certificate-renewal.ts";
 import { addressOf, etcdClientOf, listedAs, ownName, readClusterTls } from "./cluster-connection.ts";
 import type { ClusterNodeConfig, IncarnationOptions } from "./incarnation.ts";
 import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
+import { withKnownNodes } from "./known-nodes.ts";
 import { localNodeInfo } from "./node-info.ts";
 import { reportRefusal } from "./refusal.ts";
 import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
@@ -38,12 +39,13 @@ export interface ConnectedNode {
  * @throws AkasaError `config_invalid`, `address_in_use`, `store_damaged` and others
  */
 export async function connectNode<Node>(
-  config: ClusterNodeConfig,
+  given: ClusterNodeConfig,
   { clock, logger, shards, onJoining }: ClusterDependencies,
   join: (connected: ConnectedNode) => Promise<Node>,
 ): Promise<Node> {
+  const isRestored = isNewlyRestored(given.data_dir);
+  const config = isRestored ? given : await withKnownNodes(given);
   const { cluster } = config;
-  const isRestored = isNewlyRestored(config.data_dir);
   const tls = readClusterTls(cluster);
   const name = await ownName(cluster);
   const about = { ...localNodeInfo(clock), clientAddresses: clientAddresses(config, name) };
@@ -73,7 +75,9 @@ export async function connectNode<Node>(
       if (isRestored) await checkNoOtherCluster(member);
       if (cluster.etcd.length === 0) etcd = await ManagedEtcd.start(member);
       if (isRestored) await awaitRestoredMajority(member);
-      const { index, servesOnly, unlisted } = await retryUntilAvailable(common, () => listedAs(name, client, cluster));
+      const { index, servesOnly, unlisted } = await retryUntilAvailable(common, () =>
+        listedAs(name, client, given.cluster),
+      );
       if (unlisted.length > 0) {
         const message =
           "cluster.nodes lists nodes that are not in the cluster; delete the entries, or run akasa cluster join";

@@ -52,9 +52,10 @@ export class BackupFiles {
    * @param scratch a path that does not exist, for the snapshot of an SQLite database
    * @throws AkasaError `file_unreadable`
    */
-  async *lines(scratch: string): AsyncGenerator<string> {
+  async *lines(scratch: string, isOmitted: (path: string) => boolean = () => false): AsyncGenerator<string> {
     yield `${backupHead}\n${JSON.stringify(this.manifest)}\n`;
     for (const [path, file] of this.#collected.files) {
+      if (isOmitted(path)) continue;
       const edits = file.kind === "document" ? this.#editsOf(file.references) : [];
       const line = { kind: "file", location: this.#locationOf(path), edits } as const;
       let continues = false;

@@ -1,7 +1,7 @@
 // Reads and validates a complete backup. The file is untrusted input.
 
 import { createReadStream } from "node:fs";
-import { pipeline } from "node:stream";
+import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { AkasaError, isError, systemReason } from "../../../foundation/base/mod.ts";
 import { exportText } from "../export-text.ts";
@@ -14,9 +14,10 @@ export class BackupReader implements AsyncDisposable {
   /** The first line after the files. */
   #afterFiles = "";
 
-  constructor(file: string) {
+  /** @param file the path of the backup, or with `given` its name in errors */
+  constructor(file: string, given?: Buffer) {
     this.#file = file;
-    this.#lines = this.#read();
+    this.#lines = this.#read(given);
   }
 
   async manifest(): Promise<Manifest> {
@@ -67,11 +68,12 @@ export class BackupReader implements AsyncDisposable {
     return next.value;
   }
 
-  async *#read(): AsyncGenerator<string> {
+  async *#read(given?: Buffer): AsyncGenerator<string> {
     let hasBegun = false;
     try {
+      const source = given === undefined ? createReadStream(this.#file) : Readable.from(given);
       // An error of either stream ends the iteration with that error.
-      for await (const line of exportText(pipeline(createReadStream(this.#file), createGunzip(), () => {}))) {
+      for await (const line of exportText(pipeline(source, createGunzip(), () => {}))) {
         hasBegun = true;
         yield line;
       }

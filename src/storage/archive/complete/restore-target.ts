@@ -4,9 +4,9 @@
 import { existsSync, statSync } from "node:fs";
 import { mkdir, readdir, rename, rm, rmdir, writeFile } from "node:fs/promises";
 import { dirname, join, posix, resolve } from "node:path";
-import { AkasaError, decodeText, syncDirectory, withoutSystemEntries } from "../../../foundation/base/mod.ts";
-import { isMapping, patchYaml, readYaml } from "../../../foundation/config/mod.ts";
-import { dataSubfolders, type FileLine, type PathEdit, restoredNames } from "./backup-format.ts";
+import { AkasaError, syncDirectory, withoutSystemEntries } from "../../../foundation/base/mod.ts";
+import { dataSubfolders, type FileLine, restoredNames } from "./backup-format.ts";
+import { isLocation, malformed, RestoredLayout } from "./restored-layout.ts";
 
 /** Holds the data until it is complete, so that no broker can start on a part of it. */
 const stagingName = "restore-unfinished";
@@ -16,6 +16,7 @@ export class RestoreTarget {
   readonly folder: string;
   readonly configFile: string;
   readonly dataFolder: string;
+  readonly layout: RestoredLayout;
   /** Where the caller creates the store. It does not exist yet. */
   readonly stagedStore: string;
   /** The folder and its ancestors that did not exist before, innermost first. */
@@ -27,6 +28,7 @@ export class RestoreTarget {
     this.folder = folder;
     this.configFile = join(folder, restoredNames.config);
     this.dataFolder = join(folder, restoredNames.data);
+    this.layout = new RestoredLayout({ data: this.dataFolder, files: join(folder, restoredNames.files) });
     this.stagedStore = join(folder, stagingName, "store");
     this.#created = created;
   }
@@ -52,14 +54,11 @@ export class RestoreTarget {
   }
 
   /** @throws AkasaError `file_malformed` for a location outside the folder */
-  async addFile({ location, data, continues, edits }: FileLine): Promise<void> {
+  async addFile(line: FileLine): Promise<void> {
+    const { location, continues } = line;
     const path = this.#stagedPathOf(location);
     if (continues && path !== this.#lastFile) throw malformed("continues a file that it has not begun");
-    let content: Buffer | string = Buffer.from(data, "base64");
-    if (edits.length > 0) {
-      const text = decodeText(content);
-      content = patchYaml(text, this.withPaths(readYaml(text).values, edits));
-    }
+    const content = this.layout.contentOf(line);
     await this.#makeDirectory(dirname(path));
     await writeFile(path, content, { flag: continues ? "a" : "wx", mode: 0o600, flush: true });
     this.#lastFile = path;
@@ -72,26 +71,6 @@ export class RestoreTarget {
     await this.#makeDirectory(dirname(this.#stagedPathOf(location)));
     await writeFile(this.#stagedPathOf(location), `\n${text}`, { flag: "a", mode: 0o600, flush: true });
     return true;
-  }
-
-  /** Returns a copy of a document whose paths lead to the restored files. */
-  withPaths(values: Readonly<Record<string, unknown>>, edits: readonly PathEdit[]): Record<string, unknown> {
-    // Unlike `structuredClone`, JSON separates the values that YAML aliases share.
-    const copy = JSON.parse(JSON.stringify(values)) as Record<string, unknown>;
-    for (const { key, written, syntax, location, base } of edits) {
-      const [holder, name] = [key.slice(0, -1).reduce<unknown>(ownValue, copy), key.at(-1) ?? ""];
-      const text = ownValue(holder, name);
-      if (typeof text !== "string") throw malformed("changes a key that does not exist");
-      const absolute = this.#pathOf(location);
-      const path = base === null ? absolute : relativePath(base, location);
-      const replacement = {
-        value: path,
-        secret: `\${file:${path}}`,
-        url: `${written.split("=", 1)[0]}=${encodeURIComponent(path).replaceAll("%2F", "/")}`,
-      }[syntax];
-      Reflect.set(holder as object, name, text.split(written).join(replacement));
-    }
-    return copy;
   }
 
   /** Moves the data into place, and writes the configuration last. */
@@ -120,13 +99,8 @@ export class RestoreTarget {
     }
   }
 
-  #pathOf(location: string): string {
-    if (!isLocation(location)) throw malformed("names a path outside the restored folder");
-    return join(this.folder, location);
-  }
-
   #stagedPathOf(location: string): string {
-    const path = this.#pathOf(location);
+    const path = this.layout.pathOf(location);
     return location.startsWith(restoredNames.data) ? join(this.folder, stagingName, location) : path;
   }
 
@@ -135,27 +109,4 @@ export class RestoreTarget {
     await mkdir(path, { recursive: true, mode: 0o700 });
     for (let inner = path; inner !== this.folder; inner = dirname(inner)) this.#directories.add(inner);
   }
-}
-
-function isLocation(location: string): boolean {
-  const parts = location.split("/");
-  const [top, second] = parts;
-  const unsafe = process.platform === "win32" ? /^[. ]*$|[\0\\:]/ : /^\.{0,2}$|\0/;
-  if (parts.some((part) => unsafe.test(part))) return false;
-  return top === restoredNames.files || (top === restoredNames.data && dataSubfolders.some((name) => name === second));
-}
-
-/** Begins with a dot, because a module name without a dot would be a package. */
-function relativePath(base: string, location: string): string {
-  const path = posix.relative(`/${base}`, `/${location}`);
-  return path.startsWith("../") ? path : `./${path}`;
-}
-
-function ownValue(holder: unknown, name: string): unknown {
-  const hasKeys = Array.isArray(holder) || isMapping(holder);
-  return hasKeys && Object.hasOwn(holder, name) ? Reflect.get(holder, name) : undefined;
-}
-
-function malformed(problem: string): AkasaError {
-  return new AkasaError("file_malformed", `the backup is invalid: it ${problem}`);
 }

@@ -1,0 +1,70 @@
+// The commands that create a cluster and add machines to it: `akasa cluster init`, `token` and `join --token`.
+
+import { type Command, Option } from "commander";
+import { callApi, localBrokerOf } from "../api-connection.ts";
+import { hostList } from "../init/init-options.ts";
+import { shellWord } from "../output/shell-word.ts";
+import { quantityOption } from "../quantity.ts";
+import type { FirstNodeOptions } from "./first-node.ts";
+
+interface TokenOptions {
+  readonly lifetimeSeconds: number;
+  readonly dataDir?: string;
+  readonly json?: boolean;
+}
+
+/** The flags of `akasa cluster join` that need `--token`. */
+export const tokenFlags = ["node", "replace", "witness", "output", "service", "set", "caKey"] as const;
+
+/** Adds `init` and `token`. */
+export function addSetupCommands(cluster: Command): void {
+  cluster
+    .command("init")
+    .description("Turn a stopped broker, with its data, into the first node of a new cluster.")
+    .requiredOption("--node <address>", "where other nodes reach this machine, as host or host:port")
+    .option("--host <name>", "a further name for the server certificates, such as a floating address", hostList)
+    .option("-c, --config <file>", "the file to change (default: akasa.yaml, or else the service's file)")
+    .addOption(setOption("change a key of the configuration"))
+    .action(async (options: FirstNodeOptions) => {
+      const { createFirstNode } = await import("./first-node.ts");
+      await createFirstNode(options);
+    });
+  cluster
+    .command("token")
+    .description("Print a token with which one machine can join. Run it on a running node.")
+    .option("--lifetime-seconds <time>", "when the token expires", quantityOption("seconds", 1, 604_800), 3600)
+    .option("--data-dir <folder>", "data directory of the local broker, if it is not found automatically")
+    .option("--json", "print JSON")
+    .action(printToken);
+}
+
+/** Adds `--token` and {@link tokenFlags}. */
+export function addTokenOptions(join: Command): Command {
+  const service = new Option("--service", "configure the Debian package's service, in /etc/akasa and /var/lib/akasa");
+  return join
+    .option("--token <token>", "from akasa cluster token: configure this machine as a new node")
+    .option("--node <address>", "where other nodes reach this machine (default: its address towards the member)")
+    .option("--replace <node>", "remove this dead node, if the new node has another address")
+    .option("--witness", "only vote: serve no clients, and receive no key of a CA")
+    .option("-o, --output <file>", "the configuration file to create (default: akasa.yaml)")
+    .addOption(service.conflicts(["output", "dataDir"]))
+    .addOption(setOption("change a key of the member's configuration"))
+    .addOption(new Option("--ca-key <file>", "the server CA's key, if it is kept offline").conflicts("witness"));
+}
+
+function setOption(description: string): Option {
+  const collect = (pair: string, before: readonly string[] | undefined): string[] => [...(before ?? []), pair];
+  return new Option("--set <key=value>", `${description}; can be repeated`).argParser(collect);
+}
+
+async function printToken({ lifetimeSeconds, dataDir, json }: TokenOptions): Promise<void> {
+  const local = { dataDir: localBrokerOf(dataDir).dataDirectory };
+  const response = await callApi(local, "/cluster/tokens", { method: "POST", json: { lifetimeSeconds } });
+  const created = (await response.json()) as Record<"token" | "member" | "expires", string>;
+  if (json === true) return void process.stdout.write(`${JSON.stringify(created)}\n`);
+  process.stdout.write(`${created.token}\n`);
+  process.stderr.write(
+    `The token works once, until ${created.expires}. Keep it secret. On the new machine, run:\n` +
+      `  akasa cluster join ${shellWord(created.member)} --token TOKEN\n`,
+  );
+}

@@ -1,0 +1,222 @@
+// One site, from a standalone broker with data to two nodes and a witness. Both nodes are then replaced. The tests
+// build on each other, because a cluster is slow to start.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { existsSync, globSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { after, test } from "node:test";
+import { connect, createServer } from "node:tls";
+import type { ApiSchemas } from "../../src/admin/http/mod.ts";
+import { freePortRow } from "../kit/free-ports.ts";
+import { needEtcd } from "../kit/etcd.ts";
+import { onLoopback } from "./acme-init.ts";
+import { Site } from "./ca-site.ts";
+import { eventually } from "./cluster-processes.ts";
+import { MqttJs } from "./mqttjs-client.ts";
+import { nextCertificate, presentedCertificate } from "./presented-certificate.ts";
+
+needEtcd();
+const host = "127.0.0.1";
+const floating = "mqtt.example.test";
+const managed = "akasa-data/managed";
+const slow = { timeout: 240_000 };
+const machines: Machine[] = [];
+
+class Machine extends Site {
+  readonly port: number;
+  readonly name: string;
+  program: ReturnType<Site["spawn"]> | null = null;
+  mqtts = 0;
+
+  constructor(port: number) {
+    super();
+    this.port = port;
+    this.name = `${host}:${port}`;
+    machines.push(this);
+  }
+
+  async run(): Promise<void> {
+    this.program = this.spawn(["start", "-c", "akasa.yaml"]);
+    this.mqtts = Number(/:(\d+)"?$/.exec(await this.program.line(/listening listener=mqtts /))?.[1]);
+  }
+
+  async kill(): Promise<void> {
+    this.program?.signal("SIGKILL");
+    await this.program?.finished.catch(() => null);
+  }
+
+  /** Returns the words of the join command. */
+  joining(member: Machine, token: string): string[] {
+    return ["cluster", "join", member.name, "--token", token, "--node", this.name];
+  }
+
+  token(...flags: readonly string[]): Promise<string> {
+    return this.akasa("cluster", "token", ...flags);
+  }
+
+  /** Waits until this node sees that many running nodes and healthy etcd members. */
+  sees(nodes: number, members = nodes + 1): Promise<ApiSchemas["Cluster"]> {
+    return eventually(async () => {
+      const status = JSON.parse(await this.akasa("cluster", "status", "--json")) as ApiSchemas["Cluster"];
+      assert.equal(status.nodes.filter(({ state }) => state !== "gone").length, nodes);
+      assert.equal(status.etcd?.members.filter(({ state }) => state === "healthy").length, members);
+      assert.equal(status.unreadyReason, null);
+      return status;
+    });
+  }
+}
+
+const newMachine = async (): Promise<Machine> => new Machine(await freePortRow(4));
+const [first, second, witness, spare] = await Promise.all([newMachine(), newMachine(), newMachine(), newMachine()]);
+const successor = new Machine(second.port);
+
+after(async () => {
+  await Promise.all(machines.map((machine) => machine.kill()));
+  for (const machine of machines) rmSync(machine.path, { recursive: true, force: true, maxRetries: 10 });
+});
+
+/** Connects the device that the standalone broker has certified, with a persistent session. */
+function pump({ mqtts: port }: Machine, clientId: string, servername = floating): Promise<MqttJs> {
+  const own = { cert: first.read("devices/pump.crt"), key: first.read("devices/pump.key") };
+  const tls = { protocol: "mqtts", ca: first.read("akasa-ca.crt"), servername, ...own } as const;
+  return eventually(() => MqttJs.connected({ host, port }, 4, { ...tls, clientId, clean: false }));
+}
+
+async function expectQueued(machine: Machine, clientId: string): Promise<void> {
+  await using device = await pump(machine, clientId);
+  assert.equal((await device.next()).text, "from the standalone broker");
+}
+
+test("cluster init refuses a running broker", slow, async () => {
+  await first.akasa("init", ...onLoopback, "--mqtts-port", "0", "--mutual-tls", "--ca-key-type", "ecdsa");
+  await first.akasa("ca", "issue", "pump");
+  await first.run();
+  for (const clientId of ["one", "two", "three", "four"]) {
+    await using device = await pump(first, clientId, "localhost");
+    await device.client.subscribeAsync("orders", { qos: 1 });
+  }
+  await using publisher = await pump(first, "publisher", "localhost");
+  await first.refuses(/stop it first/, "cluster", "init", "--node", first.name);
+  await publisher.client.publishAsync("orders", "from the standalone broker", { qos: 1 });
+});
+
+test(
+  "a standalone broker becomes the first node with its data, even if cluster init is interrupted",
+  slow,
+  async () => {
+    await first.program?.stop();
+    const init = ["cluster", "init", "--node", first.name, "--host", floating, "--set", "cluster.lease_seconds=10"];
+    await first.akasa(...init);
+    // The state in the middle of swapping the stores.
+    mkdirSync(first.at("akasa-data/cluster-init"));
+    for (const name of ["FORMAT", "store"])
+      renameSync(first.at(`akasa-data/${name}`), first.at(`akasa-data/cluster-init/${name}`));
+    await first.akasa(...init);
+    await first.run();
+    await expectQueued(first, "one");
+  },
+);
+
+test("a server with a certificate from another CA receives nothing, whatever the environment says", slow, async () => {
+  let received = 0;
+  const other = { cert: first.read(`${managed}/tls/server.crt`), key: first.read(`${managed}/tls/server.key`) };
+  await using server = createServer(other, (socket) => {
+    socket.on("error", () => {}).on("data", ({ length }) => socket.end(`${(received += length)}`));
+  });
+  await once(server.listen(witness.port + 3, host), "listening");
+  const lenient = ["NODE_TLS_REJECT_UNAUTHORIZED=0", `NODE_EXTRA_CA_CERTS=${first.at("akasa-ca.crt")}`];
+  const { errors } = await spare.spawn(spare.joining(witness, await first.token()), lenient).finished;
+  assert.match(errors, /not a member of the token's cluster/);
+  assert.equal(received, 0);
+});
+
+let expiring = "";
+let used = "";
+
+test("a join that fails halfway adds no node, and can be repeated with its token", slow, async () => {
+  used = await first.token();
+  const join = second.joining(first, used);
+  await second.refuses(/max_connections/, ...join, "--set", "max_connections=many");
+  assert.ok(existsSync(second.at(`${managed}/tls/ca.crt`)) && !existsSync(second.at("akasa.yaml")));
+  assert.equal((await first.sees(1, 1)).nodes.length, 1);
+  await second.akasa(...join);
+});
+
+test("a node that starts together with a witness serves the data under the floating name", slow, async () => {
+  await witness.akasa(...witness.joining(first, await first.token()), "--witness");
+  expiring = await first.token("--lifetime-seconds", "1");
+  await using bystander = await pump(first, "bystander");
+  witness.program = witness.spawn(["start", "-c", "akasa.yaml"]);
+  await second.run();
+  await second.sees(2);
+  await expectQueued(second, "two");
+  assert.ok(bystander.client.connected);
+});
+
+test("each node has private keys of its own", () => {
+  for (const file of ["cluster-ca/node.key", "tls/server.key", "tls/server-rsa.key"])
+    assert.notEqual(first.read(`${managed}/${file}`), second.read(`${managed}/${file}`), file);
+});
+
+test("a witness has no key of a CA", () => {
+  assert.deepEqual(globSync("**/*.key", { cwd: witness.at(managed) }), ["cluster-ca/node.key"]);
+});
+
+test("another member refuses a used token", slow, () =>
+  spare.refuses(/already been used/, ...spare.joining(second, used)),
+);
+
+test("an expired token is refused", slow, () => spare.refuses(/token has expired/, ...spare.joining(second, expiring)));
+
+test("a join never overwrites a node", slow, () => second.refuses(/never overwrites/, ...second.joining(first, used)));
+
+test("etcd accepts a node certificate, but no device certificate", slow, async () => {
+  const isAccepted = async (port: number, base: string): Promise<boolean> => {
+    const own = { cert: first.read(`${base}.crt`), key: first.read(`${base}.key`) };
+    const socket = connect({ host, port, ...own, ca: first.read(`${managed}/cluster-ca/ca.crt`) });
+    socket.write("GET /version HTTP/1.0\r\n\r\n");
+    const chunks = await socket.toArray().catch(() => []);
+    return chunks.join("").includes("etcdserver");
+  };
+  for (const port of [second.port + 1, second.port + 2])
+    assert.deepEqual(
+      [await isAccepted(port, `${managed}/cluster-ca/node`), await isAccepted(port, "devices/pump")],
+      [true, false],
+    );
+});
+
+test("ca update changes the certificates of all nodes", slow, async () => {
+  const ca = first.read("akasa-ca.crt");
+  await second.akasa("ca", "update", "--add-name", "added.example.test", "--remove-name", "localhost");
+  for (const { mqtts: port } of [first, second]) {
+    await nextCertificate({ port, ca, servername: "added.example.test" });
+    assert.equal(await presentedCertificate({ port, ca, servername: "localhost" }), null);
+  }
+});
+
+test("a machine with a new address replaces the first node, with a token from that node", slow, async () => {
+  const join = spare.joining(second, await first.token());
+  await first.kill();
+  await second.sees(1);
+  await spare.akasa(...join, "--replace", first.name);
+  await spare.run();
+  const { nodes } = await spare.sees(2);
+  assert.deepEqual(new Set(nodes.map(({ name }) => name)), new Set([spare.name, second.name]));
+  await expectQueued(spare, "three");
+});
+
+test("ca update on a stopped node warns that it changes one node", slow, async () => {
+  const { errors } = await first.spawn(["ca", "add-name", "alone.example.test"]).finished;
+  assert.match(errors, /only its own certificate changes/);
+});
+
+test("the same command replaces a machine at its old address", slow, async () => {
+  const join = successor.joining(spare, await spare.token());
+  await second.kill();
+  await spare.sees(1);
+  await successor.akasa(...join);
+  await successor.run();
+  await successor.sees(2);
+  await expectQueued(successor, "four");
+  assert.match(await successor.akasa("logins"), /admin/);
+});
