@@ -51,6 +51,26 @@ export function pause(clock: Clock, milliseconds: number): Promise<void> {
   return new Promise((resolve) => void clock.after(milliseconds, resolve));
 }
 
+/** Calls `task` after each delay until it is cancelled. An asynchronous task ends before the next delay starts. */
+export function repeat(clock: Clock, delayMilliseconds: () => number, task: () => Promise<void> | void): Timer {
+  let isCancelled = false;
+  const schedule = (): void => {
+    if (!isCancelled) timer = clock.after(delayMilliseconds(), run);
+  };
+  const run = (): void => {
+    const running = task();
+    if (running === undefined) schedule();
+    else void running.then(schedule);
+  };
+  let timer = clock.after(delayMilliseconds(), run);
+  return {
+    cancel(): void {
+      isCancelled = true;
+      timer.cancel();
+    },
+  };
+}
+
 interface ManualTimer extends Timer {
   readonly due: number;
   readonly run: () => void;

@@ -1,29 +1,14 @@
 // Detects file changes by polling, because fs.watch loses files that are renamed or mounted.
 
 import { stat } from "node:fs/promises";
-import type { Clock, Timer } from "./clock.ts";
+import { type Clock, repeat, type Timer } from "./clock.ts";
 import { isError } from "./is-error.ts";
 
 const pollMilliseconds = 1000;
 
 /** Calls `check` once a second until it is cancelled. An asynchronous check ends before the next second starts. */
 export function pollFiles(clock: Clock, check: () => Promise<void> | void): Timer {
-  let isCancelled = false;
-  const schedule = (): void => {
-    if (!isCancelled) timer = clock.after(pollMilliseconds, run);
-  };
-  const run = (): void => {
-    const checking = check();
-    if (checking === undefined) schedule();
-    else void checking.then(schedule);
-  };
-  let timer = clock.after(pollMilliseconds, run);
-  return {
-    cancel(): void {
-      isCancelled = true;
-      timer.cancel();
-    },
-  };
+  return repeat(clock, () => pollMilliseconds, check);
 }
 
 /** Returns a string that changes whenever the file is written, replaced, removed or created. */

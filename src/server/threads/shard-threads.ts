@@ -14,7 +14,7 @@ import {
   renewedConfig,
 } from "../shard/mod.ts";
 import { type FromStore, type SharedStore, ThreadPort, type ToStore } from "../../storage/store/mod.ts";
-import { ShardWatchdog } from "./shard-watchdog.ts";
+import { watchShards } from "./shard-watchdog.ts";
 import { countersOf, emptyStats, sumStats } from "./sum-stats.ts";
 import { openThread, ShardThread, type ThreadChannel, type ThreadEvent } from "./shard-thread-handle.ts";
 import type { ThreadData } from "./shard-thread-message.ts";
@@ -112,7 +112,7 @@ export class ShardThreads {
   #config: Config;
   readonly #threads = new Map<number, ShardThread>();
   readonly #backoff: RestartBackoff;
-  readonly #watchdog: ShardWatchdog;
+  readonly #watchdog: Timer;
   readonly #ticketSecret: string = randomToken();
   /** The latest statistics of each thread, kept in case it crashes. */
   readonly #read = new Map<number, BrokerStats>();
@@ -135,7 +135,7 @@ export class ShardThreads {
     this.#config = options.config;
     this.#store = store;
     this.#backoff = new RestartBackoff(options.clock);
-    this.#watchdog = new ShardWatchdog(this.#threads, options.pace ?? systemClock, options.logger);
+    this.#watchdog = watchShards(this.#threads, options.pace ?? systemClock, options.logger);
   }
 
   /**
@@ -318,7 +318,7 @@ export class ShardThreads {
   /** Shuts all shards down cleanly. */
   async stop(): Promise<void> {
     this.#stopping = true;
-    this.#watchdog.stop();
+    this.#watchdog.cancel();
     await this.#end([...this.#threads]);
     this.#threads.clear();
     await this.#store?.close();

@@ -1,4 +1,4 @@
-import { type Clock, errorDetail, type Logger, type Timer } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger, repeat, type Timer } from "../../../foundation/base/mod.ts";
 import type { Database } from "../engine/database.ts";
 import { countedKeys } from "../engine/totals.ts";
 
@@ -21,6 +21,7 @@ export class BacklogVerifier {
   /** The next key to verify; null if none is left. */
   #next: Buffer | null = null;
   #timer: Timer | null = null;
+  #pauseMilliseconds = pauseMillisecondsMax;
   #isClosed = false;
 
   constructor(database: Database, pace: Clock, logger: Logger) {
@@ -31,17 +32,13 @@ export class BacklogVerifier {
 
   start({ hasReadMessages }: { readonly hasReadMessages: boolean }): void {
     this.#next = hasReadMessages ? null : countedKeys.gte;
-    if (this.#database.recountTotals !== undefined) this.#schedule(pauseMillisecondsMax);
+    if (this.#database.recountTotals === undefined || this.#isClosed) return;
+    this.#timer ??= repeat(this.#pace, () => this.#pauseMilliseconds, this.#step.bind(this));
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-  }
-
-  #schedule(milliseconds: number): void {
-    this.#timer?.cancel();
-    if (!this.#isClosed) this.#timer = this.#pace.after(milliseconds, () => void this.#step());
   }
 
   async #step(): Promise<void> {
@@ -50,7 +47,7 @@ export class BacklogVerifier {
     if (this.#next !== null) await this.#verify(this.#next);
     else hasMore = await this.#recount();
     const pause = Math.max(pauseMillisecondsMin, (this.#pace.now() - startedAt) * pauseFactor);
-    this.#schedule(hasMore ? Math.min(pause, pauseMillisecondsMax) : idleMilliseconds);
+    this.#pauseMilliseconds = hasMore ? Math.min(pause, pauseMillisecondsMax) : idleMilliseconds;
   }
 
   async #verify(gte: Buffer): Promise<void> {
