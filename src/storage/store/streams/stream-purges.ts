@@ -52,10 +52,10 @@ export class StreamPurges {
   erase({ filter, first = 0, before, messages }: StreamCommand & { kind: "erase" }, changes: KeyChanges): void {
     const { tail } = this.#blocks;
     const { removedTo = { offset: 0, position: 0, timestamp: 0 } } = tail.counters;
-    tail.counters.removedTo = { ...removedTo, offset: Math.max(removedTo.offset, first) };
-    if (filter === null) tail.trim(before, changes);
-    else tail.closeBefore(before, changes);
-    this.#addRule({ kind: "purge", filter, before: Math.min(before, tail.counters.next) });
+    const end = Math.min(before, tail.counters.next);
+    tail.counters.removedTo = { ...removedTo, offset: Math.max(removedTo.offset, first, filter === null ? end : 0) };
+    tail.closeBefore(end, changes);
+    this.#addRule({ kind: "purge", filter, before: end });
     tail.counters.erasure = { ...tail.erasure, purged: tail.erasure.purged + messages, gapsEnd: tail.counters.next };
   }
 

@@ -151,14 +151,6 @@ export class StreamTail {
     this.#storedTo = offset;
   }
 
-  /** Removes the records before an offset. */
-  trim(offset: number, changes: KeyChanges): void {
-    const { next, removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.counters;
-    const end = Math.min(offset, next);
-    this.counters.removedTo = { ...removedTo, offset: Math.max(removedTo.offset, end) };
-    this.closeBefore(end, changes);
-  }
-
   /** Stores the records that the current commit has added to the open block. */
   flush(changes: KeyChanges): void {
     if (this.#storedBytes === this.#used) return;
