@@ -8,9 +8,8 @@ import type { ThreadData } from "./shard-thread-message.ts";
  */
 export class SpareThread {
   readonly #program: URL;
-  #waiting: Worker | null = null;
-  /** True once a spare thread has exited or could not be created. Retrying would fail too, and keep a core busy. */
-  #hasFailed = false;
+  /** `failed` once a spare has exited or could not be created. Retrying would fail too, and keep a core busy. */
+  #spare: Worker | "none" | "failed" = "none";
 
   constructor(program: URL = shardEntryPoint) {
     this.#program = program;
@@ -18,42 +17,34 @@ export class SpareThread {
 
   /** Creates the spare thread unless it exists. */
   prepare(): void {
-    if (this.#waiting !== null || this.#hasFailed) return;
-    const worker = this.#make();
-    this.#waiting = worker;
-    this.#hasFailed = worker === null;
-    if (worker === null) return;
-    const gone = (): void => {
-      if (this.#waiting !== worker) return;
-      this.#waiting = null;
-      this.#hasFailed = true;
-    };
-    // A shard can start without a spare thread, only more slowly.
-    worker.on("error", gone).on("exit", gone);
-    // An idle spare thread must not keep the process alive.
-    worker.unref();
-  }
-
-  /** Returns null if the process has reached its thread limit. */
-  #make(): Worker | null {
+    if (this.#spare !== "none") return;
     try {
-      return new Worker(this.#program, { workerData: null });
+      const worker = new Worker(this.#program, { workerData: null });
+      this.#spare = worker;
+      const gone = (): void => {
+        if (this.#spare === worker) this.#spare = "failed";
+      };
+      // A shard can start without a spare thread, only more slowly.
+      worker.on("error", gone).on("exit", gone);
+      // An idle spare thread must not keep the process alive.
+      worker.unref();
     } catch {
-      return null;
+      // The process has reached its thread limit.
+      this.#spare = "failed";
     }
   }
 
   /** Runs a shard on the spare thread, or on a new thread if there is no spare. */
   readonly open = (data: ThreadData): ThreadChannel => {
-    const worker = this.#waiting;
-    if (worker === null) return openThread(data);
-    this.#waiting = null;
+    const worker = this.#spare;
+    if (typeof worker === "string") return openThread(data);
+    this.#spare = "none";
     worker.ref();
     worker.postMessage(data);
     return worker;
   };
 
   async close(): Promise<void> {
-    await this.#waiting?.terminate();
+    if (typeof this.#spare !== "string") await this.#spare.terminate();
   }
 }
