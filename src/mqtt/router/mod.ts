@@ -2,11 +2,11 @@
 export { filterBytes, FilterTrie, type TrieNode } from "./filter-trie.ts";
 export { type OwnInterest, RemoteInterest } from "./remote-interest.ts";
 export type { MatchingFilters } from "./matching-filters.ts";
-export { emptyRoute, type RemoteRoute, type Route } from "./route.ts";
+export { type RemoteRoute, type Route } from "./route.ts";
 export { Router, type RouterOptions } from "./router.ts";
-export { type SharedChoice, SharedGroup, type SharedMessage, type SharedStrategy } from "./shared-group.ts";
+export { type SharedChoice, SharedGroup, type SharedStrategy } from "./shared-group.ts";
 export { GroupName } from "./group-name.ts";
-export { type GroupMembers, type RemoteBacklog, type ShardMembers, CrossShardGroup } from "./cross-shard-group.ts";
+export { type RemoteBacklog, CrossShardGroup } from "./cross-shard-group.ts";
 export {
   type DeliveryOptions,
   type FilterNode,

@@ -5,15 +5,7 @@ export { damagedStore } from "./events/damaged-store.ts";
 export { isDamage, lostFilterOf } from "./events/damaged.ts";
 export { positionEvent } from "./events/position-event.ts";
 export { type FlushPolicy, localFlushPolicy } from "./flush-policy.ts";
-export {
-  admissionBytes,
-  isDeleteOnly,
-  isFailing,
-  type StoreState,
-  withoutQuorum,
-  type WriteAdmission,
-  type WriteKind,
-} from "./admission.ts";
+export { admissionBytes, isDeleteOnly, isFailing, type StoreState, withoutQuorum } from "./admission.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
 export { commitDelayMillisecondsMax } from "./commit-scheduler.ts";
 export { freeBytes } from "./engine/folder-disk.ts";
