@@ -219,11 +219,11 @@ export class StoreServer implements SharedStore {
       case "confirm":
         return this.#confirm(client, message.last);
       case "queue":
-        return void this.#readQueue(client, message.id, message.request);
+        return reportFailure(client, message.id, this.#readQueue(client, message.id, message.request));
       case "streams":
-        return void this.#readStreams(client, message);
+        return reportFailure(client, message.id, this.#readStreams(client, message));
       case "freeBodies":
-        return void this.#findFreeBodies(client, message.id);
+        return reportFailure(client, message.id, this.#findFreeBodies(client, message.id));
       case "forwardedMessages":
         return void this.#readForwardedPage(client, message.after);
       case "retainedChanges":
@@ -363,35 +363,23 @@ export class StoreServer implements SharedStore {
   }
 
   async #readQueue({ port }: Client, id: number, request: QueueRequest): Promise<void> {
-    try {
-      const values = await this.#writer.readQueue(request);
-      port.send({ kind: "queue", id, values }, [values.buffer]);
-    } catch (error) {
-      port.send(failure(id, error));
-    }
+    const values = await this.#writer.readQueue(request);
+    port.send({ kind: "queue", id, values }, [values.buffer]);
   }
 
   async #findFreeBodies({ port }: Client, id: number): Promise<void> {
-    try {
-      port.send({ kind: "freeBodies", id, range: (await this.#writer.scan(noEntries, () => {})).freeBodies });
-    } catch (error) {
-      port.send(failure(id, error));
-    }
+    port.send({ kind: "freeBodies", id, range: (await this.#writer.scan(noEntries, () => {})).freeBodies });
   }
 
   async #readStreams(client: Client, { id, request }: Extract<ToStore, { kind: "streams" }>): Promise<void> {
     // A commit of another node's shard may not have been applied here yet.
     const isBehind = request.consistency === "own" && this.#readers.has(client);
-    try {
-      const response = await this.#writer.readStreams(isBehind ? { ...request, consistency: "all" } : request);
-      if (client.isGone) return;
-      const { steps } = this.#writer.local.time;
-      if (client.steps !== steps) client.port.send({ kind: "clockSteps", steps });
-      client.steps = steps;
-      client.port.send({ kind: "streams", id, response });
-    } catch (error) {
-      if (!client.isGone) client.port.send(failure(id, error));
-    }
+    const response = await this.#writer.readStreams(isBehind ? { ...request, consistency: "all" } : request);
+    if (client.isGone) return;
+    const { steps } = this.#writer.local.time;
+    if (client.steps !== steps) client.port.send({ kind: "clockSteps", steps });
+    client.steps = steps;
+    client.port.send({ kind: "streams", id, response });
   }
 
   async #readForwardedPage({ port, shardIndex, recent }: Client, after: number): Promise<void> {
@@ -492,6 +480,11 @@ export class StoreServer implements SharedStore {
 
 async function flush(parts: readonly PartWriter[]): Promise<void> {
   for (const part of parts) await part.flush();
+}
+
+/** Responds with the error if a read fails. */
+function reportFailure(client: Client, id: number, reading: Promise<void>): void {
+  reading.catch((error: unknown) => client.isGone || client.port.send(failure(id, error)));
 }
 
 function failure(id: number, error: unknown): FromStore {
