@@ -9,7 +9,7 @@ import { etcdClientOf, readClusterTls } from "../node/cluster-connection.ts";
 import { isLive } from "../node/incarnation.ts";
 import { type ClusterState, readClusterState, replicasIn } from "../node/membership.ts";
 import { addToNodeList, namesOf, removeFromNodeList } from "../node/node-list.ts";
-import { keepProcessAlive, retryFor } from "../node/retry.ts";
+import { holdProcess, retryFor } from "../node/retry.ts";
 
 /** Options of {@link resizeCluster}. */
 export interface ResizeOptions {
@@ -32,100 +32,86 @@ const contactMilliseconds = 10_000;
  */
 export async function resizeCluster(cluster: ClusterConfig, options: ResizeOptions): Promise<ResizeResult> {
   using client = etcdClientOf(cluster, options.clock, readClusterTls(cluster));
-  return await keepProcessAlive(() => new Resize(client, cluster, options).run());
+  using _ = holdProcess();
+  const { clock, onChanged, timeoutMilliseconds } = options;
+  let members: readonly string[];
+  try {
+    members = namesOf((await retry(clock, contactMilliseconds, () => read(client, cluster))).list);
+  } catch (error) {
+    return { ok: false, error: "notRunning", reason: errorDetail(error) };
+  }
+  const wanted = cluster.nodes.map(nodeName);
+  if (!wanted.some((name) => members.includes(name))) {
+    throw new AkasaError("usage", `cluster.nodes contains none of the cluster's nodes: ${members.join(", ")}`);
+  }
+  for (const name of wanted.filter((each) => !members.includes(each))) {
+    await retry(clock, timeoutMilliseconds, () => add(client, cluster, name));
+    onChanged("added", name);
+  }
+  for (const name of members.filter((each) => !wanted.includes(each)).toReversed()) {
+    await retry(clock, timeoutMilliseconds, () => remove(client, cluster, name, wanted));
+    onChanged("removed", name);
+  }
+  // An earlier run may have been interrupted while a node was leaving.
+  await retry(clock, timeoutMilliseconds, async () => checkRemovals(client, cluster, await read(client, cluster)));
+  return { ok: true };
 }
 
-class Resize {
-  readonly #client: EtcdClient;
-  readonly #cluster: ClusterConfig;
-  readonly #options: ResizeOptions;
+async function add(client: EtcdClient, cluster: ClusterConfig, name: string): Promise<void> {
+  if (namesOf((await read(client, cluster)).list).includes(name)) return;
+  await addToNodeList(client, name, cluster.storage_nodes);
+}
 
-  constructor(client: EtcdClient, cluster: ClusterConfig, options: ResizeOptions) {
-    this.#client = client;
-    this.#cluster = cluster;
-    this.#options = options;
-  }
-
-  async run(): Promise<ResizeResult> {
-    const { onChanged, timeoutMilliseconds } = this.#options;
-    let members: readonly string[];
-    try {
-      members = namesOf((await this.#retry(contactMilliseconds, () => this.#read())).list);
-    } catch (error) {
-      return { ok: false, error: "notRunning", reason: errorDetail(error) };
+/** Throws until the node has been removed and has stopped, and other nodes own its sessions. */
+async function remove(
+  client: EtcdClient,
+  cluster: ClusterConfig,
+  name: string,
+  wanted: readonly string[],
+): Promise<void> {
+  const state = await read(client, cluster);
+  if (namesOf(state.list).includes(name)) {
+    await checkRemovals(client, cluster, state);
+    const running = replicasIn(state).map(([node]) => state.list[node]?.name ?? "");
+    if (!running.some((other) => wanted.includes(other))) {
+      throw new AkasaError("usage", `no storage node in cluster.nodes is running to take over from ${name}`);
     }
-    const wanted = this.#cluster.nodes.map(nodeName);
-    if (!wanted.some((name) => members.includes(name))) {
-      throw new AkasaError("usage", `cluster.nodes contains none of the cluster's nodes: ${members.join(", ")}`);
-    }
-    for (const name of wanted.filter((each) => !members.includes(each))) {
-      await this.#retry(timeoutMilliseconds, () => this.#add(name));
-      onChanged("added", name);
-    }
-    for (const name of members.filter((each) => !wanted.includes(each)).toReversed()) {
-      await this.#retry(timeoutMilliseconds, () => this.#remove(name, wanted));
-      onChanged("removed", name);
-    }
-    // An earlier run may have been interrupted while a node was leaving.
-    await this.#retry(timeoutMilliseconds, async () => this.#checkRemovals(await this.#read()));
-    return { ok: true };
-  }
-
-  async #add(name: string): Promise<void> {
-    if (namesOf((await this.#read()).list).includes(name)) return;
-    await addToNodeList(this.#client, name, this.#cluster.storage_nodes);
-  }
-
-  /** Throws until the node has been removed and has stopped, and other nodes own its sessions. */
-  async #remove(name: string, wanted: readonly string[]): Promise<void> {
-    const state = await this.#read();
-    if (namesOf(state.list).includes(name)) {
-      await this.#checkRemovals(state);
-      const running = replicasIn(state).map(([node]) => state.list[node]?.name ?? "");
-      if (!running.some((other) => wanted.includes(other))) {
-        throw new AkasaError("usage", `no storage node in cluster.nodes is running to take over from ${name}`);
-      }
-      const checkQuorum = this.#isManaged ? await leaveCheck(this.#client, this.#cluster, name) : null;
-      await removeFromNodeList(this.#client, name, (storing) => {
-        checkQuorum?.(running.filter((other) => other !== name && storing.includes(other)));
-      });
-    }
-    const after = await this.#read();
-    await this.#checkRemovals(after);
-    if ([...after.slots.keys()].some((slot) => !isLive(after, slot))) {
-      throw new Error(`the sessions of ${name} have no new owner yet`);
-    }
-  }
-
-  /** Throws while a removed node is still running or still has an etcd member. */
-  async #checkRemovals({ list, nodes }: ClusterState): Promise<void> {
-    const peers = this.#isManaged ? (await listMembers(this.#client)).map(peerUrlOf) : [];
-    for (const [node, { name, hasLeft }] of list.entries()) {
-      if (!hasLeft || namesOf(list).includes(name)) continue;
-      if (nodes.has(node) || peers.includes(memberOf(this.#cluster, name).peer)) {
-        throw new Error(`${name} was removed, but has not finished leaving`);
-      }
-    }
-  }
-
-  get #isManaged(): boolean {
-    return this.#cluster.etcd.length === 0;
-  }
-
-  async #read(): Promise<ClusterState> {
-    if (this.#isManaged) {
-      const urls = clientUrlsOf(await listMembers(this.#client));
-      if (urls.length > 0) this.#client.setUrls(urls);
-    }
-    const state = await readClusterState(this.#client);
-    if (state === null) throw new Error("etcd contains no cluster");
-    return state;
-  }
-
-  /** Also retries a change that is not safe, because a node that is restarting can make it safe. */
-  #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
-    return retryFor(this.#options.clock, milliseconds, attempt).catch((error: unknown) => {
-      throw error instanceof AkasaError ? error : new AkasaError("broker_unreachable", errorDetail(error));
+    const checkQuorum = cluster.etcd.length === 0 ? await leaveCheck(client, cluster, name) : null;
+    await removeFromNodeList(client, name, (storing) => {
+      checkQuorum?.(running.filter((other) => other !== name && storing.includes(other)));
     });
   }
+  const after = await read(client, cluster);
+  await checkRemovals(client, cluster, after);
+  if ([...after.slots.keys()].some((slot) => !isLive(after, slot))) {
+    throw new Error(`the sessions of ${name} have no new owner yet`);
+  }
+}
+
+/** Throws while a removed node is still running or still has an etcd member. */
+async function checkRemovals(client: EtcdClient, cluster: ClusterConfig, { list, nodes }: ClusterState): Promise<void> {
+  const peers = cluster.etcd.length === 0 ? (await listMembers(client)).map(peerUrlOf) : [];
+  for (const [node, { name, hasLeft }] of list.entries()) {
+    if (!hasLeft || namesOf(list).includes(name)) continue;
+    if (nodes.has(node) || peers.includes(memberOf(cluster, name).peer)) {
+      throw new Error(`${name} was removed, but has not finished leaving`);
+    }
+  }
+}
+
+async function read(client: EtcdClient, cluster: ClusterConfig): Promise<ClusterState> {
+  if (cluster.etcd.length === 0) {
+    const urls = clientUrlsOf(await listMembers(client));
+    if (urls.length > 0) client.setUrls(urls);
+  }
+  const state = await readClusterState(client);
+  if (state === null) throw new Error("etcd contains no cluster");
+  return state;
+}
+
+/** Also retries a change that is not safe, because a node that is restarting can make it safe. */
+function retry<T>(clock: Clock, milliseconds: number, attempt: () => Promise<T>): Promise<T> {
+  return retryFor(clock, milliseconds, attempt).catch((error: unknown) => {
+    throw error instanceof AkasaError ? error : new AkasaError("broker_unreachable", errorDetail(error));
+  });
 }
