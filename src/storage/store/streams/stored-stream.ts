@@ -49,7 +49,7 @@ export class StoredStream {
     this.blocks = new BlockReader(id, this.tail, () => this.retention.first.offset, dependencies);
     this.retention = new StreamRetention(this.blocks, () => this.compaction.index?.from ?? 0, dependencies);
     this.purges = new StreamPurges(this.blocks, this.retention);
-    this.compaction = new StreamCompaction(this.blocks, this.retention, this.purges, dependencies);
+    this.compaction = new StreamCompaction(this, dependencies);
     this.#dependencies = dependencies;
   }
 

@@ -2,11 +2,10 @@ import { Semaphore } from "../../../foundation/base/mod.ts";
 import { localName, tenantField } from "../../../foundation/protocol/mod.ts";
 import { CompactionIndex } from "./compaction-index.ts";
 import type { StreamLimits } from "./destination.ts";
+import type { StoredStream } from "./stored-stream.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import type { StreamEnd } from "./stream-tail.ts";
-import type { BlockReader } from "./block-reader.ts";
-import type { StreamPurges } from "./stream-purges.ts";
-import { placeTest, type StreamRetention } from "./stream-retention.ts";
+import { placeTest } from "./stream-retention.ts";
 
 /** `basis` changes when the index must be rebuilt. While `rebuilding`, the index lacks some superseded records. */
 type CompactionState =
@@ -15,22 +14,13 @@ type CompactionState =
 
 /** Keeps the index of a stream with a limit per topic up to date. */
 export class StreamCompaction {
-  readonly #blocks: BlockReader;
-  readonly #retention: StreamRetention;
-  readonly #purges: StreamPurges;
+  readonly #stream: Pick<StoredStream, "blocks" | "retention" | "purges">;
   readonly #dependencies: StreamStoreDependencies;
   readonly #updating = new Semaphore(1);
   #state: CompactionState = { kind: "unread", index: null };
 
-  constructor(
-    blocks: BlockReader,
-    retention: StreamRetention,
-    purges: StreamPurges,
-    dependencies: StreamStoreDependencies,
-  ) {
-    this.#blocks = blocks;
-    this.#retention = retention;
-    this.#purges = purges;
+  constructor(stream: StoredStream, dependencies: StreamStoreDependencies) {
+    this.#stream = stream;
     this.#dependencies = dependencies;
   }
 
@@ -56,17 +46,18 @@ export class StreamCompaction {
 
   /** Adds the new records to an index, and removes the records that are beyond the limits. */
   async fill(index: CompactionIndex, end: StreamEnd, limits: StreamLimits): Promise<void> {
-    for await (const records of this.#blocks.scan(index.to, end.next)) for (const record of records) index.push(record);
+    const { blocks, retention } = this.#stream;
+    for await (const records of blocks.scan(index.to, end.next)) for (const record of records) index.push(record);
     index.to = Math.max(index.to, end.next);
     const isRetained = placeTest(
-      this.#retention.retainedFrom(end, this.#dependencies.time.now(), {
+      retention.retainedFrom(end, this.#dependencies.time.now(), {
         ...limits,
         messagesMax: null,
         bytesMax: null,
       }),
     );
-    if (!index.exceeds(limits) && isRetained(this.#retention.first)) return;
-    for await (const records of this.#blocks.scan(index.from, index.to)) {
+    if (!index.exceeds(limits) && isRetained(retention.first)) return;
+    for await (const records of blocks.scan(index.from, index.to)) {
       for (const record of records) {
         if (!index.exceeds(limits) && isRetained(record)) return;
         index.shift(record);
@@ -76,26 +67,27 @@ export class StreamCompaction {
 
   async #updateIndex(): Promise<void> {
     if (this.#state.kind === "closed") return;
+    const { blocks, retention, purges } = this.#stream;
     const { compactionMemory, logger } = this.#dependencies;
-    const end = this.#blocks.tail.committed;
-    const basis = `${end.erasure?.rules} ${this.#retention.limits.messagesPerTopicMax} ${this.#blocks.damagedBlocks}`;
+    const end = blocks.tail.committed;
+    const basis = `${end.erasure?.rules} ${retention.limits.messagesPerTopicMax} ${blocks.damagedBlocks}`;
     if (!("basis" in this.#state) || this.#state.basis !== basis) {
-      const from = Math.max(this.#retention.first.offset, this.index?.from ?? 0, end.removedTo?.offset ?? 0);
+      const from = Math.max(retention.first.offset, this.index?.from ?? 0, end.removedTo?.offset ?? 0);
       // A raised limit applies before its commit, so its rule must apply then too.
-      const rules = [...this.#purges.committedRules, ...this.#purges.rules.filter(({ kind }) => kind === "limit")];
+      const rules = [...purges.committedRules, ...purges.rules.filter(({ kind }) => kind === "limit")];
       this.index?.[Symbol.dispose]();
       this.#state = {
         kind: "rebuilding",
         basis,
-        index: new CompactionIndex(from, this.#retention.limits, rules, compactionMemory),
+        index: new CompactionIndex(from, retention.limits, rules, compactionMemory),
       };
     }
     const { index } = this.#state;
     const wasFull = index.isFull;
-    await this.fill(index, end, this.#retention.limits);
+    await this.fill(index, end, retention.limits);
     if (this.isRebuilding) this.#state = { kind: "ready", index, basis };
     if (wasFull || !index.isFull) return;
     const message = "stream has too many topics for max_messages_per_topic; further topics keep all their messages";
-    logger.warn(message, { stream: localName(this.#blocks.name), ...tenantField(this.#blocks.name) });
+    logger.warn(message, { stream: localName(blocks.name), ...tenantField(blocks.name) });
   }
 }
