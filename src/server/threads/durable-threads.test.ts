@@ -31,7 +31,7 @@ class DurableThreads {
   /** Kills a shard's thread and waits until another one has taken its place. */
   async crash(shardIndex: number): Promise<void> {
     const changed = this.threads.changed();
-    await this.threads.crash(this.threads.shards[shardIndex] as number);
+    await this.threads.running[shardIndex]?.worker.terminate();
     await changed;
     this.ports[shardIndex] = this.threads.listeners.at(-1)?.port as number;
   }

@@ -60,7 +60,6 @@ test("clients on one port are spread over threads, and all get what one of them 
 
 test("a crashed shard is replaced, its clients reconnect, and other shards' clients continue", async () => {
   const threads = await start(2);
-  const [first] = threads.shards as [number, number];
   const clients = await Promise.all(Array.from({ length: crowd }, (_, index) => client(threads, `c${index}`)));
   const lost = new Set<MqttClient>();
   for (const each of clients) each.on("close", () => lost.add(each)).on("error", () => {});
@@ -68,7 +67,7 @@ test("a crashed shard is replaced, its clients reconnect, and other shards' clie
   const { statistics } = await threads.read();
   assert.equal(statistics.clients, crowd);
   const crashed = threads.changed();
-  await threads.crash(first);
+  await threads.running[0]?.worker.terminate();
   await crashed;
   assert.equal(threads.crashes, 1);
   assert.equal(threads.shards.length, 2);
@@ -127,7 +126,7 @@ test("a shard that replaces a crashed one does not take on alone what waits for 
   const listeners = { mqtt: { addr: "127.0.0.1:0" } };
   await threads.applyConfig(createConfig({ listeners, durability: "memory", auth }));
   const replaced = threads.changed();
-  await threads.crash(threads.shards[0] as number);
+  await threads.running[0]?.worker.terminate();
   await replaced;
   // Still without a password.
   await (await client(threads, "late")).endAsync();
@@ -167,7 +166,7 @@ test("the statistics of a broker can be read while a crashed shard is being repl
     return new RestoringThread();
   };
   const threads = await ShardThreads.start({ ...dependencies, config, count: 1, open });
-  await threads.crash(0);
+  await threads.running[0]?.worker.terminate();
   await replaced.promise;
   assert.equal((await threads.read()).shardCrashes, 1);
   await threads.stop();
@@ -206,10 +205,10 @@ test("a slot that moves to another node and back has one shard, though it had cr
   };
   const threads = await ShardThreads.start({ ...dependencies, clock, config, count: 1, open });
   const replaced = threads.changed();
-  await threads.crash(0);
+  await threads.running[0]?.worker.terminate();
   await replaced;
   // The next attempt after a second crash waits for a second.
-  await threads.crash(1);
+  await threads.running[0]?.worker.terminate();
   while (threads.crashes < 2) await new Promise(setImmediate);
   await threads.release(0);
   const returned = threads.changed();
@@ -234,7 +233,7 @@ test("a thread whose shard could not start is ended before the next one comes", 
   const open: typeof openThread = ({ shard }) => (shard === 1 ? new FailingThread() : new ObedientThread());
   const threads = await ShardThreads.start({ ...dependencies, clock, config, count: 1, open });
   const replaced = threads.changed();
-  await threads.crash(0);
+  await threads.running[0]?.worker.terminate();
   await new Promise(setImmediate);
   clock.advance(1000);
   await replaced;
@@ -263,7 +262,7 @@ test("a crashed shard is not replaced before the other nodes have learned of its
   const peers = slowPeers(told.promise);
   const threads = await ShardThreads.start({ ...dependencies, config, count: 1, open, peers });
   const replaced = threads.changed();
-  await threads.crash(0);
+  await threads.running[0]?.worker.terminate();
   await new Promise(setImmediate);
   assert.deepEqual(threads.shards, []);
   told.resolve();

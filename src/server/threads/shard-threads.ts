@@ -279,11 +279,6 @@ export class ShardThreads {
     return this.#store === null ? sum : { ...sum, journal: this.#store.statistics };
   }
 
-  /** Terminates a shard to simulate a crash in tests. */
-  async crash(shard: number): Promise<void> {
-    await this.#threads.get(shard)?.worker.terminate();
-  }
-
   /** Applies the reloadable settings of a configuration to all shards, including shards that start later. */
   async applyConfig(config: Config): Promise<readonly BrokerListener[]> {
     const { count, listeners } = this.#options;

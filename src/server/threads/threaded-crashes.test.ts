@@ -138,7 +138,7 @@ describe("a shard that crashes", () => {
     const before = await broker.read();
     const changed = broker.threads.changed();
     // The first shard is where what the program wants lives.
-    await broker.threads.crash(broker.threads.shards[0] ?? -1);
+    await broker.threads.running[0]?.worker.terminate();
     await changed;
     await broker.read();
     await broker.publish({ topic: "p/2", payload: "after" });
@@ -153,7 +153,7 @@ describe("a shard that crashes", () => {
     const { threads } = scene.broker;
     for (let crashes = 0; crashes < 2; crashes++) {
       const changed = threads.changed();
-      await threads.crash(threads.shards.at(-1) ?? -1);
+      await threads.running.at(-1)?.worker.terminate();
       await changed;
     }
     assert.equal(threads.crashes, 2);
