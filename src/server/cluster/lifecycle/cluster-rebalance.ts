@@ -3,7 +3,7 @@
 import { AkasaError, randomToken } from "../../../foundation/base/mod.ts";
 import type { DrainProgress, DrainStep, RebalanceChange, RebalanceStatus } from "../../shard/mod.ts";
 import { type EtcdClient, EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
-import { allWith, decoded, type EtcdRange, Prefix, putOf, valueOf } from "../etcd/etcd-keys.ts";
+import { allWith, decoded, Prefix, putOf, readKeys, transact, valueOf } from "../etcd/etcd-keys.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import { type ClusterDrainOptions, type DrainableShard, drainTargets } from "./cluster-drain.ts";
 import { clientsIn, planTransfers, type Transfer } from "./rebalance-plan.ts";
@@ -191,12 +191,12 @@ export class ClusterRebalance {
   }
 
   async #put(key: string, value: Order | Report): Promise<void> {
-    await this.#options.client.call("/v3/kv/txn", { success: [putOf(key, value)] });
+    await transact(this.#options.client, [putOf(key, value)]);
   }
 
   async #read(): Promise<Stored | null> {
-    const { kvs = [] } = (await this.#options.client.call("/v3/kv/range", allWith(Prefix.rebalance))) as EtcdRange;
-    const values = new Map(kvs.map((entry) => [decoded(entry.key).toString(), valueOf(entry)]));
+    const entries = await readKeys(this.#options.client, allWith(Prefix.rebalance));
+    const values = new Map(entries.map((entry) => [decoded(entry.key).toString(), valueOf(entry)]));
     const order = values.get(orderKey) as Order | undefined;
     if (order === undefined) return null;
     const reports = order.nodes.map(({ index }) => {

@@ -3,12 +3,14 @@ import type { EtcdClient } from "../etcd/etcd-client.ts";
 import {
   allWith,
   encoded,
-  type EtcdRange,
   type EtcdTransaction,
   listKey,
   numberOf,
   Prefix,
   putOf,
+  readKeys,
+  transact,
+  unchangedSince,
   valueOf,
 } from "../etcd/etcd-keys.ts";
 
@@ -68,8 +70,7 @@ export function initialNodeList(names: readonly string[], stores: number): NodeL
  * @throws AkasaError `usage`; EtcdUnavailable, EtcdError
  */
 export async function addToNodeList(client: EtcdClient, name: string, stores: number): Promise<NodeList> {
-  const { kvs = [] } = (await client.call("/v3/kv/range", allWith(Prefix.node))) as EtcdRange;
-  const running = new Set(kvs.map((entry) => numberOf(entry, Prefix.node)));
+  const running = new Set((await readKeys(client, allWith(Prefix.node))).map((entry) => numberOf(entry, Prefix.node)));
   return changeNodeList(client, (before) => {
     const { nodes, ...rest } = known(before);
     if (nodes.some((node) => node.name === name && !node.hasLeft)) throw usage(`${name} is already in the cluster`);
@@ -149,21 +150,18 @@ export async function changeNodeList(
   client: EtcdClient,
   decide: (before: NodeList | null) => Change | null,
 ): Promise<NodeList> {
-  const key = encoded(listKey);
   let wanted = "";
   for (;;) {
-    const { kvs = [] } = (await client.call("/v3/kv/range", { key })) as EtcdRange;
-    const found = kvs.at(0);
+    const [found] = await readKeys(client, listKey);
     const before = found === undefined ? null : (valueOf(found) as NodeList);
     // The write succeeded, but its response was lost and the retry on another member failed the comparison.
     if (before !== null && JSON.stringify(before) === wanted) return before;
     const next = decide(before);
     if (next === null) return before as NodeList;
-    const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: found?.mod_revision ?? "0" }];
+    const compare = [unchangedSince(listKey, found?.mod_revision ?? 0)];
     const success = [putOf(listKey, next.list), ...(next.also ?? [])];
-    const { succeeded } = (await client.call("/v3/kv/txn", { compare, success })) as EtcdTransaction;
     // Otherwise the list was changed concurrently.
-    if (succeeded === true) return next.list;
+    if (await transact(client, success, compare)) return next.list;
     wanted = JSON.stringify(next.list);
   }
 }
