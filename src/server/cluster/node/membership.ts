@@ -75,6 +75,8 @@ export interface Progress {
   readonly run?: string;
 }
 
+type Revised<Value> = Value & { readonly revision: number };
+
 /** A consistent snapshot of the cluster state in etcd. */
 export interface ClusterState {
   /** etcd revision of the snapshot. A higher revision is newer. */
@@ -84,13 +86,13 @@ export interface ClusterState {
   readonly homes: SlotHomes;
   readonly witness?: NodeList["witness"];
   /** Running nodes, by node index. */
-  readonly nodes: ReadonlyMap<number, NodeEntry & { readonly revision: number }>;
+  readonly nodes: ReadonlyMap<number, Revised<NodeEntry>>;
   /** Running nodes whose event loop is late, although it is not hung. */
   readonly busy: ReadonlySet<number>;
   /** The drain requests, oldest first, each with the revision of its latest write. Default: none. */
   readonly drains?: readonly { readonly node: number; readonly revision: number }[];
   /** Slot owners by slot, each with the revision of the assignment. */
-  readonly slots: ReadonlyMap<number, SlotEntry & { readonly revision: number }>;
+  readonly slots: ReadonlyMap<number, Revised<SlotEntry>>;
   /** The latest progress report of each node; see {@link Membership.note}. */
   readonly progress: ReadonlyMap<number, Progress>;
   /** Position of the last record of the log. */
@@ -102,9 +104,9 @@ export interface ClusterState {
   /** Revision of the latest change to the replicated configuration. Absent if there was none. */
   readonly configRevision?: number | undefined;
   /** The versions in use, with the revision of their latest change. Absent until a node has negotiated them. */
-  readonly versions?: (ClusterVersions & { readonly revision: number }) | undefined;
+  readonly versions?: Revised<ClusterVersions> | undefined;
   /** Recent join failures, each with the revision at which it was reported. */
-  readonly refusals: readonly (RefusedNode & { readonly revision: number })[];
+  readonly refusals: readonly Revised<RefusedNode>[];
 }
 
 /** Options of a {@link Membership}. */
@@ -378,22 +380,22 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     list: whole.nodes,
     homes: homesOf(whole),
     witness: whole.witness,
-    nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision<NodeEntry>(entry)])),
+    nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision(entry) as Revised<NodeEntry>])),
     busy: new Set(busy.map((entry) => numberOf(entry, Prefix.busy))),
     drains: drains
       .toSorted((one, other) => Number(one.create_revision) - Number(other.create_revision))
       .map((entry) => ({ node: numberOf(entry, Prefix.drain), revision: Number(entry.mod_revision) })),
-    slots: new Map(slots.map((entry) => [numberOf(entry, Prefix.slot), withRevision<SlotEntry>(entry)])),
+    slots: new Map(slots.map((entry) => [numberOf(entry, Prefix.slot), withRevision(entry) as Revised<SlotEntry>])),
     progress: new Map(progress.map((entry) => [numberOf(entry, Prefix.position), valueOf(entry) as Progress])),
     end: Number(log[0]?.mod_revision ?? 0),
     log: BigInt(whole.log),
     bansRevision: Number(bans[0]?.mod_revision ?? 0),
     configRevision: config && Number(config.mod_revision),
-    versions: versions && withRevision<ClusterVersions>(versions),
-    refusals: refusals.map(withRevision<RefusedNode>),
+    versions: versions && (withRevision(versions) as Revised<ClusterVersions>),
+    refusals: refusals.map(withRevision) as Revised<RefusedNode>[],
   };
 }
 
-function withRevision<Value>(entry: EtcdEntry): Value & { readonly revision: number } {
-  return { ...(valueOf(entry) as Value), revision: Number(entry.mod_revision) };
+function withRevision(entry: EtcdEntry): Revised<object> {
+  return { ...(valueOf(entry) as object), revision: Number(entry.mod_revision) };
 }
