@@ -1,4 +1,4 @@
-import { type Clock, packageVersion, type Timer } from "../../foundation/base/mod.ts";
+import { type Clock, packageVersion, repeat, type Timer } from "../../foundation/base/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import type { TenantReport } from "../operations/mod.ts";
 import type { Broker } from "./start-shard.ts";
@@ -26,7 +26,6 @@ const windows = [1, 5, 15] as const;
  */
 export class SystemTopics {
   readonly #dependencies: SystemTopicsDependencies;
-  readonly #intervalMilliseconds: number;
   readonly #version = packageVersion();
   readonly #startedAt: number;
   readonly #published = new Map<string, string>();
@@ -38,34 +37,31 @@ export class SystemTopics {
   readonly #loads: readonly number[][] = systemLoads.map(() => windows.map(() => 0));
   #clientsMax = 0;
   #last: number;
-  #timer: Timer | null = null;
+  readonly #timer: Timer;
   #stopped = false;
 
   constructor(intervalMilliseconds: number, dependencies: SystemTopicsDependencies) {
-    this.#intervalMilliseconds = intervalMilliseconds;
     this.#dependencies = dependencies;
     this.#startedAt = dependencies.clock.now();
     this.#last = this.#startedAt;
-    // Deferred, because it would make startup 10% slower.
-    this.#timer = dependencies.clock.after(0, () => this.#begin());
+    let rounds = 0;
+    // The first round is deferred, because it would make startup 10% slower.
+    this.#timer = repeat(dependencies.clock, () => (rounds++ === 0 ? 0 : intervalMilliseconds), this.#begin.bind(this));
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#timer.cancel();
   }
 
-  #begin(): void {
+  #begin(): Promise<void> | void {
     const reading = this.#dependencies.read();
-    if (reading instanceof Promise) void reading.then((later) => this.#round(later));
-    else this.#round(reading);
+    return reading instanceof Promise ? reading.then((later) => this.#round(later)) : this.#round(reading);
   }
 
   #round(read: SystemStats | null): void {
     if (this.#stopped) return;
     const { clock, actions } = this.#dependencies;
-    this.#timer = clock.after(this.#intervalMilliseconds, () => this.#begin());
     if (read === null) {
       // If this process takes over publishing, it must publish all values again.
       this.#published.clear();
