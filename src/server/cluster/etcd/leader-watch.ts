@@ -1,4 +1,4 @@
-import type { Clock } from "../../../foundation/base/mod.ts";
+import { type Clock, repeat } from "../../../foundation/base/mod.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { readStatus } from "../log/log-messages.ts";
 
@@ -31,18 +31,13 @@ export class LeaderWatch {
    */
   async during<T>(ask: (isLost: AbortSignal) => Promise<T>, statusMilliseconds = 1000): Promise<T> {
     const lost = new AbortController();
-    let isOver = false;
     const poll = async (): Promise<void> => {
-      const hasChanged = await this.#hasChanged(statusMilliseconds);
-      if (isOver) return;
-      if (hasChanged) lost.abort();
-      else timer = this.#clock.after(pollMilliseconds, () => void poll());
+      if (!lost.signal.aborted && (await this.#hasChanged(statusMilliseconds))) lost.abort();
     };
-    let timer = this.#clock.after(pollMilliseconds, () => void poll());
+    const timer = repeat(this.#clock, () => pollMilliseconds, poll);
     try {
       return await ask(lost.signal);
     } finally {
-      isOver = true;
       timer.cancel();
     }
   }
