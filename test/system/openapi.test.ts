@@ -111,6 +111,7 @@ const impossible = [
   "POST /certificates/revoke",
   "POST /session",
   "GET /cluster",
+  "POST /cluster/configuration/import",
   "GET /cluster/drain",
   "POST /cluster/drain",
   "DELETE /cluster/drain",

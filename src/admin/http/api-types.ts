@@ -115,6 +115,12 @@ export interface ApiSchemas {
     readonly disconnectedClients: number;
     readonly movedClients: number;
   };
+  readonly ClusterImport: {
+    readonly files: readonly {
+      readonly document: string;
+      readonly problem: string | null;
+    }[];
+  };
   readonly ClusterAddresses: {
     readonly nodes: readonly string[];
     readonly etcd: readonly string[];

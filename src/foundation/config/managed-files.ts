@@ -28,7 +28,7 @@ function pathOf({ data_dir }: Pick<Config, "data_dir">, file: keyof typeof names
   return resolve(data_dir, managedFolder, names[file]);
 }
 
-/** The marker that exists from the creation of the managed files until a cluster node has compared them. */
+/** The marker that exists from the creation of the managed files until a cluster node has loaded their content. */
 export function newFilesMarkerOf(config: Pick<Config, "data_dir">): string {
   return pathOf(config, "marker");
 }

@@ -7,6 +7,7 @@ export {
   keyTypes,
   readAuthority,
   readCertificateFile,
+  readKeyFile,
 } from "./authority-folder.ts";
 export { DeviceCheck } from "./device-check.ts";
 export { crlFileIn, currentCrl, updateCrl } from "./device-crl.ts";

@@ -34,7 +34,7 @@ export { Credential, type Recheck } from "./credential.ts";
 export { declaredNames, type DeclaredUsers } from "./declared-users.ts";
 export { emqxDigestOf, formatEmqxHash } from "./emqx-hash.ts";
 export { importedHash } from "./imported-hash.ts";
-export { parseMosquittoLine } from "./mosquitto-line.ts";
+export { isMosquittoLine, parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export {
   type Digest,
@@ -78,6 +78,6 @@ export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticat
 export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
-export { type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
+export { parsePasswords, type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { splitUserKey, userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";

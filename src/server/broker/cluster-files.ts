@@ -1,18 +1,19 @@
 // Connects a cluster node's replicated configuration to the broker, which validates and loads the files.
+import { existsSync, rmSync } from "node:fs";
 import { AkasaError, type CheckedFile } from "../../foundation/base/mod.ts";
 import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
 import { type Config, type HookReference, newFilesMarkerOf } from "../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
-import type { Broker, ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
+import type { Broker, ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
 import { ConfigurationCatalog } from "./configuration-catalog.ts";
-import { literalSecretIn } from "./literal-secret.ts";
+import { literalSecretIn, secretAdvice } from "./literal-secret.ts";
 
-const secretAdvice = "a cluster does not replicate secrets; put it in a connection file or an environment variable";
+const blankAdvice = "it is empty or missing on this node; name it to empty or delete it on all nodes";
 
 /** The broker's side of the replicated configuration. It exists before the node joins. */
 export class FileHost implements ConfigurationHost {
   readonly catalog: ConfigurationCatalog;
-  readonly newFilesMarker: string | null;
+  readonly #marker: string;
   /** True once the files are up to date for the first time. */
   hasSynchronized = false;
   /** The functions that load changed files. */
@@ -20,7 +21,11 @@ export class FileHost implements ConfigurationHost {
 
   constructor(config: Config) {
     this.catalog = new ConfigurationCatalog(config);
-    this.newFilesMarker = config.managed_files ? newFilesMarkerOf(config) : null;
+    this.#marker = newFilesMarkerOf(config);
+  }
+
+  get hasNewFiles(): boolean {
+    return existsSync(this.#marker);
   }
 
   async reload(): Promise<void> {
@@ -28,6 +33,7 @@ export class FileHost implements ConfigurationHost {
   }
 
   onSynchronized(): void {
+    if (this.hasNewFiles) rmSync(this.#marker);
     this.hasSynchronized = true;
   }
 }
@@ -58,7 +64,8 @@ export class ReplicatedFiles implements ClusterFiles {
   }
 
   removeElsewhere(path: string, name: string): Promise<RemovalOutcome> {
-    return this.#options.configuration.removeElsewhere(path, name);
+    const { configuration } = this.#options;
+    return configuration.replicated.removeElsewhere(configuration.fileAt(path), name);
   }
 
   async changeRule(args: ChangeRuleArgs): Promise<UploadOutcome> {
@@ -80,6 +87,33 @@ export class ReplicatedFiles implements ClusterFiles {
   }
 
   readonly sharedText: ClusterFiles["sharedText"] = (id) => this.#options.sharedText(id);
+
+  async importFiles(documents: readonly string[]): Promise<readonly ImportOutcome[]> {
+    const { replicated } = this.#options.configuration;
+    const unsettled = await replicated.unsettled();
+    const managed = new Set([...replicated.files()].flatMap(({ id, isManaged }) => (isManaged === true ? [id] : [])));
+    const unknown = documents.find((id) => !managed.has(id));
+    if (unknown !== undefined) throw new AkasaError("usage", `${unknown} is not a managed file of this node`);
+    const outcomes: ImportOutcome[] = [];
+    // Access rules apply before the users that they restrict.
+    const ordered = unsettled.toSorted((one, other) => Number("lines" in one.file) - Number("lines" in other.file));
+    for (const { file, isBlank } of ordered) {
+      const document = file.id;
+      if (documents.length > 0 && !documents.includes(document)) continue;
+      try {
+        if (isBlank && documents.length === 0) throw new AkasaError("usage", blankAdvice);
+        outcomes.push({
+          document,
+          problem: null,
+          unapplied: await replicated.change(file, (local) => local.asImport()),
+        });
+      } catch (error) {
+        if (!(error instanceof AkasaError) || error.code === "broker_unreachable") throw error;
+        outcomes.push({ document, problem: error.message, unapplied: [] });
+      }
+    }
+    return outcomes;
+  }
 
   setHooks(hooks: readonly HookReference[]): void {
     this.#options.host.catalog.setHooks(hooks);

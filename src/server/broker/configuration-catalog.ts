@@ -1,14 +1,12 @@
 // Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
 import { existsSync } from "node:fs";
-import { basename, join, resolve, sep } from "node:path";
-import { scramUserOfLine, userKeyOfLine, userOfLine } from "../../security/authentication/mod.ts";
+import { basename, dirname, join, resolve, sep } from "node:path";
+import { isMosquittoLine, scramUserOfLine, userKeyOfLine, userOfLine } from "../../security/authentication/mod.ts";
 import { AkasaError, noUsersLine } from "../../foundation/base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
 import {
   clientListeners,
   type Config,
-  deviceCaFolderOf,
-  deviceListsIn,
   type HookReference,
   managedFolder,
   type ModuleOption,
@@ -25,12 +23,14 @@ import {
   foreignConnectionProblem,
   foreignFlowProblem,
 } from "../../processing/flow/mod.ts";
-import { serialOfLine } from "../../network/listener/mod.ts";
+import { authorityDocuments } from "./authority-documents.ts";
+import { checkImport } from "./check-import.ts";
 
 const passwordLines: LineFormat = {
   nameOf: userOfLine,
   keyOf: userKeyOfLine,
   isAdditive: false,
+  isLeading: isMosquittoLine,
   whenEmpty: noUsersLine,
 };
 const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
@@ -42,7 +42,6 @@ const keyLines: LineFormat = {
 };
 /** A login has another name in each role, and the last admin must stay. */
 const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
-const certificateLines: LineFormat = { nameOf: serialOfLine, isAdditive: false };
 
 const flowPrefix = "flows/";
 const flowModulePrefix = "flow-modules/";
@@ -52,7 +51,7 @@ const modulePrefix = "rule-modules/";
 /** The configuration files of this node. */
 export class ConfigurationCatalog implements DocumentCatalog {
   readonly #directory: string | null;
-  readonly #config: Pick<Config, "data_dir" | "rules_dir" | "api_offers">;
+  readonly #config: Config;
   readonly #accessFiles: readonly DocumentFile[];
   #ruleFiles: readonly DocumentFile[];
   #directoryRules: readonly DocumentFile[] = [];
@@ -76,13 +75,35 @@ export class ConfigurationCatalog implements DocumentCatalog {
       ...this.#ruleFiles,
       ...this.#rulesOfDirectory(),
       ...this.#flowFiles(),
-      ...this.#deviceLists(),
+      // A CA can be added while the node runs.
+      ...authorityDocuments(this.#config.data_dir).filter(({ path, lines }) =>
+        existsSync(lines === undefined ? path : dirname(path)),
+      ),
     ];
     // A file that is referenced several times is one document.
-    return Array.from(Map.groupBy(all, ({ path }) => path).values(), ([first]) => first as DocumentFile);
+    return Array.from(Map.groupBy(all, ({ path }) => path).values(), ([first]) =>
+      this.#withOwner(first as DocumentFile),
+    );
   }
 
   creatable(id: string): DocumentFile | null {
+    const { managed_files, data_dir } = this.#config;
+    const file =
+      this.#definitionFile(id) ?? (managed_files ? authorityDocuments(data_dir) : []).find((each) => each.id === id);
+    return file === undefined ? null : this.#withOwner(file);
+  }
+
+  checkImport(file: DocumentFile, content: Buffer): Promise<void> {
+    return checkImport(this.#config, file, content);
+  }
+
+  /** The cluster owns the files in the managed directory, except pre-shared keys. */
+  #withOwner(file: DocumentFile): DocumentFile {
+    const isInside = resolve(file.path).startsWith(resolve(this.#config.data_dir, managedFolder) + sep);
+    return isInside && (file.isPrivate !== true || file.isRemovable === true) ? { ...file, isManaged: true } : file;
+  }
+
+  #definitionFile(id: string): DocumentFile | null {
     const pathIn = (prefix: string, folder: string | null, end?: number): string | null =>
       folder === null || !id.startsWith(prefix) ? null : flowPathFor(folder, id.slice(prefix.length, end));
     const rule = pathIn(rulePrefix, this.#config.rules_dir);
@@ -98,24 +119,11 @@ export class ConfigurationCatalog implements DocumentCatalog {
     return flow === null ? null : flowFile(id, flow);
   }
 
-  isManaged(id: string): boolean {
-    const file = this.list().find((each) => each.id === id) ?? this.creatable(id);
-    const path = file?.path ?? (id.startsWith(flowModulePrefix) ? this.#directory : null);
-    return path !== null && resolve(path).startsWith(resolve(this.#config.data_dir, managedFolder) + sep);
-  }
-
   #connectionFile(id: string, path: string, directory: string): DocumentFile {
     const policy = { directory, offers: this.#config.api_offers };
     const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
       foreignConnectionProblem(content, current, policy);
-    return { id, path, isPrivate: true, isRemovable: true, refusalOf };
-  }
-
-  /** The device CA can be added while the node runs. */
-  #deviceLists(): DocumentFile[] {
-    const folder = deviceCaFolderOf(this.#config.data_dir);
-    const lists = existsSync(folder) ? Object.entries(deviceListsIn(folder)) : [];
-    return lists.map(([name, path]) => ({ id: `device-certificates/${name}`, path, lines: certificateLines }));
+    return { id, path, isPrivate: true, isOptional: true, isRemovable: true, refusalOf };
   }
 
   #rulesOfDirectory(): readonly DocumentFile[] {
@@ -174,7 +182,7 @@ function accessFilesOf(config: Config): DocumentFile[] {
   const { http } = config.listeners;
   return [
     ...users,
-    ...fileOf("anonymous-access", config.anonymous_file),
+    ...fileOf("anonymous-access", config.anonymous_file).map((file) => ({ ...file, initialText: "allow" })),
     ...fileOf("access", config.acl.file),
     ...ofListeners,
     ...fileOf("api-keys", http?.keys_file, keyLines),

@@ -1,6 +1,10 @@
 import { decodeText } from "../../foundation/base/mod.ts";
 import { readYaml } from "../../foundation/config/mod.ts";
 
+/** Follows the key of a literal secret in an error message. */
+export const secretAdvice =
+  "a cluster does not replicate secrets; put it in a connection file or an environment variable";
+
 const secretName = /(?:pass(?:word|wd|phrase)|secret|token|authorization|(?:api|access|private)[-_]?key|cookie)$/i;
 const urlWithPassword = /:\/\/[^\s/:@]*:[^\s/@]+@/;
 const reference = /\$\{(?:env|file):[^}]+\}/;

@@ -18,6 +18,14 @@ export interface RemovalOutcome {
   readonly unapplied: readonly string[];
 }
 
+/** The result of importing a managed file. */
+export interface ImportOutcome {
+  readonly document: string;
+  /** Why the file was not imported, or null. */
+  readonly problem: string | null;
+  readonly unapplied: readonly string[];
+}
+
 /** The creation, replacement or deletion of a validated flow, connection or rule file. */
 export interface FileSwap {
   /** Identifies a file that does not exist yet, such as `flows/NAME` or `rule-modules/NAME.wasm`. */
@@ -54,6 +62,8 @@ export interface ClusterFiles {
   swap(change: FileSwap): Promise<readonly string[] | null>;
   /** Returns state that the nodes share without a file, such as the join tokens. */
   readonly sharedText: (id: string) => SharedText;
+  /** Makes this node's managed files the cluster's. Without `documents`: all files that differ, except blank files. */
+  importFiles(documents: readonly string[]): Promise<readonly ImportOutcome[]>;
   /** Updates the list of rule files after the hook modules were replaced. */
   setHooks(hooks: readonly HookReference[]): void;
   /** Calls `load` after files have changed. The change counts as applied when it resolves. */

@@ -53,7 +53,7 @@ export type {
 } from "./stream-iterators.ts";
 export { openSystemTopics } from "./system-topics.ts";
 export type { SystemStats } from "./system-values.ts";
-export type { ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
+export type { ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
 export type { ConfigurationDrift } from "./cluster-reading.ts";
 export type { ShardNode } from "./cluster-flows.ts";
 export {
@@ -69,4 +69,4 @@ export {
   type WebSocketAttachment,
   type WebSocketSettings,
 } from "./websocket-attachment.ts";
-export { openPlugins } from "./hook-set.ts";
+export { loadModules, openPlugins } from "./hook-set.ts";

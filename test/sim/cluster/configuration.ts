@@ -5,6 +5,7 @@ import { EtcdUnavailable, type ReplicatedConfiguration } from "../../../src/serv
 import {
   accessFile,
   KeySpace,
+  managedFiles,
   MemoryDisk,
   simulatedConfiguration,
   usersFile,
@@ -12,13 +13,17 @@ import {
 import type { World } from "./faults.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 
-/** Changes users and access rules on all nodes during the faults, and checks the files afterwards. */
+/**
+ * Changes users and access rules on all nodes during the faults, and checks the files afterwards. With an odd seed,
+ * the files are managed: only the first node has content at first, and a node often restarts with a new disk.
+ */
 export class ConfigurationCheck {
   readonly #world: World;
   readonly #random: Random;
   readonly #isActive: () => boolean;
   readonly #keys = new KeySpace();
-  readonly #disks: readonly MemoryDisk[];
+  readonly #disks: MemoryDisk[];
+  readonly #isManaged: boolean;
   readonly #lives = new Set<Life>();
   /** Whether a user must exist. Users whose last change has an unknown outcome are not listed. */
   readonly #expected = new Map<string, boolean>();
@@ -29,7 +34,11 @@ export class ConfigurationCheck {
     this.#world = world;
     this.#random = new SeededRandom(seed);
     this.#isActive = isActive;
-    this.#disks = world.nodes.map(() => new MemoryDisk({ users: "root:0\n", access: "0" }));
+    this.#isManaged = seed % 2 === 1;
+    this.#disks = world.nodes.map(({ index }) =>
+      this.#isManaged && index > 0 ? this.#newDisk() : new MemoryDisk({ users: "root:1\n", access: "0" }),
+    );
+    this.#expected.set("root", true).set("stranger", false);
     this.#followNodes();
   }
 
@@ -42,6 +51,12 @@ export class ConfigurationCheck {
       ...(hasConverged ? [] : ["the configuration has not converged"]),
       ...this.#disks.flatMap((_, index) => this.#wrongUsers(index, this.#expected)),
     ];
+  }
+
+  /** An empty disk, or the disk of a node that was initialized on its own. */
+  #newDisk(): MemoryDisk {
+    const files = this.#random.below(2) === 0 ? { users: "", access: "" } : { users: "stranger:1\n", access: "open" };
+    return Object.assign(new MemoryDisk(files), { isNew: true });
   }
 
   #wrongUsers(index: number, expected: Iterable<readonly [string, boolean]>): string[] {
@@ -63,22 +78,29 @@ export class ConfigurationCheck {
   }
 
   async #run(node: SimulatedNode, life: Life): Promise<void> {
+    const hasOtherCopy = this.#disks.some(({ isNew }, index) => index !== node.index && !isNew);
+    if (this.#isManaged && hasOtherCopy && this.#random.below(2) === 0) this.#disks[node.index] = this.#newDisk();
+    const disk = this.#disks[node.index] as MemoryDisk;
     const configuration = simulatedConfiguration({
+      ...(this.#isManaged ? { files: managedFiles } : {}),
       node: `${node.index}`,
       client: { call: (path, body) => this.#call(node, life, () => this.#keys.handle(path, body)) },
-      disk: this.#disks[node.index] as MemoryDisk,
-      members: async () => this.#world.nodes.map(({ index, run }) => ({ name: `${index}`, isRunning: run !== null })),
+      disk,
+      members: async () =>
+        this.#world.nodes.map(({ index, run }) => ({
+          name: `${index}`,
+          isRunning: run !== null,
+          isFounder: index === 0,
+        })),
       clock: life,
       random: this.#random,
     });
-    const removed = [...this.#expected].filter(([, exists]) => !exists);
-    for (let isCurrent = false; !isCurrent;) {
-      isCurrent = await configuration.synchronize().then(
-        () => true,
-        () => false,
-      );
-    }
-    this.#violations.push(...this.#wrongUsers(node.index, removed).map((text) => `at its start, ${text}`));
+    const settled = [...this.#expected].filter(([user, exists]) => !exists || user === "root");
+    while ((await configuration.synchronize().catch(String)) !== null) await pause(life, 50);
+    disk.isNew = false;
+    if (!/^(?:0|user)/.test(disk.files.get("access") ?? ""))
+      this.#violations.push(`node ${node.index} starts without the access rules`);
+    this.#violations.push(...this.#wrongUsers(node.index, settled).map((text) => `at its start, ${text}`));
     life.watch(configuration.run());
     for (;;) {
       await pause(life, 1 + this.#random.below(1000));
@@ -101,7 +123,9 @@ export class ConfigurationCheck {
       if (outcome === "uncertain") return false;
       this.#expected.set(user, outcome === "rejected" ? !exists : exists);
       if (outcome === "rejected") return false;
-      const applied = this.#world.nodes.filter(({ index }) => !outcome.includes(`${index}`));
+      // A node can lose its disk after its report. It then serves no clients until it has loaded the files.
+      const loaded = this.#world.nodes.filter(({ index }) => this.#disks[index]?.isNew === false);
+      const applied = loaded.filter(({ index }) => !outcome.includes(`${index}`));
       this.#violations.push(...applied.flatMap(({ index }) => this.#wrongUsers(index, [[user, exists]])));
       return true;
     };

@@ -5,6 +5,7 @@ import { AkasaError, formatDuration, nameInProxiedPath } from "../../../foundati
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import type { DrainOptions } from "./drain-node.ts";
+import { addImportConfig, importAdvice } from "./import-config.ts";
 import { nodeName } from "../../../foundation/config/mod.ts";
 import type { JoinOptions } from "../join/join-cluster.ts";
 import { addSetupCommands, addTokenOptions, tokenFlags } from "../join/join-commands.ts";
@@ -70,6 +71,7 @@ export function addCluster(program: Command): void {
     const { rebalanceCluster } = await import("./rebalance-cluster.ts");
     await rebalanceCluster(options);
   });
+  addImportConfig(cluster);
   cluster
     .command("resize")
     .description("Add and remove nodes until the cluster matches cluster.nodes. Needs no API key.")
@@ -142,6 +144,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
     ...((response as Partial<ClusterResponse>).drift ?? []).map(
       ({ node, document, reason }) => `${node}: configuration drift in ${document}: ${reason}`,
     ),
+    ...((response as Partial<ClusterResponse>).drift?.length ? [importAdvice] : []),
     ...response.refused.map(({ name, host, reason }) => `${host} could not join as ${name}: ${reason}`),
   ];
   const lines = [

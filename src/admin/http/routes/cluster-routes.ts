@@ -1,6 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import { type Broker, type DrainChange, obstacleCauses, type RebalanceChange } from "../../../server/broker/mod.ts";
+import { reportUnapplied } from "../files/cluster-changes.ts";
 import { Problem } from "../problem.ts";
 import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
 
@@ -161,6 +162,24 @@ const ClusterRebalance = Type.Object(
   { $id: "ClusterRebalance" },
 );
 
+const documents = Type.Array(Type.String({ maxLength: 300 }), {
+  maxItems: 1000,
+  description: "As in the drift of the cluster status. Default: all that differ, except empty and missing files.",
+});
+const newImport = Type.Object({ documents: Type.Optional(documents) }, { additionalProperties: false });
+
+const ClusterImport = Type.Object(
+  {
+    files: Type.Array(
+      Type.Object({
+        document: Type.String(),
+        problem: orNull(Type.String(), { description: "Why the file was not imported. Null if it was imported." }),
+      }),
+    ),
+  },
+  { $id: "ClusterImport" },
+);
+
 const name = Type.String({ minLength: 1, maxLength: 300, description: "host or host:port" });
 const newNode = Type.Object({ name }, { additionalProperties: false });
 const oneNode = Type.Object({ name });
@@ -205,6 +224,7 @@ export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
   addClusterStatusRoute(api, broker);
   addDrainRoutes(api, broker);
   addRebalanceRoutes(api, broker);
+  addImportRoute(api, broker);
   api.addSchema(ClusterAddresses);
   api.post<{ Body: Static<typeof newNode> }>(
     "/cluster/nodes",
@@ -231,6 +251,29 @@ export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     ({ params }) => changeCluster(broker, "leave", params.name),
+  );
+}
+
+function addImportRoute(api: FastifyInstance, broker: Broker): void {
+  api.addSchema(ClusterImport);
+  api.post<{ Body: Static<typeof newImport> | undefined }>(
+    "/cluster/configuration/import",
+    {
+      config: { role: "admin" },
+      preValidation: async (request) => void (request.body ??= {}),
+      schema: {
+        summary: "Make the managed files of this node the configuration of all nodes",
+        description: "The other nodes save a copy of each file that they replace.",
+        body: newImport,
+        response: { 200: Type.Ref("ClusterImport") },
+      },
+    },
+    async ({ body }, reply) => {
+      clusterOf(broker);
+      const files = (await broker.clusterFiles?.importFiles(body?.documents ?? [])) ?? [];
+      reportUnapplied(reply, [...new Set(files.flatMap(({ unapplied }) => unapplied))]);
+      return { files };
+    },
   );
 }
 

@@ -21,6 +21,8 @@ import { mergeEntries } from "./entries.ts";
 const indexPrefix = "akasa/config/";
 const headPrefix = Prefix.configHead;
 const reportPrefix = `${indexPrefix}report/`;
+/** Not a field of the head, because a commit by 0.4.0 would drop it. */
+const importPrefix = `${indexPrefix}import/`;
 /** `<document> <segment> <number>`, with the document ID URL-encoded. */
 const partPrefix = "akasa/config-part/";
 
@@ -67,6 +69,8 @@ interface Layout {
 /** A cache of the heads and reports, and access to the segments. All methods throw EtcdUnavailable or EtcdError. */
 export class DocumentStore {
   readonly heads: Map<string, Head> = new Map();
+  /** The version of each document's latest import. */
+  readonly imports: Map<string, number> = new Map();
   /** By node name. A report outlives its node's lease. */
   readonly reports: Map<string, NodeReport> = new Map();
   readonly #options: DocumentStoreOptions;
@@ -93,6 +97,7 @@ export class DocumentStore {
     for (const entry of kvs) {
       const key = keyOf(entry);
       if (key.startsWith(reportPrefix)) this.reports.set(key.slice(reportPrefix.length), valueOf(entry) as NodeReport);
+      if (key.startsWith(importPrefix)) this.imports.set(key.slice(importPrefix.length), valueOf(entry) as number);
       if (!key.startsWith(headPrefix)) continue;
       this.heads.set(key.slice(headPrefix.length), {
         ...(valueOf(entry) as Head),
@@ -157,6 +162,7 @@ export class DocumentStore {
       if ((await Promise.all(writes)).includes(false)) return null;
     }
     const success = [putOf(key, head), ...(last === undefined ? [] : [last]), ...deletionsAround(id, segments)];
+    if ("isImport" in change) success.push(putOf(`${importPrefix}${id}`, version));
     const isCommitted = await this.#transact({ compare, success }).catch(() => null);
     if (isCommitted === true) return version;
     // The client repeats a request whose response was lost, and the repetition fails its comparison.
@@ -191,7 +197,8 @@ export class DocumentStore {
     const usage = await this.#options.usage();
     const others = [...this.heads].flatMap(([other, head]) => (other === id ? [] : head.segments));
     const total = bytesOf([...others, ...segments]);
-    const limit = configurationBytesMax(usage);
+    // An import leaves room for changes.
+    const limit = configurationBytesMax(usage) * ("isImport" in change ? 0.75 : 1);
     // Revoking access must remain possible at the limit.
     const isRemoval = change.kind === "entries" && change.entries.every(({ lines }) => lines.length === 0);
     if (total > (isRemoval ? 2 : 1) * limit && bytesOf(segments) > bytesOf(this.heads.get(id)?.segments ?? [])) {
@@ -219,7 +226,7 @@ export class DocumentStore {
  */
 export async function saveDocuments(client: Pick<EtcdClient, "call">): Promise<() => Promise<void>> {
   const puts: object[] = [];
-  for (const prefix of [partPrefix, headPrefix]) {
+  for (const prefix of [partPrefix, headPrefix, importPrefix]) {
     const { range_end } = allWith(prefix);
     for (let from = prefix; ;) {
       const request = { key: encoded(from), range_end, limit: `${partsPerRead}` };

@@ -11,6 +11,10 @@ export interface LineFormat {
   readonly isAdditive: boolean;
   /** True if an edit can depend on the lines of other names, so that it is repeated after any concurrent change. */
   readonly isInterdependent?: boolean;
+  /** True if names are never removed, so that the files of all nodes can be united. */
+  readonly onlyGrows?: boolean;
+  /** True for the lines that must precede all others, because the first line determines how the file is parsed. */
+  readonly isLeading?: (line: string) => boolean;
   /** The comment that marks a file from which the last name was removed. Default: none. */
   readonly whenEmpty?: string;
 }
@@ -22,6 +26,12 @@ export interface DocumentFile {
   readonly path: string;
   /** Set if the document is replicated line by line. Default: the whole file is replicated. */
   readonly lines?: LineFormat;
+  /** True if etcd is to hold the whole file. Default: an operator deploys the file, and etcd holds only changes. */
+  readonly isManaged?: boolean;
+  /** True if a node may serve clients without the cluster's version of the managed file. */
+  readonly isOptional?: boolean;
+  /** The text with which the broker creates the file. Default: empty. */
+  readonly initialText?: string;
   /** True for a WebAssembly module. */
   readonly isBinary?: boolean;
   /** True if the file can contain secrets. Unless it is removable, it is compared, but never replicated. */
@@ -43,8 +53,8 @@ export interface DocumentCatalog {
   list(): readonly DocumentFile[];
   /** The file for a document that is not in the list, but may be created. Null for all other documents. */
   creatable(id: string): DocumentFile | null;
-  /** True if the broker, not the operator, provides the document's file, which is therefore empty on a new disk. */
-  isManaged(id: string): boolean;
+  /** @throws AkasaError if the content of the local file is invalid, or has a secret that etcd must not store */
+  checkImport(file: DocumentFile, content: Buffer): Promise<void>;
 }
 
 /** The latest change to one user or key. */
@@ -61,11 +71,11 @@ export interface Entry {
 /** An entry before it is committed. */
 export type EntryChange = Omit<Entry, "version">;
 
-/** A change to a document. */
+/** A change to a document. An import makes the document equal to the managed file of one node. */
 export type DocumentChange =
-  | { readonly kind: "content"; readonly content: Buffer; readonly isRollback?: boolean }
-  | { readonly kind: "entries"; readonly entries: readonly EntryChange[] }
-  /** Forgets entries, or the content of a whole-file document, because the nodes' files have superseded them. */
+  | { readonly kind: "content"; readonly content: Buffer; readonly isRollback?: boolean; readonly isImport?: true }
+  | { readonly kind: "entries"; readonly entries: readonly EntryChange[]; readonly isImport?: true }
+  /** Forgets entries, or the content of a whole-file document, because deployed files have superseded them. */
   | { readonly kind: "retire"; readonly names: readonly string[]; readonly tombstones: readonly string[] };
 
 /** Immutable bytes in etcd: the content of a file, or a JSON array of entries. */
@@ -103,16 +113,10 @@ export interface FileReport {
   readonly problem?: string;
   /** True if the problem is that the file is read-only. */
   readonly isReadOnly?: boolean;
-}
-
-/** What a new node would report about a file after applying all versions. */
-export interface FilePreview {
-  /** The file's digest now. */
-  readonly own: string;
-  /** The file's digest with all versions applied. */
-  readonly updated: string;
-  /** True if the file is replicated line by line. */
-  readonly hasLines: boolean;
+  /** True for a managed file. 0.4.0 never reports it. */
+  readonly isManaged?: boolean;
+  /** True if the file is blank, and a node of the new cluster may yet bring its content. */
+  readonly abstains?: boolean;
 }
 
 /** A node's reports by document ID. */
@@ -122,6 +126,8 @@ export type NodeReport = Readonly<Record<string, FileReport>>;
 export interface Member {
   readonly name: string;
   readonly isRunning: boolean;
+  /** True if the cluster was created from this node's data. */
+  readonly isFounder?: boolean;
 }
 
 /** A short SHA-256 hash. */

@@ -3,11 +3,11 @@ import type { FileReport, Head, NodeReport } from "./document.ts";
 
 const absent: FileReport = { version: 0, digest: "" };
 
-/** A node that does not configure these files accepts no API key or login, so it cannot admit a removed account. */
-export const optionalDocuments: ReadonlySet<string> = new Set(["api-keys", "dashboard-users"]);
+/** A node that does not configure these files admits no account with them. 0.4.0 does not report the CAs. */
+const optionalDocuments: ReadonlySet<string> = new Set(["api-keys", "dashboard-users", "ca/devices", "ca/server"]);
 
 /** A node omits a document that it has no file for, or reports its latest version as failed without a problem. */
-export function isConfigured(file: FileReport | undefined): boolean {
+function isConfigured(file: FileReport | undefined): boolean {
   return file !== undefined && (file.failedVersion === undefined || file.problem !== undefined);
 }
 

@@ -89,6 +89,20 @@ export function* changesOf(
   return [...changes.values()];
 }
 
+/** The changes that turn one file into another. The lines of a name keep their order, because the last one can win. */
+export function* changesBetween(before: Buffer, after: Buffer, format: LineFormat): Steps<EntryChange[]> {
+  const plain = { nameOf: format.nameOf, isAdditive: false };
+  const old = yield* changesOf(yield* differenceOf(null, before), plain);
+  const gone = new Map(old.map(({ name, lines }) => [name, lines.join("\n")]));
+  const changes: EntryChange[] = [];
+  for (const entry of yield* changesOf(yield* differenceOf(null, after), plain)) {
+    yield;
+    if (gone.get(entry.name) !== entry.lines.join("\n")) changes.push(entry);
+    gone.delete(entry.name);
+  }
+  return format.onlyGrows === true ? changes : changes.concat(Array.from(gone.keys(), (name) => ({ name, lines: [] })));
+}
+
 /** Combines entries, given oldest first, into one entry per name. */
 export function* mergeEntries(entries: Iterable<Entry>): Steps<Entry[]> {
   const merged = new Map<string, Entry>();
@@ -108,7 +122,7 @@ export function* mergeEntries(entries: Iterable<Entry>): Steps<Entry[]> {
 export function* withEntries(
   content: Buffer | null,
   entries: readonly Entry[],
-  { nameOf, whenEmpty }: LineFormat,
+  { nameOf, whenEmpty, isLeading }: LineFormat,
 ): Steps<AppliedEntries> {
   const lines = splitLines(content);
   const positions = new Map(entries.map(({ name }): [string, number[]] => [name, []]));
@@ -136,6 +150,8 @@ export function* withEntries(
   if (changed.size === 0) return { content: null, superseded, changed };
   const kept = lines.flatMap((line, index) => replacements.get(index) ?? (line === whenEmpty ? [] : line));
   const result = kept.concat(appended);
+  if (isLeading !== undefined && content === null)
+    result.sort((one, other) => Number(isLeading(other)) - Number(isLeading(one)));
   if (whenEmpty !== undefined && result.every((line) => nameOf(line) === null)) result.push(whenEmpty);
   return { content: encodeLossless(result.map((line) => `${line}\n`).join("")), superseded, changed };
 }

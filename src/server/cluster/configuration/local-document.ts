@@ -3,20 +3,25 @@ import { AkasaError, type Clock, decodeText, type Logger, systemReason } from ".
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import {
   digestOf,
+  type DocumentCatalog,
   type DocumentChange,
   type DocumentFile,
-  type FilePreview,
   type FileReport,
   type Head,
+  type LineFormat,
+  type NodeReport,
   removedContent,
 } from "./document.ts";
 import { type DocumentDisk, isReadOnlyError, privateDigestOf } from "./document-disk.ts";
 import { type DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
-import { digestOfLines, withEntries } from "./entries.ts";
+import { changesBetween, digestOfLines, withEntries } from "./entries.ts";
 
 /** Dependencies of a {@link LocalDocument}. */
 export interface LocalDocumentOptions extends Pick<DocumentStoreOptions, "finish"> {
   readonly store: DocumentStore;
+  readonly catalog: DocumentCatalog;
+  /** What this node last reported about the same disk, if it ran 0.4.0 then. */
+  readonly reportBeforeUpgrade: () => NodeReport | null;
   readonly disk: DocumentDisk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -52,6 +57,8 @@ interface Update {
   readonly removed: readonly string[];
   /** The users or keys whose lines change, each with whether the file had the name before. */
   readonly changed: ReadonlyMap<string, boolean>;
+  /** True if the file keeps lines that etcd lacks. */
+  readonly hasMore?: boolean;
 }
 
 const noState: FileState = { epoch: "", version: 0, digest: "", isEdited: false, superseded: [] };
@@ -65,6 +72,8 @@ const repeatedRollbackMilliseconds = 60_000;
 /** One configuration file of this node. */
 export class LocalDocument {
   readonly file: DocumentFile;
+  /** The digest of the content that could not be imported, so that the attempt is not repeated. */
+  refusedDigest: string | null = null;
   readonly #options: LocalDocumentOptions;
   /** Null until the file has been read for the first time. */
   #state: FileState | null = null;
@@ -86,10 +95,22 @@ export class LocalDocument {
     return {
       version: epoch === this.#head?.epoch ? version : 0,
       digest,
+      ...(this.file.isManaged === true ? { isManaged: true } : {}),
       ...(failure === null
         ? {}
         : { failedVersion: failure.version, problem: failure.problem, isReadOnly: failure.isReadOnly }),
     };
+  }
+
+  /** True if the file is managed, and etcd has all of its content. */
+  get isHeld(): boolean {
+    const { isManaged, lines } = this.file;
+    return isManaged === true && (lines === undefined ? (this.#head?.segments.length ?? 0) : this.#importedVersion) > 0;
+  }
+
+  /** True if the file is missing, or has no more content than a new file. */
+  get isBlank(): boolean {
+    return ["", digestOf(this.file.initialText ?? "")].includes(this.report.digest);
   }
 
   /** True if the file may disagree with its document because another program has written it. */
@@ -147,17 +168,24 @@ export class LocalDocument {
     }
   }
 
-  /** Applies all versions to the file's content, without writing anything. @throws like {@link update} */
-  async preview(): Promise<FilePreview> {
-    const head = this.#head;
-    const before = await this.#options.disk.read(this.file);
-    const { content } = head === undefined ? noUpdate : await this.#compare(head, before, 0);
-    const own = await this.#digestOf(before);
-    const updated = content === null ? own : await this.#digestOf(content);
-    return { own, updated, hasLines: this.file.lines !== undefined };
+  /**
+   * The change that makes the managed file the content of its document.
+   * @throws AkasaError if the file must not be imported; like {@link update}
+   */
+  async asImport(): Promise<DocumentChange> {
+    const { catalog, disk, finish } = this.#options;
+    const { path, lines, isRemovable } = this.file;
+    const content = await disk.read(this.file);
+    if ((content === null && isRemovable !== true) || (await this.#digestOf(content)) !== this.report.digest)
+      throw new AkasaError("usage", `${path} is missing or is being edited`);
+    if (content === null) return { kind: "content", content: removedContent, isImport: true };
+    await catalog.checkImport(this.file, content);
+    if (lines === undefined) return { kind: "content", content, isImport: true };
+    const stored = await this.#storedLines(this.#head?.segments ?? [], lines, null);
+    return { kind: "entries", entries: await finish(changesBetween(stored, content, lines)), isImport: true };
   }
 
-  /** The change that makes the document agree with the file, or null if they already agree. */
+  /** The change that makes the document agree with the deployed file, or null if they already agree. */
   async retirement(head: Head): Promise<DocumentChange | null> {
     const { content, changed } = await this.#compare(head, await this.#options.disk.read(this.file), 0);
     const names = [...changed.keys()];
@@ -169,6 +197,10 @@ export class LocalDocument {
   get #head(): Head | undefined {
     const { id, isPrivate, isRemovable } = this.file;
     return isPrivate === true && isRemovable !== true ? undefined : this.#options.store.heads.get(id);
+  }
+
+  get #importedVersion(): number {
+    return this.#options.store.imports.get(this.file.id) ?? 0;
   }
 
   #isRemoval(content: Buffer | null): boolean {
@@ -189,12 +221,16 @@ export class LocalDocument {
       return false;
     }
     this.#state = state;
-    const { content, superseded, removed } = await this.#updateOf(head, before, applied);
+    const isLoad = this.isHeld && applied < this.#importedVersion;
+    const isWhole = (isLoad && file.lines?.onlyGrows !== true) || file.lines === undefined;
+    const { content, superseded, removed, hasMore } = await (isLoad && file.lines !== undefined
+      ? this.#load(head, before, file.lines)
+      : this.#updateOf(head, before, applied));
     if (content !== null) {
       // Only a version that came from the cluster can be overwritten without a copy.
-      if (file.lines === undefined && before !== null && (applied === 0 || state.isEdited)) {
+      if (isWhole && before !== null && !this.isBlank && (applied === 0 || state.isEdited || isLoad)) {
         const copy = await disk.keep(file, before);
-        logger.info("saved a local file before replacing it with the cluster's version", { file: file.path, copy });
+        logger.warn("saved a local file before replacing it with the cluster's version", { file: file.path, copy });
       }
       await (this.#isRemoval(content) ? disk.remove(file) : disk.replace(file, content, before));
       logger.info("applied the cluster configuration", { document: file.id, version: head.version });
@@ -207,18 +243,27 @@ export class LocalDocument {
       epoch: head.epoch,
       version: head.version,
       digest: content === null ? digest : await this.#digestOf(content),
-      isEdited: state.isEdited && file.lines !== undefined,
+      isEdited: hasMore ?? (state.isEdited && !isWhole),
       superseded: [...state.superseded, ...superseded].slice(-supersededMax),
     });
     return true;
   }
 
   /**
-   * A file that has changed while the node was stopped is a manual edit, unless it has content that the cluster has
-   * replaced before. Such a file is an old copy, and all versions are applied again.
+   * Decides on a file that has changed while the node was stopped. etcd replaces a managed file. A deployed file stays,
+   * unless it is an old copy with content that the cluster has replaced before. Version 0 applies all versions again.
    */
   async #stateAtStartup(head: Head | undefined, content: Buffer | null, digest: string): Promise<FileState> {
-    const state = parseState(await this.#options.disk.readState(this.file));
+    let state = parseState(await this.#options.disk.readState(this.file));
+    if (head !== undefined && this.isHeld) {
+      const old = this.#options.reportBeforeUpgrade();
+      // 0.4.0 adds an import to its own lines, instead of replacing them.
+      if (content !== null && state.digest === digest && (old === null || state.isEdited)) return state;
+      const isUnreported = old !== null && old[this.file.id]?.digest !== digest && (content?.length ?? 0) > 0;
+      if (!isUnreported) return { ...state, version: 0 };
+      // An upgrade never replaces content that had no vote on the import.
+      state = { ...state, epoch: head.epoch, version: Math.max(state.version, this.#importedVersion) };
+    }
     if (head === undefined || state.version === 0 || state.digest === digest) return state;
     const known = new Set(state.superseded);
     const { superseded } = await this.#compare(head, content, 0);
@@ -226,6 +271,23 @@ export class LocalDocument {
     if (!isLost && !superseded.some((each) => known.has(each))) return state;
     this.#options.logger.warn("configuration file is an old copy; updating it", { file: this.file.path });
     return { ...state, version: 0 };
+  }
+
+  /** Replaces all lines of the file. An equivalent file keeps its comments. */
+  async #load({ segments }: Head, before: Buffer | null, lines: LineFormat): Promise<Update> {
+    const stored = await this.#storedLines(segments, lines, null);
+    const content = lines.onlyGrows === true ? await this.#storedLines(segments, lines, before) : stored;
+    const digest = await this.#digestOf(content);
+    const hasMore =
+      content !== stored && (await this.#options.finish(changesBetween(stored, content, lines))).length > 0;
+    return { ...noUpdate, content: digest === this.report.digest ? null : content, hasMore };
+  }
+
+  /** The file that results from applying all entries to `base`. */
+  async #storedLines(segments: Head["segments"], lines: LineFormat, base: Buffer | null): Promise<Buffer> {
+    const { store, finish } = this.#options;
+    const { content } = await finish(withEntries(base, await store.entriesAfter(this.file.id, segments, 0), lines));
+    return content ?? base ?? Buffer.from(`${lines.whenEmpty ?? ""}\n`);
   }
 
   /** @throws AkasaError if the catalog refuses the content */
@@ -240,15 +302,18 @@ export class LocalDocument {
   /** Applies the versions after `applied` to the content, without writing the result. */
   async #compare({ segments }: Head, before: Buffer | null, applied: number): Promise<Update> {
     const { store, finish } = this.#options;
-    const { id, lines } = this.file;
+    const { id, lines, isManaged } = this.file;
+    // The import of another node's file adds nothing to a deployed file.
+    const skipped = isManaged === true ? applied : Math.max(applied, this.#importedVersion);
     if (lines !== undefined) {
-      const entries = await store.entriesAfter(id, segments, applied);
+      const newer = await store.entriesAfter(id, segments, applied);
+      const entries = newer.filter((entry) => entry.version > skipped || entry.lines.length === 0);
       const { content, superseded, changed } = await finish(withEntries(before, entries, lines));
       const removed = entries.flatMap((entry) => (entry.lines.length === 0 ? [entry.name] : []));
       return { content, superseded: superseded.slice(-supersededMax).map(digestOf), changed, removed };
     }
     const [segment] = segments;
-    const content = segment === undefined || segment.version <= applied ? null : await store.read(id, segment);
+    const content = segment === undefined || segment.version <= skipped ? null : await store.read(id, segment);
     if (content === null || (before === null ? this.#isRemoval(content) : before.equals(content))) return noUpdate;
     return { ...noUpdate, content, superseded: before === null ? [] : [await this.#digestOf(before)] };
   }

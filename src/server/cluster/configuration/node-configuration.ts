@@ -1,7 +1,6 @@
 // Connects the replicated configuration to a real node: its etcd client, its disk, and the commands on its machine.
-import { existsSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { resolve } from "node:path";
 import {
   AkasaError,
   type Clock,
@@ -13,7 +12,7 @@ import {
   systemReason,
   unpredictableRandom,
 } from "../../../foundation/base/mod.ts";
-import type { ConfigurationDrift, FileSwap, NodeStatus, RemovalOutcome } from "../../shard/mod.ts";
+import type { ConfigurationDrift, FileSwap, NodeStatus } from "../../shard/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { readClusterState } from "../node/membership.ts";
@@ -28,14 +27,13 @@ import {
 } from "./document.ts";
 import { localDisk, readIfPresent } from "./document-disk.ts";
 import { changesOf, differenceOf } from "./entries.ts";
-import { adviceFor } from "./lacking-file.ts";
 import { ReplicatedConfiguration } from "./replicated-configuration.ts";
 
 /** The broker's side of the replicated configuration. */
 export interface ConfigurationHost {
   readonly catalog: DocumentCatalog;
-  /** The file that marks the managed files beside it as new; null without managed files. */
-  readonly newFilesMarker: string | null;
+  /** True if the managed files have been created since the node last joined. */
+  readonly hasNewFiles: boolean;
   /** Makes the broker load the files that have changed. */
   reload(): Promise<void>;
   /** Called whenever the node has brought its files up to date before it joins. */
@@ -59,12 +57,10 @@ const requestPollMilliseconds = 200;
 export class NodeConfiguration {
   readonly #options: NodeConfigurationOptions;
   readonly #catalog: DocumentCatalog;
-  readonly #replicated: ReplicatedConfiguration;
+  readonly replicated: ReplicatedConfiguration;
   /** By path. */
   readonly #inboxes = new Map<string, RequestInbox>();
   readonly #onSynchronized: () => void;
-  /** Null unless the managed files are new. A marker that disappears during a copy does not end the comparison. */
-  #marker: string | null;
   #serving: Promise<void> | null = null;
   #closed = false;
 
@@ -73,14 +69,14 @@ export class NodeConfiguration {
     const space = new EtcdSpace({ client, clock, isManaged: false });
     this.#options = options;
     this.#catalog = host.catalog;
-    this.#marker = host.newFilesMarker !== null && existsSync(host.newFilesMarker) ? host.newFilesMarker : null;
     this.#onSynchronized = () => host.onSynchronized();
-    this.#replicated = new ReplicatedConfiguration({
+    this.replicated = new ReplicatedConfiguration({
       node,
       client,
       clock,
       logger,
       catalog: host.catalog,
+      hasNewFiles: host.hasNewFiles,
       disk: localDisk(node),
       random: unpredictableRandom(),
       finish: finishInSlices,
@@ -90,38 +86,20 @@ export class NodeConfiguration {
     });
   }
 
-  /**
-   * Returns why a node with new managed files must not join, or null. etcd has only the changes to the files, so such a
-   * node would enforce no access rules, and its first edit would replace the rules of all nodes.
-   * @throws EtcdUnavailable, EtcdError
-   */
-  readonly checkNewFiles = async (): Promise<string | null> => {
-    const marker = this.#marker;
-    if (marker === null) return null;
-    const lacking = await this.#replicated.lackingFiles();
-    if (lacking.length > 0) return adviceFor(lacking, dirname(marker));
-    await rm(marker, { force: true });
-    this.#marker = null;
+  /** Like {@link ReplicatedConfiguration.synchronize}, and then keeps the files up to date until {@link close}. */
+  readonly synchronize = async (): Promise<string | null> => {
+    const reason = await this.replicated.synchronize();
+    if (reason !== null) return reason;
+    this.#onSynchronized();
+    if (this.#serving !== null || this.#closed) return null;
+    void this.replicated.run();
+    this.#serving = this.#serveRequests();
     return null;
   };
 
-  /** Brings the local files up to date, and keeps them so until {@link close}. @throws EtcdUnavailable, EtcdError */
-  readonly synchronize = async (): Promise<void> => {
-    await this.#replicated.synchronize();
-    this.#onSynchronized();
-    if (this.#serving !== null || this.#closed) return;
-    void this.#replicated.run();
-    this.#serving = this.#serveRequests();
-  };
-
-  /** See {@link ReplicatedConfiguration.noteRevision}. */
-  noteRevision(revision: number): void {
-    this.#replicated.noteRevision(revision);
-  }
-
   /** The drift among the nodes that are running. */
   driftAmong(nodes: readonly NodeStatus[]): readonly ConfigurationDrift[] {
-    return this.#replicated.driftAmong(nodes.flatMap(({ name, state }) => (state === "gone" ? [] : [name])));
+    return this.replicated.driftAmong(nodes.flatMap(({ name, state }) => (state === "gone" ? [] : [name])));
   }
 
   isReplicated(path: string): boolean {
@@ -133,8 +111,8 @@ export class NodeConfiguration {
    * @param edit runs again after a conflict
    */
   editFile(path: string, edit: (copy: string) => Promise<void>): Promise<readonly string[]> {
-    const file = this.#fileAt(path);
-    return this.#replicated.change(file, async (): Promise<DocumentChange | null> => {
+    const file = this.fileAt(path);
+    return this.replicated.change(file, async (): Promise<DocumentChange | null> => {
       const before = await readIfPresent(file.path);
       const content = await editCopy(file.path, before, edit);
       if (content === null) return null;
@@ -148,7 +126,7 @@ export class NodeConfiguration {
 
   /** Commits validated content for a whole file. */
   replaceFile(path: string, content: Uint8Array, { isRollback }: { isRollback: boolean }): Promise<readonly string[]> {
-    return this.#replicated.change(this.#fileAt(path), (local) => {
+    return this.replicated.change(this.fileAt(path), (local) => {
       const isRepeated = isRollback && local.takeRollback();
       return Promise.resolve(isRepeated ? null : { kind: "content", content: Buffer.from(content), isRollback });
     });
@@ -156,10 +134,10 @@ export class NodeConfiguration {
 
   /** Creates, replaces or deletes a whole file. Returns null, and changes nothing, if its content is not `before`. */
   async swapFile({ document, path, before, content }: FileSwap): Promise<readonly string[] | null> {
-    const file = this.#find(path) ?? this.#catalog.creatable(document) ?? this.#fileAt(path);
+    const file = this.#find(path) ?? this.#catalog.creatable(document) ?? this.fileAt(path);
     if (content === null && file.isRemovable !== true) throw new AkasaError("usage", `${path} cannot be deleted`);
     let isCurrent = false as boolean;
-    const unapplied = await this.#replicated.change(file, async () => {
+    const unapplied = await this.replicated.change(file, async () => {
       const current = await readIfPresent(file.path);
       isCurrent = current === null || before === null ? current === before : current.equals(before);
       return isCurrent ? { kind: "content", content: content === null ? removedContent : Buffer.from(content) } : null;
@@ -167,14 +145,9 @@ export class NodeConfiguration {
     return isCurrent ? unapplied : null;
   }
 
-  /** Removes a user or key that the local file does not have from the files of the other nodes. */
-  removeElsewhere(path: string, name: string): Promise<RemovalOutcome> {
-    return this.#replicated.removeElsewhere(this.#fileAt(path), name);
-  }
-
   async close(): Promise<void> {
     this.#closed = true;
-    this.#replicated.close();
+    this.replicated.close();
     for (const inbox of this.#inboxes.values()) await inbox.close();
   }
 
@@ -182,7 +155,8 @@ export class NodeConfiguration {
     return this.#catalog.list().find((file) => file.path === resolve(path) && file.isPrivate !== true);
   }
 
-  #fileAt(path: string): DocumentFile {
+  /** @throws AkasaError `usage` if the file is not replicated */
+  fileAt(path: string): DocumentFile {
     const file = this.#find(path);
     if (file === undefined) throw new AkasaError("usage", `${path} is not replicated; change it on every node`);
     return file;
@@ -191,7 +165,7 @@ export class NodeConfiguration {
   async #serveRequests(): Promise<void> {
     const { clock, logger } = this.#options;
     while (!this.#closed) {
-      for (const file of this.#replicated.files()) {
+      for (const file of this.replicated.files()) {
         const { lines: format, path } = file;
         if (format === undefined) continue;
         const inbox = this.#inboxes.get(path) ?? new RequestInbox(path, this.#options.name);
@@ -207,10 +181,10 @@ export class NodeConfiguration {
   async #handle(file: DocumentFile, format: LineFormat, request: ChangeRequest): Promise<ChangeResponse> {
     const entries = await finishInSlices(changesOf(request, format));
     if (entries.length === 0 && request.removes !== null) {
-      const { isRemoved, unapplied } = await this.#replicated.removeElsewhere(file, request.removes);
+      const { isRemoved, unapplied } = await this.replicated.removeElsewhere(file, request.removes);
       return { ok: true, isChanged: isRemoved, unapplied };
     }
-    const unapplied = await this.#replicated.change(file, async (): Promise<DocumentChange | null> => {
+    const unapplied = await this.replicated.change(file, async (): Promise<DocumentChange | null> => {
       if (entries.length === 0) return null;
       const current = await readIfPresent(file.path);
       return { kind: "entries", entries: await finishInSlices(changesOf(request, format, current)) };
@@ -222,7 +196,7 @@ export class NodeConfiguration {
 async function readMembers(client: EtcdClient): Promise<readonly Member[]> {
   const state = await readClusterState(client);
   return (state?.list ?? []).flatMap(({ name, hasLeft }, node) =>
-    hasLeft ? [] : [{ name, isRunning: state?.nodes.has(node) === true }],
+    hasLeft ? [] : [{ name, isRunning: state?.nodes.has(node) === true, isFounder: name === state?.restoredOn }],
   );
 }
 

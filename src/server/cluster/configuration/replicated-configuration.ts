@@ -1,19 +1,29 @@
-// Replicates changes to configuration files; docs/internals/replicated-configuration.md describes the protocol.
+// Replicates configuration files; docs/internals/replicated-configuration.md describes the protocol.
 import { AkasaError, type Clock, type Logger, pause, type Random, Semaphore } from "../../../foundation/base/mod.ts";
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
-import type { DocumentCatalog, DocumentChange, DocumentFile, Head, Member, NodeReport } from "./document.ts";
+import { abstains, isVouchedFor, votesOn } from "./agreement.ts";
+import type {
+  DocumentCatalog,
+  DocumentChange,
+  DocumentFile,
+  FileReport,
+  Head,
+  Member,
+  NodeReport,
+} from "./document.ts";
 import type { DocumentDisk } from "./document-disk.ts";
 import { CommitUncertain, DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
 import { driftIn } from "./drift.ts";
-import { lackingFile, type LackingFile } from "./lacking-file.ts";
 import { LocalDocument } from "./local-document.ts";
 
 /** Dependencies of a {@link ReplicatedConfiguration}. */
 export interface ReplicatedConfigurationOptions extends Omit<DocumentStoreOptions, "token"> {
   /** This node's name. */
   readonly node: string;
+  /** True if the managed files have been created since the node last joined. */
+  readonly hasNewFiles: boolean;
   readonly catalog: DocumentCatalog;
   readonly disk: DocumentDisk;
   /** Reads the node list from etcd. */
@@ -48,8 +58,8 @@ const conflictBackoff = [2, 200] as const;
 
 /** Applies the cluster's configuration documents to this node's files, commits changes, and detects drift. */
 export class ReplicatedConfiguration {
-  /** True once this node's files have been brought up to date for the first time. */
-  #hasSynchronized = false;
+  /** A `loading` node reports nothing. A `forming` node abstains with its blank files until all nodes have reported. */
+  #phase: "loading" | "forming" | "member" = "loading";
   readonly #options: ReplicatedConfigurationOptions;
   readonly #store: DocumentStore;
   readonly #documents = new Map<string, LocalDocument>();
@@ -74,31 +84,61 @@ export class ReplicatedConfiguration {
     this.#store = new DocumentStore({ ...options, token });
   }
 
-  /** Applies everything that was committed before this call. @throws EtcdUnavailable, EtcdError */
-  async synchronize(): Promise<void> {
+  /**
+   * Applies everything that was committed before this call, and imports the managed files that etcd lacks. Returns why
+   * the node must not serve clients yet, or null.
+   * @throws EtcdUnavailable, EtcdError
+   */
+  async synchronize(): Promise<string | null> {
     this.#scannedAt = -Infinity;
     await this.#files.run(() => this.#pass());
+    if (this.#phase !== "loading") return null;
+    const last = this.#store.reports.get(this.#options.node);
+    const isFirstStart = last === undefined || abstains(last);
+    const reason = this.#whyIncomplete(
+      await this.#options.members(),
+      isFirstStart || this.#options.hasNewFiles ? "new" : "used",
+    );
+    if (reason !== null) return reason;
+    this.#phase = isFirstStart ? "forming" : "member";
+    await this.#files.run(() => this.#pass());
+    await this.#store.refresh();
+    await this.#review();
+    return this.synchronize();
   }
 
-  /**
-   * The managed files that a node with a new disk needs from other nodes. Changes and reports nothing.
-   * @throws EtcdUnavailable, EtcdError, SegmentReplaced
-   */
-  async lackingFiles(): Promise<LackingFile[]> {
-    const { catalog, members, node } = this.#options;
-    const names = new Set((await members()).map(({ name }) => name));
-    await this.#store.refresh();
-    const reports = new Map([...this.#store.reports].filter(([name]) => names.has(name)));
-    const documents = this.#listDocuments();
-    const lacking: LackingFile[] = [];
-    for (const id of new Set([...reports.values()].flatMap((report) => Object.keys(report)))) {
-      if (!catalog.isManaged(id)) continue;
-      const file = documents.find((local) => local.file.id === id)?.file ?? catalog.creatable(id);
-      const preview = file === null ? null : await this.#localOf(file).preview();
-      const found = lackingFile({ id, node, preview, head: this.#store.heads.get(id) }, reports);
-      if (found !== null) lacking.push(found);
+  /** Returns why this node's managed files are not the cluster's configuration, or null. */
+  #whyIncomplete(members: readonly Member[], disk: "new" | "used"): string | null {
+    const reports = this.#reportsOf(members);
+    const required = this.#listDocuments(reports.flatMap(Object.keys)).filter(({ file }) => isRequired(file));
+    for (const { file, report, isBlank } of required) {
+      const isTolerated = (report.isReadOnly === true && !isBlank) || (disk === "used" && file.isRemovable === true);
+      if (report.problem !== undefined && !isTolerated) return `it cannot load ${file.id}: ${report.problem}`;
     }
-    return lacking;
+    if (disk === "used" || required.length === 0) return null;
+    const founder = members.find(({ name, isFounder }) => isFounder === true && name !== this.#options.node);
+    if (founder !== undefined && !this.#store.reports.has(founder.name))
+      return `${founder.name} has the configuration; start that node`;
+    const lacking = required.filter(
+      (local) => !local.isHeld && !isVouchedFor(local.report.digest, votesOn({ id: local.file.id }, reports), local),
+    );
+    if (lacking.length === 0) return null;
+    const advice = "run akasa cluster import-config on the node that has the correct files, or copy them to this node";
+    return `etcd does not hold ${lacking.map(({ file }) => file.id).join(", ")} yet; ${advice}`;
+  }
+
+  /** The managed files that etcd does not hold or that differ between nodes. @throws AkasaError `broker_unreachable` */
+  async unsettled(): Promise<LocalDocument[]> {
+    const members = await this.synchronize()
+      .then(this.#options.members)
+      .catch((error: unknown) => {
+        throw explained(error);
+      });
+    const reports = this.#reportsOf(members);
+    const differs = ({ file, report }: LocalDocument): boolean =>
+      votesOn(file, reports).some(({ digest }) => digest !== report.digest);
+    const managed = this.#listDocuments(reports.flatMap(Object.keys)).filter(({ file }) => file.isManaged === true);
+    return managed.filter((local) => (!local.isHeld && !local.isBlank) || local.mayDisagree || differs(local));
   }
 
   /** Polls etcd and the local files until {@link close}. Never rejects. */
@@ -106,7 +146,7 @@ export class ReplicatedConfiguration {
     const { clock, logger } = this.#options;
     while (!this.#closed) {
       try {
-        if (this.#hasSynchronized && (await this.#files.run(() => this.#pass()))) await this.#review();
+        if (await this.#files.run(() => this.#pass())) await this.#review();
       } catch (error) {
         logger.debug("configuration replication failed", { error: String(error) });
       }
@@ -203,7 +243,7 @@ export class ReplicatedConfiguration {
 
   /** True if a change that was computed from `base` has to be computed again. */
   async #conflicts({ id, lines }: DocumentFile, change: DocumentChange, base?: Head, head?: Head): Promise<boolean> {
-    if (change.kind !== "entries" || lines?.isInterdependent === true) return true;
+    if (change.kind !== "entries" || change.isImport === true || lines?.isInterdependent === true) return true;
     const names = new Set(change.entries.map(({ name }) => name));
     const newer = await this.#store.entriesAfter(id, head?.segments ?? [], base?.version ?? 0);
     return newer.some(({ name }) => names.has(name));
@@ -262,8 +302,11 @@ export class ReplicatedConfiguration {
   async #applyAndReport(): Promise<boolean> {
     const { clock, node, reload } = this.#options;
     const isScan = clock.now() - this.#scannedAt >= scanMilliseconds;
-    const documents = this.#listDocuments();
+    let documents = this.#listDocuments();
     for (const local of documents) if (isScan || local.isBehind) await this.#update(local);
+    // The modules of a flow are listed only once its file exists.
+    if (this.#needsReload) documents = this.#listDocuments();
+    for (const local of documents) if (local.isBehind) await this.#update(local);
     if (isScan) this.#scannedAt = clock.now();
     if (this.#needsReload) {
       const timeout = Promise.withResolvers<void>();
@@ -271,10 +314,12 @@ export class ReplicatedConfiguration {
       await Promise.race([reload(), timeout.promise]).finally(() => timer.cancel());
       this.#needsReload = false;
     }
-    this.#hasSynchronized = true;
+    if (this.#phase === "loading") return isScan;
+    const isAbstention = (local: LocalDocument): boolean =>
+      this.#phase === "forming" && local.file.isManaged === true && local.isBlank && !local.isHeld;
     const report: NodeReport = Object.fromEntries([
       ...Array.from(this.#store.heads, ([id, { version }]) => [id, { version: 0, digest: "", failedVersion: version }]),
-      ...documents.map((local) => [local.file.id, local.report]),
+      ...documents.map((local) => [local.file.id, { ...local.report, ...(isAbstention(local) && { abstains: true }) }]),
     ]) as NodeReport;
     if (JSON.stringify(report) === JSON.stringify(this.#store.reports.get(node))) return isScan;
     await this.#store.report(node, report).catch(() => {
@@ -287,10 +332,11 @@ export class ReplicatedConfiguration {
     if (await local.update()) this.#needsReload = true;
   }
 
-  #listDocuments(): LocalDocument[] {
+  /** @param reported further documents, which only other nodes may have */
+  #listDocuments(reported: readonly string[] = []): LocalDocument[] {
     const { catalog } = this.#options;
     const files = new Map(catalog.list().map((file) => [file.id, file]));
-    for (const id of this.#store.heads.keys()) {
+    for (const id of new Set([...this.#store.heads.keys(), ...reported])) {
       const file = files.get(id) ?? catalog.creatable(id);
       if (file !== null) files.set(id, file);
     }
@@ -301,34 +347,80 @@ export class ReplicatedConfiguration {
   #localOf(file: DocumentFile): LocalDocument {
     const known = this.#documents.get(file.id);
     if (known?.file.path === file.path) return known;
-    const local = new LocalDocument(file, { ...this.#options, store: this.#store });
+    const local = new LocalDocument(file, {
+      ...this.#options,
+      store: this.#store,
+      reportBeforeUpgrade: this.#reportBeforeUpgrade,
+    });
     this.#documents.set(file.id, local);
     return local;
   }
 
-  /** Logs drift, and retires documents that the same manual edit has superseded on all nodes. */
-  async #review(): Promise<void> {
-    const { reports, heads } = this.#store;
-    const edited = [...this.#documents.values()].filter((local) => local.mayDisagree && heads.has(local.file.id));
-    const mayHaveDrift = this.#driftLog.size > 0 || this.driftAmong([...reports.keys()]).length > 0;
-    if (edited.length === 0 && !mayHaveDrift) return;
-    const members = await this.#options.members();
-    this.#logDrift(members.flatMap(({ name, isRunning }) => (isRunning ? [name] : [])));
-    for (const local of edited) await this.#files.run(() => this.#retireIfSuperseded(local, members));
+  readonly #reportBeforeUpgrade = (): NodeReport | null => {
+    const last = this.#store.reports.get(this.#options.node);
+    if (last === undefined || this.#options.hasNewFiles) return null;
+    return Object.values(last).some(({ isManaged }) => isManaged === true) ? null : last;
+  };
+
+  /** The latest reports of these nodes, including nodes that are down or have lost their disks. */
+  #reportsOf(members: readonly Member[]): NodeReport[] {
+    return members.map(({ name }) => this.#store.reports.get(name)).filter((report) => report !== undefined);
   }
 
-  /** Without this, a node that joins later would revert the edit to the last change that was made through the API. */
-  async #retireIfSuperseded(local: LocalDocument, members: readonly Member[]): Promise<void> {
-    const { id } = local.file;
+  /** Logs drift, and makes etcd agree with the files on which all nodes agree. */
+  async #review(): Promise<void> {
     const { reports, heads } = this.#store;
-    const head = heads.get(id);
-    const isUnanimous = members.every(({ name }) => {
-      const report = reports.get(name)?.[id];
-      return report?.digest === local.report.digest && (report.version === head?.version || report.isReadOnly === true);
-    });
-    const change = head !== undefined && isUnanimous ? await local.retirement(head) : null;
-    if (change === null || (await this.#store.commit(id, head, change)) === null) return;
-    this.#options.logger.info("adopted a file that was edited on all nodes", { document: id });
+    const documents = [...this.#documents.values()];
+    const missing = documents.filter(
+      ({ file, isHeld, report }) => file.isManaged === true && !isHeld && report.digest !== "",
+    );
+    const edited = documents.filter(({ file, mayDisagree }) => mayDisagree && heads.has(file.id));
+    const pending = [...new Set([...missing, ...edited])].filter(
+      (local) => local.refusedDigest !== local.report.digest,
+    );
+    const mayHaveDrift = this.#driftLog.size > 0 || this.driftAmong([...reports.keys()]).length > 0;
+    if (pending.length === 0 && !mayHaveDrift) return;
+    const members = await this.#options.members();
+    this.#logDrift(members.flatMap(({ name, isRunning }) => (isRunning ? [name] : [])));
+    if (
+      this.#phase === "forming" &&
+      members.every(({ name }) => reports.has(name)) &&
+      this.#whyIncomplete(members, "new") === null
+    )
+      this.#phase = "member";
+    const { whole = [], lines = [] } = Object.groupBy(pending, ({ file }) =>
+      file.lines === undefined ? "whole" : "lines",
+    );
+    for (const local of whole) await this.#files.run(() => this.#adoptIfAgreed(local, members));
+    // A running node with blank files must not get the users without the access rules.
+    const lacksRules = missing.some(
+      ({ file, isHeld, isBlank }) => isRequired(file) && file.lines === undefined && !isHeld && !isBlank,
+    );
+    if (lacksRules && this.#reportsOf(members.filter(({ name }) => name !== this.#options.node)).some(abstains)) return;
+    for (const local of lines) await this.#files.run(() => this.#adoptIfAgreed(local, members));
+  }
+
+  /** Imports a managed file. For a deployed file, forgets the changes that would revert it on a new node. */
+  async #adoptIfAgreed(local: LocalDocument, members: readonly Member[]): Promise<void> {
+    const { id, isManaged, lines } = local.file;
+    const head = this.#store.heads.get(id);
+    const votes = votesOn(local.file, this.#reportsOf(members));
+    const agrees = ({ digest, version, isReadOnly }: FileReport): boolean =>
+      digest === local.report.digest && (version === (head?.version ?? 0) || isReadOnly === true);
+    const isAgreed = lines?.onlyGrows === true || ((votes.length > 0 || head !== undefined) && votes.every(agrees));
+    if (!isAgreed || !agrees(local.report) || (local.isHeld && !local.mayDisagree)) return;
+    try {
+      const change = await (isManaged === true ? local.asImport() : head && local.retirement(head));
+      if (!change || (await this.#store.commit(id, head, change)) === null) return;
+      this.#options.logger.info("adopted a file as the cluster configuration", { document: id });
+      await this.#store.refresh();
+    } catch (error) {
+      if (!(error instanceof AkasaError)) throw error;
+      // etcd is full. The node must start nevertheless, because it helps to free space.
+      if (error.code === "broker_unreachable") return;
+      local.refusedDigest = local.report.digest;
+      this.#options.logger.warn("cannot import a file into the cluster", { document: id, problem: error.message });
+    }
   }
 
   #logDrift(nodes: readonly string[]): void {
@@ -345,6 +437,10 @@ export class ReplicatedConfiguration {
     if (this.#driftLog.size === 0 && [...before.values()].includes(Infinity))
       logger.info("configuration drift resolved");
   }
+}
+
+function isRequired({ isManaged, isOptional }: DocumentFile): boolean {
+  return isManaged === true && isOptional !== true;
 }
 
 function explained(error: unknown): unknown {

@@ -329,15 +329,14 @@ export class ClusterNode implements ClusterPeers {
   /** The `joining` state: creates an incarnation. Retries if the node is evicted while it joins. */
   async #join(): Promise<void> {
     const { clock, logger, isStopping } = this.#options;
-    const { checkNewFiles, synchronize } = this.configuration;
+    const { synchronize } = this.configuration;
     for (;;) {
       this.#on("join");
       try {
         // Load the bans now, so that banned clients cannot connect before the first reconcile pass.
         await retryUntilAvailable(this.#options, this.bans.read);
-        await waitUntilJoinable(this.#options, () => retryUntilAvailable(this.#options, checkNewFiles));
         // A user that was removed while this node was down must never log in.
-        await retryUntilAvailable(this.#options, synchronize);
+        await waitUntilJoinable(this.#options, () => retryUntilAvailable(this.#options, synchronize));
         const run = await Incarnation.enter({ ...this.#options, backoffUntil: this.#disk.backoffUntil });
         const failover = new SlotFailover(run, this.#options);
         this.#current = { run, failover };
@@ -393,7 +392,7 @@ export class ClusterNode implements ClusterPeers {
     const { index } = this.#options;
     const state = await run.membership.read();
     this.#latest = state;
-    this.configuration.noteRevision(state.configRevision ?? 0);
+    this.configuration.replicated.noteRevision(state.configRevision ?? 0);
     const own = state.nodes.get(index);
     if (own?.run !== run.membership.run) return this.#lost("dead", "node is no longer registered in etcd");
     if (!isListed(state, this.#options)) return this.#removed();

@@ -85,6 +85,7 @@ export interface ClusterState {
   readonly list: readonly ListedNode[];
   readonly homes: SlotHomes;
   readonly witness?: NodeList["witness"];
+  readonly restoredOn?: NodeList["restoredOn"];
   /** Running nodes, by node index. */
   readonly nodes: ReadonlyMap<number, Revised<NodeEntry>>;
   /** Running nodes whose event loop is late, although it is not hung. */
@@ -381,6 +382,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     homes: homesOf(whole),
     witness: whole.witness,
     nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision(entry) as Revised<NodeEntry>])),
+    restoredOn: whole.restoredOn,
     busy: new Set(busy.map((entry) => numberOf(entry, Prefix.busy))),
     drains: drains
       .toSorted((one, other) => Number(one.create_revision) - Number(other.create_revision))

@@ -37,6 +37,8 @@ export interface NodeList {
   readonly beganEmpty?: boolean;
   /** A machine that runs only an etcd member. It has no index, slots or links, so it is not among the nodes. */
   readonly witness?: { readonly name: string; readonly etcdVersions: readonly string[] } | undefined;
+  /** The node that had the data, if the cluster was created by a restore. */
+  readonly restoredOn?: string;
 }
 
 /** Maximum length of the node list, including removed nodes whose indexes have not been reused. */

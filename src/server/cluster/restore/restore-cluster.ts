@@ -37,12 +37,6 @@ export interface RestoreDependencies<Result> extends RecoveryDependencies {
 
 type RestoreOptions = MemberOptions & { readonly bans: string };
 
-/** The node list of a cluster that was created by a restore. */
-interface RestoredList extends NodeList {
-  /** The node that has the data. */
-  readonly restoredOn?: string;
-}
-
 /** Timeout of a write to etcd. A failure discards the import, so it is generous. */
 const writeMilliseconds = 30_000;
 
@@ -127,7 +121,7 @@ async function createLog(options: RestoreOptions): Promise<LogPosition> {
   const { header } = (await write("/v3/kv/deleterange", { key: encoded(paddingKey) })) as EtcdRange;
   await write("/v3/kv/compaction", { revision: `${Number(header.revision) - 1}`, physical: true });
   const nodes = config.cluster.nodes.map(nodeName);
-  const list: RestoredList = { ...initialNodeList(nodes, config.cluster.storage_nodes), restoredOn: name };
+  const list: NodeList = { ...initialNodeList(nodes, config.cluster.storage_nodes), restoredOn: name };
   const compare = [{ key: encoded(listKey), target: "MOD", result: "EQUAL", mod_revision: revision }];
   const bans = { request_put: { key: encoded(bansKey), value: encoded(options.bans) } };
   const answer = (await write("/v3/kv/txn", { compare, success: [putOf(listKey, list), bans] })) as EtcdTransaction;
@@ -145,7 +139,7 @@ async function replaceableRevision({ client, name }: MemberOptions): Promise<str
   if (entry === undefined) return "0";
   const state = await readClusterState(client);
   const isUnused = state?.slots.size === 0 && state.nodes.size === 0;
-  if (isUnused && (valueOf(entry) as RestoredList).restoredOn === name) return entry.mod_revision;
+  if (isUnused && (valueOf(entry) as NodeList).restoredOn === name) return entry.mod_revision;
   throw clusterExists();
 }
 

@@ -1,0 +1,177 @@
+// Managed files: when they enter etcd, and what a node has when it starts.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Cluster, content, initial, user } from "../../../../test/fixtures/cluster/configuration-cluster.ts";
+import {
+  accessFile,
+  KeySpace,
+  managedFiles,
+  simpleLines,
+  usersFile,
+} from "../../../../test/fixtures/cluster/simulated-configuration.ts";
+import type { DocumentFile } from "./document.ts";
+import { saveDocuments } from "./document-store.ts";
+
+type Files = Readonly<Record<string, string>>;
+
+const nodes = ["a", "b", "c"];
+const own = { users: "own:1\n", access: "open" };
+
+/** A cluster that has not started yet, in which only node `a` has content. */
+function planned(files: Files = initial): Cluster {
+  const cluster = new Cluster();
+  cluster.files = managedFiles;
+  return cluster.format("a", files).format("b").format("c");
+}
+
+async function started(cluster: Cluster, order = nodes): Promise<Cluster> {
+  for (const node of order) assert.equal(await cluster.start(node), null);
+  await cluster.timeline.run(5000);
+  return cluster;
+}
+
+/** 0.4.0 treats all files as deployed files. */
+function upgraded(cluster: Cluster, files = managedFiles): Promise<Cluster> {
+  cluster.files = files;
+  return started(cluster);
+}
+
+function filesOf(cluster: Cluster, node: string): object {
+  const { files } = cluster.disk(node);
+  return { users: files.get("users"), access: files.get("access") };
+}
+
+/** The files with which a node starts on a new disk, or why it waits. */
+async function replaced(cluster: Cluster, files: Files = {}, node = "c"): Promise<object | string> {
+  return (await cluster.format(node, files).start(node)) ?? filesOf(cluster, node);
+}
+
+async function choose(cluster: Cluster, node: string): Promise<void> {
+  for (const { file } of await cluster.on(node).unsettled())
+    await cluster.finish(cluster.on(node).change(file, (local) => local.asImport()));
+}
+
+test("a replaced or added node loads all files from etcd while its peers are down", async () => {
+  const cluster = await started(planned());
+  for (const node of nodes) cluster.stop(node);
+  for (const node of ["a", "d"]) assert.deepEqual(await replaced(cluster, {}, node), initial);
+});
+
+test("empty nodes that start first do not overwrite the node that has the files", async () => {
+  const cluster = await started(await started(planned(), ["b", "c", "b"]), ["a"]);
+  for (const node of nodes) assert.deepEqual(filesOf(cluster, node), initial);
+});
+
+test("a node that was initialized on its own waits for the node whose data created the cluster", async () => {
+  const cluster = planned().format("b", own);
+  cluster.founder = "a";
+  assert.match(String(await cluster.start("b")), /a has the configuration/);
+  assert.deepEqual(filesOf(await started(cluster), "b"), initial);
+  assert.equal(cluster.disk("b").files.get("users.kept"), own.users);
+});
+
+test("a node that was initialized on its own adds no user to a cluster without users", async () => {
+  const cluster = await started(planned({}));
+  assert.deepEqual(await replaced(cluster, own, "d"), { users: "\n", access: "" });
+});
+
+test("a node with an old copy does not bring a removed user back", async () => {
+  const cluster = await started(planned());
+  await cluster.change("a", usersFile, user("ann", null));
+  await cluster.change("a", accessFile, content("new"));
+  assert.deepEqual(await replaced(cluster, initial), { users: "bob:1\n", access: "new" });
+});
+
+test("a start undoes an edit on a stopped node", async () => {
+  const cluster = await started(planned());
+  cluster.stop("c");
+  cluster.disk("c").files.set("users", own.users).set("access", "");
+  await cluster.start("c");
+  assert.deepEqual(filesOf(cluster, "c"), initial);
+});
+
+test("an edit on a running node is drift until all nodes have it", async () => {
+  const cluster = await started(planned());
+  cluster.disk("b").files.set("users", own.users);
+  assert.deepEqual(await cluster.drift(), ["b users"]);
+  assert.deepEqual(await replaced(cluster), initial);
+  for (const { files } of cluster.disks.values()) files.set("users", own.users);
+  assert.deepEqual(await cluster.drift(), []);
+  assert.deepEqual(await replaced(cluster), { ...initial, users: own.users });
+});
+
+test("a node that cannot write its new files does not start", async () => {
+  const cluster = (await started(planned())).format("c");
+  cluster.disk("c").isReadOnly = true;
+  assert.match(String(await cluster.start("c")), /cannot load users/);
+});
+
+test("invalid access rules stay out of etcd, and an empty node gets no users until they are corrected", async () => {
+  const cluster = await started(planned({ ...initial, access: "invalid" }), ["b", "a"]);
+  assert.deepEqual(filesOf(cluster, "b"), { users: "", access: "" });
+  cluster.stop("a");
+  cluster.disk("a").files.set("access", initial.access);
+  assert.deepEqual(filesOf(await started(cluster, ["a"]), "b"), initial);
+});
+
+test("a file that is too large for etcd still takes changes, and a new node waits for a copy", async () => {
+  const users = `ann:${"1".repeat(500_000)}\n`;
+  const cluster = planned({ users });
+  cluster.quotaBytes = 8 * 2 ** 20;
+  await started(cluster, ["a"]);
+  await cluster.change("a", usersFile, user("eve", "1"));
+  assert.match(String(await cluster.start("c")), /does not hold users/);
+  assert.deepEqual(await replaced(cluster, { users }), { users: `${users}eve:1\n`, access: "" });
+});
+
+test("an upgrade imports equal files with their earlier changes", async () => {
+  const cluster = await Cluster.of();
+  await cluster.change("a", usersFile, user("ann", null));
+  assert.deepEqual(await replaced(await upgraded(cluster)), { ...initial, users: "bob:1\n" });
+});
+
+for (const [kind, files] of Object.entries({ different: own, empty: { users: "", access: "" } })) {
+  test(`an upgrade keeps ${kind} files, and a new node waits, until the operator chooses`, async () => {
+    const cluster = await upgraded(await Cluster.of({ a: files }));
+    assert.deepEqual([filesOf(cluster, "a"), filesOf(cluster, "b")], [files, initial]);
+    assert.match(String(await cluster.format("c").start("c")), /does not hold users, access/);
+    await choose(cluster, "b");
+    assert.deepEqual([filesOf(cluster, "a"), await replaced(cluster)], [initial, initial]);
+  });
+}
+
+test("an upgrade keeps a file that was edited while its node was stopped", async () => {
+  const cluster = await Cluster.of();
+  cluster.stop("c");
+  cluster.disk("c").files.set("access", "stricter");
+  await started(await upgraded(cluster), ["c"]);
+  assert.deepEqual(cluster.contents("access"), ["initial", "initial", "stricter"]);
+});
+
+test("an import does not change a deployed file", async () => {
+  const cluster = await started(planned());
+  cluster.files = [usersFile, accessFile];
+  assert.deepEqual(await replaced(cluster, own), own);
+});
+
+test("the revocations of all nodes are united, and then cause no further commits", async () => {
+  const revoked: DocumentFile = { ...usersFile, isManaged: true, lines: { ...simpleLines, onlyGrows: true } };
+  const cluster = await upgraded(await Cluster.of({ b: { users: "own:1\npart of a line\n" } }), [revoked]);
+  await replaced(cluster);
+  for (const text of cluster.contents("users"))
+    assert.equal(text?.match(/^\w+:/gm)?.toSorted().join(""), "ann:bob:own:");
+  const before = new Map(cluster.keys.entries);
+  await cluster.timeline.run(5000);
+  assert.deepEqual(cluster.keys.entries, before);
+});
+
+for (const hasEtcd of [true, false]) {
+  test(`a cluster that is recovered ${hasEtcd ? "with" : "without"} its etcd data fills a new node`, async () => {
+    const cluster = await started(planned());
+    for (const node of nodes) cluster.stop(node);
+    const write = await saveDocuments({ call: async (path, body) => cluster.keys.handle(path, body) });
+    cluster.keys = new KeySpace();
+    await (hasEtcd ? write() : cluster.start("b"));
+    assert.deepEqual(await replaced(cluster, own), initial);
+  });
+}

@@ -1,0 +1,27 @@
+// Compares the nodes' reports on one file, to decide whether it may enter etcd and whether a new node may use its own.
+import type { DocumentFile, FileReport, NodeReport } from "./document.ts";
+
+/** True for a node of a new cluster that has no content of its own in some file. */
+export function abstains(report: NodeReport): boolean {
+  return Object.values(report).some((file) => file.abstains === true);
+}
+
+/** The reports that count for a file. A missing file counts only if an operator may have deleted it. */
+export function votesOn(
+  { id, isRemovable }: Pick<DocumentFile, "id" | "isRemovable">,
+  reports: readonly NodeReport[],
+): FileReport[] {
+  return reports.flatMap((report) => {
+    const file = report[id] ?? { version: 0, digest: "" };
+    if (file.digest !== "") return file.abstains === true ? [] : [file];
+    const hasFiles = Object.values(report).some(({ digest }) => digest !== "");
+    return isRemovable === true && hasFiles && !abstains(report) ? [file] : [];
+  });
+}
+
+/** True if a new node's file can stand in for a document that etcd does not hold. */
+export function isVouchedFor(digest: string, votes: readonly FileReport[], { isBlank }: { isBlank: boolean }): boolean {
+  const equal = votes.filter((vote) => vote.digest === digest).length;
+  // One blank peer proves nothing: 0.4.0 lets a replaced node join without its files.
+  return equal === votes.length || (equal > 0 && !isBlank);
+}
