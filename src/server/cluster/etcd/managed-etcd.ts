@@ -24,7 +24,6 @@ import { type Membership, readClusterState } from "../node/membership.ts";
 import { memberNames } from "../node/witness.ts";
 import { memberOf } from "../../../foundation/config/mod.ts";
 import { enrollLearner, planMemberStartup, type MemberOptions, programForLearner } from "./member-startup.ts";
-import { leaveCheck } from "./leave-check.ts";
 import { retryUntilAvailable } from "../node/retry.ts";
 
 /** How long a removed node tries to remove its own etcd member. After that, the remaining nodes remove it. */
@@ -170,11 +169,6 @@ export class ManagedEtcd {
       await removeMember(client, member);
       logger.info("removed the etcd member of a removed node", { member: peer });
     }
-  }
-
-  /** See {@link leaveCheck}. */
-  leaveCheck(name: string): Promise<(staying: readonly string[]) => void> {
-    return leaveCheck(this.#options.client, this.#options.config.cluster, name);
   }
 
   /** Stops and removes the local member after this node was removed from the cluster. */

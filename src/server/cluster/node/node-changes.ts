@@ -2,6 +2,7 @@ import { AkasaError, errorDetail, pause } from "../../../foundation/base/mod.ts"
 import { isLocal, memberPortsProblem, nodeName, parseNodeAddress } from "../../../foundation/config/mod.ts";
 import type { ClusterAddresses, ClusterChange } from "../../shard/mod.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
+import { leaveCheck } from "../etcd/leave-check.ts";
 import { readNodes } from "./cluster-view.ts";
 import { type IncarnationOptions, isLive } from "./incarnation.ts";
 import type { ClusterState } from "./membership.ts";
@@ -60,12 +61,12 @@ export class NodeChanges {
 
   /** @throws AkasaError `usage` if no node could take over the sessions, or if etcd would lose its quorum */
   async #remove(name: string): Promise<NodeList> {
-    const { client, index } = this.#options;
+    const { client, config, index } = this.#options;
     const latest = this.#latest();
     const running = (latest === null ? [] : readNodes(latest, index, null))
       .filter(({ stores, state }) => stores && state === "running")
       .map((node) => node.name);
-    const checkMajority = await this.#etcd?.leaveCheck(name);
+    const checkMajority = this.#etcd === null ? null : await leaveCheck(client, config.cluster, name);
     const list = await removeFromNodeList(client, name, (storing) => {
       // Exclude nodes that were just removed but are still running.
       const staying = running.filter((other) => other !== name && storing.includes(other));
