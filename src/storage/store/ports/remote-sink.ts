@@ -7,13 +7,13 @@ import { noListener, type StoreListener, type TurnEvents } from "../writer/store
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
-import { type FromStore, type LiveMarks, newStatistics, type StorePort, type ToStore } from "./store-message.ts";
+import type { FromStore, LiveMarks, StorePort, ToStore } from "./store-message.ts";
 import { errorOf } from "./thread-port.ts";
 
 /** An event sink for a store on another thread. */
 export class RemoteSink implements EventSink {
   /** Commits and committed bytes count only this shard. The size covers the whole store. */
-  readonly statistics: JournalStatistics = newStatistics();
+  readonly statistics: JournalStatistics = { commits: 0, committedBytes: 0, failures: 0, storeBytes: 0 };
   condition: StoreCondition = healthy;
   listener: StoreListener = noListener;
   /** Sent with the next segment. */

@@ -4,7 +4,6 @@ import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
 import type { Ledger } from "../engine/disk-space.ts";
 import type { TimeGap } from "../store-time.ts";
-import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, SessionMark, StoredQueue } from "../stored-message.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
@@ -135,9 +134,4 @@ export interface StorePort<Sent, Received> {
   /** Called for each incoming message. Set by the receiver. */
   onMessage: (message: Received) => void;
   close(): void;
-}
-
-/** Returns zeroed journal statistics. */
-export function newStatistics(): JournalStatistics {
-  return { commits: 0, committedBytes: 0, failures: 0, storeBytes: 0 };
 }

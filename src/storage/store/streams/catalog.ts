@@ -103,10 +103,6 @@ export class Catalog {
     if (stored > this.latest) this.#head.latest = stored;
   }
 
-  has(id: number): boolean {
-    return this.#entries.has(id);
-  }
-
   /** Returns a destination's next offset, including uncommitted appends; null if the destination is gone. */
   nextOf(id: number): number | null {
     const data = this.#entries.get(id)?.data;

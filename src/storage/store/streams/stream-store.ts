@@ -265,7 +265,7 @@ export class StreamStore {
         if (command.ifNext !== undefined && command.ifNext !== catalog.nextOf(command.id)) return undefined;
         return this.#delete(command.id, batch);
       case "cursor":
-        if (catalog.has(command.cursor.id)) this.#cursors.set(command.cursor, batch.changes);
+        if (catalog.nextOf(command.cursor.id) !== null) this.#cursors.set(command.cursor, batch.changes);
         return undefined;
       case "restart":
         return this.#releaseSlots((each) => each === slot || each >= (command.slotsEnd ?? Infinity), batch);
