@@ -1,8 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { RuleAuthorizer } from "../../security/authorization/mod.ts";
-import { AkasaError, type Clock, type Fault, FaultLogger, type Logger, Semaphore } from "../../foundation/base/mod.ts";
+import { AkasaError, type Fault, FaultLogger, Semaphore } from "../../foundation/base/mod.ts";
 import {
-  type AcmeFiles,
   type ClientListener,
   clientListeners,
   type Config,
@@ -10,7 +9,7 @@ import {
   tlsConfigOf,
 } from "../../foundation/config/mod.ts";
 import { type ClientIdRules, type ListenerContext, reserveConnectBytes } from "../../mqtt/connection/mod.ts";
-import { MemoryListener, servePort, type Transport } from "../../network/transport/mod.ts";
+import { MemoryListener, servePort } from "../../network/transport/mod.ts";
 import { openFileMarks, tlsExpiry } from "../../network/listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
@@ -25,16 +24,13 @@ import {
   type WebSocketSettings,
 } from "./websocket-attachment.ts";
 
+type SharedDependency = "transport" | "ticketSecret" | "acme" | "clock" | "logger";
+
 /** Dependencies of a {@link ListenerSet}. */
-export interface ListenerSetDependencies {
+export interface ListenerSetDependencies extends Pick<ListenerDependencies, SharedDependency> {
   readonly shard: Shard;
   readonly authenticators: Authenticators;
   readonly authorizer: RuleAuthorizer;
-  readonly transport: Transport;
-  readonly ticketSecret: string | null;
-  readonly acme: AcmeFiles | null;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Entry {
