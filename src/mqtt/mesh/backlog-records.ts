@@ -7,9 +7,8 @@ import type { BatchWriter } from "./link/batch-writer.ts";
 import type { Link } from "./link/link.ts";
 import { Record } from "./link/record.ts";
 
-/** Writes and reads the records. A shard gets them only after it has sent {@link Record.backlogSupport}. */
+/** Writes and reads the records. */
 export class BacklogRecords implements BacklogPeers {
-  readonly shards: Set<number> = new Set();
   readonly #links: ReadonlyMap<number, Link>;
   readonly #backlogs: Backlogs;
 
@@ -18,16 +17,8 @@ export class BacklogRecords implements BacklogPeers {
     this.#backlogs = backlogs;
   }
 
-  /** Call before the groups are announced to the new shard. */
-  joined(link: Link): void {
-    const writer = link.begin(Record.backlogSupport);
-    writer.text("\0");
-    writer.number(0);
-  }
-
-  gone(shard: number): void {
-    this.shards.delete(shard);
-    this.#backlogs.peerChanged(shard);
+  get shards(): Iterable<number> {
+    return this.#links.keys();
   }
 
   report(shard: number, group: GroupName, status: BacklogStatus): void {
@@ -42,12 +33,6 @@ export class BacklogRecords implements BacklogPeers {
   }
 
   receive(record: Record, from: number, reader: BatchReader): void {
-    if (record === Record.backlogSupport) {
-      reader.text();
-      reader.number();
-      this.shards.add(from);
-      return this.#backlogs.peerChanged(from);
-    }
     const name = new GroupName(reader.text(), reader.text() as TopicFilter);
     if (record === Record.backlogRequest) return this.#backlogs.requested(from, name, reader.word());
     const status = { group: reader.word(), isAvailable: reader.byte() === 1, moved: reader.word() };

@@ -1,11 +1,10 @@
 import { PendingCalls } from "../../foundation/async/mod.ts";
+import type { Timer } from "../../foundation/base/mod.ts";
 import type { BatchReader } from "./link/batch-reader.ts";
 import type { Link } from "./link/link.ts";
 import { Record } from "./link/record.ts";
 import type { Mesh } from "./mesh.ts";
-
-/** Default timeout of a request. */
-const answerMilliseconds = 1000;
+import { timeouts } from "./timing.ts";
 
 /** The reply to a request that only needs a confirmation. */
 const confirmation = new Uint8Array(0);
@@ -28,7 +27,7 @@ export class Calls {
   }
 
   /** Sends a request to a shard. Resolves with null if the shard has ended or the request times out. */
-  ask(shard: number, question: Uint8Array, milliseconds: number = answerMilliseconds): Promise<Uint8Array | null> {
+  ask(shard: number, question: Uint8Array, milliseconds: number = timeouts.response): Promise<Uint8Array | null> {
     const link = this.#mesh.links.get(shard);
     if (link === undefined) return Promise.resolve(null);
     const send = (id: number): void => {
@@ -41,7 +40,9 @@ export class Calls {
 
   /** Like {@link ask}, for any record. `send` writes the record, with the ID of the request. */
   request({ shard: peer }: Link, send: (id: number) => void, milliseconds: number): Promise<Uint8Array | null> {
-    return this.#pending.call(send, { peer, timeout: { clock: this.#mesh.loop, milliseconds, reply: null } });
+    const after = (time: number, run: () => void): Timer =>
+      this.#mesh.reachability.timeout(time, run, ({ shard }) => shard === peer);
+    return this.#pending.call(send, { peer, timeout: { clock: { after }, milliseconds, reply: null } });
   }
 
   /** Resolves when the shard has received everything sent so far, or has ended. */

@@ -40,6 +40,7 @@ import { Forwarder } from "./routing/forwarder.ts";
 import { MeshReceiver } from "./routing/mesh-receiver.ts";
 import { Receipts } from "./routing/receipts.ts";
 import { ReorderBuffers } from "./routing/reorder-buffers.ts";
+import { LegacyRecord } from "./link/previous-release.ts";
 
 /** The shard's components that the mesh uses. */
 type Components = "carrier" | "router" | "dispatcher" | "retained" | "sessions" | "journal" | "statistics" | "hooks";
@@ -254,7 +255,7 @@ export class Mesh implements SessionClaims {
   endTurn(): void {
     this.wills.endTurn();
     this.unstored.endTurn();
-    this.pacing.endTurn();
+    this.pacing.update();
     this.announcements.announceGroups();
     this.sender.endTurn();
     this.backPressure.update();
@@ -293,7 +294,8 @@ export class Mesh implements SessionClaims {
     this.reachability.joined();
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
-    this.#backlogs.joined(link);
+    if (link.state?.isPreviousRelease === true) this.peers.send(shard, LegacyRecord.greeting, { clientId: "\0", timestamp: 0 });
+    this.sessions.groups.backlogs.peerChanged(shard);
     this.announcements.joined(link);
     if (this.#ready) link.begin(Record.ready);
     this.limitUpdates.receiver?.joined();
@@ -317,7 +319,7 @@ export class Mesh implements SessionClaims {
     this.pauses.gone(shard);
     this.wills.gone(shard);
     this.claims.gone(shard);
-    this.#backlogs.gone(shard);
+    this.sessions.groups.backlogs.peerChanged(shard);
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
     this.pacing.gone(shard);
@@ -361,7 +363,7 @@ export class Mesh implements SessionClaims {
         after = reader.number();
         record = reader.byte() as Record;
       }
-      hasOnlyMessages &&= record === Record.forward || record === Record.payloadPart;
+      hasOnlyMessages &&= record === Record.forward;
       this.#record(record, link, reader, after);
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.
@@ -384,7 +386,6 @@ export class Mesh implements SessionClaims {
         return this.interest.withdrawn(link.shard, reader.text() as TopicFilter);
       case Record.group:
         return this.announcements.receiveGroup(link.shard, reader);
-      case Record.backlogSupport:
       case Record.backlogStatus:
       case Record.backlogRequest:
         return this.#backlogs.receive(record, link.shard, reader);
@@ -394,9 +395,11 @@ export class Mesh implements SessionClaims {
         return this.#receiver.message(record, link.shard, reader, after);
       case Record.retained:
         return this.#receiver.retained(link.shard, reader, after);
-      case Record.payloadPart:
+      case LegacyRecord.greeting:
+        return void reader.skip(reader.short() + 8);
+      case LegacyRecord.payloadPart:
         return link.staged.addPart(reader.number(), reader.word(), reader.data());
-      case Record.payloadEnd:
+      case LegacyRecord.payloadEnd:
         return link.staged.release(reader.number());
       case Record.probe:
         return this.unstored.probed(link.shard, reader);

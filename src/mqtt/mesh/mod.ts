@@ -9,3 +9,4 @@ export { shardsMax } from "./mesh-clock.ts";
 export { type LimitReceiver, LimitUpdates } from "./limit-updates.ts";
 export { partsOf, restoreBatch } from "./link/bundle-format.ts";
 export { newChannel, type Outgoing, PortCarrier, type PortEnd } from "./link/port-carrier.ts";
+export { timeouts } from "./timing.ts";

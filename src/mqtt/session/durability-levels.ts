@@ -15,10 +15,13 @@ export interface DurabilityRule {
 
 /** Determines which topics are durable. The first matching rule applies, and the default is durable. */
 export class DurabilityLevels {
+  /** True if a rule makes topics not durable. */
+  readonly hasMemoryTopics: boolean;
   readonly #rules: readonly DurabilityRule[];
 
   constructor(rules: readonly DurabilityRule[]) {
     this.#rules = rules;
+    this.hasMemoryTopics = rules.some(({ durable }) => !durable);
   }
 
   /** Looked up once per topic of the topic table. */

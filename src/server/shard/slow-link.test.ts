@@ -2,16 +2,17 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { delayedPublish } from "../../processing/builtins/mod.ts";
-import { LinkState, type ShardEnd } from "../../mqtt/mesh/mod.ts";
+import { LinkState, type ShardEnd, timeouts } from "../../mqtt/mesh/mod.ts";
 import { testFolder } from "../../../test/fixtures/store/journal-kind.ts";
 import { DurableCluster } from "../../../test/fixtures/shard/durable-cluster.ts";
+import { tickMilliseconds } from "./ticker.ts";
 
 const large = randomBytes(1_500_000);
 
 /** The shard that shard 1 sees on another node. */
 const remote = 2;
 
-/** Two publishers, and a subscriber behind a link whose window holds one part of a payload. */
+/** Two publishers, and a subscriber behind a link whose window is much smaller than a large payload. */
 async function slowLink(filter = "a") {
   const stack = new AsyncDisposableStack();
   const folder = stack.use(testFolder()).path;
@@ -42,6 +43,15 @@ async function slowLink(filter = "a") {
   };
 }
 
+/** A slow link whose window is full until `open` is called. Small messages still fit into the second window. */
+async function fullLink(filter = "a") {
+  const site = await slowLink(filter);
+  const carrier = site.cluster.network.carrier(1);
+  const waiting = carrier.waiting.bind(carrier);
+  carrier.waiting = (shard) => waiting(shard) + 60_000;
+  return { ...site, open: () => void (carrier.waiting = waiting) };
+}
+
 function sizesAt({ subscriber }: Awaited<ReturnType<typeof slowLink>>) {
   return subscriber.take().map((packet) => packet.type === "publish" && packet.payload.length);
 }
@@ -51,8 +61,8 @@ for (const [kind, filter, change] of [
   ["retained message", "a", { retain: true, qos: 1 }],
   ["message for a shared group", "$share/g/a", {}],
 ] as const) {
-  test(`a large ${kind} delays only the later messages of its publisher`, async () => {
-    await using site = await slowLink(filter);
+  test(`a large ${kind} that waits for a link delays only its publisher`, async () => {
+    await using site = await fullLink(filter);
     site.publisher.publish("a", large, { ...change, properties: { contentType: "image/png" } });
     site.publisher.publish("a", "next");
     site.publisher.disconnect();
@@ -61,6 +71,7 @@ for (const [kind, filter, change] of [
     site.bystander.publish("a", "other");
     await site.elapse(1);
     assert.deepEqual([site.bystander.take()[0]?.type, site.subscriber.take().length], ["suback", 1]);
+    site.open();
     await site.elapse(30);
     const first = site.subscriber.inbox.shift();
     assert.ok(first?.type === "publish" && large.equals(first.payload));
@@ -68,11 +79,13 @@ for (const [kind, filter, change] of [
   });
 }
 
-test("a large paced message from the server does not delay the messages of clients", async () => {
-  await using site = await slowLink();
+test("a waiting paced message from the server does not delay the messages of clients", async () => {
+  await using site = await fullLink();
   const report = site.cluster.actions[1]?.publish({ topic: "a", payload: large, qos: 1, paced: true });
   await site.elapse(2);
   site.bystander.publish("a", "other");
+  await site.elapse(1);
+  site.open();
   await site.elapse(30);
   assert.deepEqual([sizesAt(site), await report], [[5, large.length], { outcome: "matched" }]);
 });
@@ -83,17 +96,19 @@ const flowOutput = [
   { topic: "a", payload: "333", qos: 1 },
 ] as const;
 
-test("a large message from a flow delays only the later messages of that flow", async () => {
-  await using site = await slowLink();
+test("a waiting message from a flow delays only the later messages of that flow", async () => {
+  await using site = await fullLink();
   const taken = site.cluster.actions[1]?.publishInOrder(flowOutput, () => assert.fail(), { mayWait: () => true });
   await site.elapse(2);
   site.bystander.publish("a", "other");
+  await site.elapse(1);
+  site.open();
   await site.elapse(30);
   assert.deepEqual([sizesAt(site), await taken], [[1, 5, large.length, 3], 3]);
 });
 
 test("a flow's batch that cannot wait any longer leaves immediately, and crosses the link only once", async () => {
-  await using site = await slowLink();
+  await using site = await fullLink();
   const carrier = site.cluster.network.carrier(remote);
   carrier.hold(1);
   let isRunning = true;
@@ -102,6 +117,7 @@ test("a flow's batch that cannot wait any longer leaves immediately, and crosses
   isRunning = false;
   await site.elapse(2);
   assert.equal(await taken, 3);
+  site.open();
   const inTransit = site.cluster.network.carrier(1).waiting(remote);
   assert.ok(inTransit < large.length * 1.02, `${inTransit}`);
   carrier.release(1);
@@ -110,7 +126,7 @@ test("a flow's batch that cannot wait any longer leaves immediately, and crosses
 });
 
 test("delayed messages are dropped if their sender loses its access while they wait for a link", async () => {
-  await using site = await slowLink();
+  await using site = await fullLink();
   let revoked = "";
   site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
   site.cluster.shards[1]?.delayed.start({ allows: ({ publisherId }) => publisherId !== revoked, release() {} });
@@ -119,24 +135,27 @@ test("delayed messages are dropped if their sender loses its access while they w
   site.bystander.publish("$delayed/1/a", large.subarray(1));
   await site.elapse(13, 100);
   revoked = "publisher";
+  site.open();
   site.cluster.network.carrier(remote).release(1);
   await site.elapse(80, 20);
   assert.deepEqual(sizesAt(site), [large.length - 1]);
 });
 
-test("a large delayed message delays only the later delayed messages of its publisher", async () => {
-  await using site = await slowLink();
+test("a waiting delayed message delays only the later delayed messages of its publisher", async () => {
+  await using site = await fullLink();
   site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
   site.cluster.shards[1]?.delayed.start();
   site.publisher.publish("$delayed/1/a", large);
   site.publisher.publish("$delayed/1/a", "333");
   site.bystander.publish("$delayed/1/a", "other");
-  await site.elapse(100, 20);
+  await site.elapse(70, 20);
+  site.open();
+  await site.elapse(30, 20);
   assert.deepEqual(sizesAt(site), [5, large.length, 3]);
 });
 
 test("a large delayed message does not use the link before it is due", async () => {
-  await using site = await slowLink();
+  await using site = await fullLink();
   site.cluster.shards[1]?.hooks.use([{ name: "delayed", hooks: delayedPublish() }]);
   site.publisher.publish("$delayed/60/a", large);
   site.publisher.publish("a", "next");
@@ -167,14 +186,13 @@ async function waitingPublisher({ cluster, elapse }: Awaited<ReturnType<typeof s
   client.connect("camera", { keepAlive: 1 });
   await cluster.settled();
   client.take();
-  cluster.network.carrier(remote).hold(1);
   client.publish("a", large);
   await elapse(1);
   return client;
 }
 
 test("a PINGREQ behind a waiting message gets exactly one PINGRESP, within half of the Keep Alive", async () => {
-  await using site = await slowLink();
+  await using site = await fullLink();
   const client = await waitingPublisher(site);
   await site.elapse(8, 100);
   assert.deepEqual(client.take(), []);
@@ -183,33 +201,80 @@ test("a PINGREQ behind a waiting message gets exactly one PINGRESP, within half 
   client.publish("a", "after");
   await site.elapse(4, 100);
   assert.deepEqual(client.take(), [{ type: "pingresp" }]);
-  site.cluster.network.carrier(remote).release(1);
-  await site.elapse(30);
+  site.open();
+  await site.elapse(40);
   assert.equal(site.subscriber.inbox.shift()?.type, "publish");
   assert.deepEqual([site.subscriber.words(), client.take()], [["before qos0", "after qos0"], []]);
 });
 
 test("a publisher gets PINGRESPs unasked only while a full link keeps its input from being read", async () => {
-  await using site = await slowLink();
+  await using site = await fullLink();
   const client = await waitingPublisher(site);
   client.publish("a", large.subarray(0, 100_000));
   await site.elapse(8, 100);
   assert.deepEqual([client.take(), site.bystander.take()], [[{ type: "pingresp" }], []]);
-  site.cluster.network.carrier(remote).release(1);
-  await site.elapse(30);
+  site.open();
+  await site.elapse(40);
   client.take();
   await site.elapse(8, 100);
   assert.deepEqual([site.subscriber.take().length, client.take()], [2, []]);
 });
 
 test("the publisher of a large message continues when the receiving node fails", async () => {
-  await using site = await slowLink();
+  await using site = await fullLink();
   site.publisher.publish("a", large, { qos: 1 });
   await site.elapse(2);
   assert.deepEqual(site.publisher.words(), []);
   site.cluster.crash(remote);
   await site.elapse(2);
   assert.equal(site.publisher.take()[0]?.type, "puback");
+});
+
+test("one large message is in transit at a time, and other messages pass before the next", async () => {
+  await using site = await slowLink();
+  site.cluster.network.carrier(remote).hold(1);
+  for (let count = 0; count < 3; count++) site.publisher.publish("a", large);
+  await site.elapse(5, 100);
+  site.bystander.publish("a", "other");
+  await site.elapse(1);
+  const inTransit = site.cluster.network.carrier(1).waiting(remote);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(30);
+  assert.ok(inTransit < large.length * 1.02, `${inTransit}`);
+  assert.deepEqual(sizesAt(site), [large.length, 5, large.length, large.length]);
+});
+
+/** Holds the batches for the remote shard for eight seconds, like a large frame that makes progress. */
+async function behindLargeFrame({ cluster, state, elapse }: Awaited<ReturnType<typeof slowLink>>, act: () => void) {
+  cluster.network.carrier(remote).hold(1);
+  act();
+  for (let step = 0; step < 80; step++) {
+    state.transferring(cluster.clock.now());
+    await elapse(1, 100);
+  }
+}
+
+test("a SUBACK waits behind a large frame, and times out only when the frame stops moving", async () => {
+  await using site = await slowLink();
+  await behindLargeFrame(site, () => site.bystander.subscribe("b", { qos: 0 }));
+  assert.deepEqual(site.bystander.take(), []);
+  await site.elapse(11, 100);
+  site.cluster.network.carrier(remote).release(1);
+  assert.equal(site.bystander.take()[0]?.type, "suback");
+});
+
+test("a client is not connected twice while its claim is behind a large frame", async () => {
+  await using site = await slowLink();
+  const second = site.cluster.stream(1);
+  await behindLargeFrame(site, () => second.connect("subscriber"));
+  assert.deepEqual(second.words(), []);
+  site.cluster.network.carrier(remote).release(1);
+  await site.elapse(2);
+  assert.deepEqual([site.subscriber.words(), second.words()], [["disconnect 0x8e"], ["connack"]]);
+});
+
+test("a shard ticks once per heartbeat, as the timeouts of the mesh assume", () => {
+  assert.equal(tickMilliseconds, timeouts.heartbeat);
 });
 
 test("a node that may have been evicted acknowledges nothing until its membership is confirmed", async () => {

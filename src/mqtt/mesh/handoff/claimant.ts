@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 
 /**
  * Names the user of a claim under `session_ownership`; null if the claim may take any session. It is a digest, because
- * a user name can exceed a record's text. It begins with U+0000, so older nodes cannot mistake it for a client.
+ * a user name can exceed a record's text. Will fences store it, so its form must not change.
  */
 export type Claimant = string | null;
 

@@ -14,6 +14,7 @@ import type { ClaimName } from "./peers.ts";
 import { RecentTakeovers } from "./recent-takeovers.ts";
 import { readState } from "./state-record.ts";
 import type { Mesh } from "../mesh.ts";
+import { LegacyRecord } from "../link/previous-release.ts";
 
 /** A claim from another shard. */
 interface RemoteClaim extends ClaimName {
@@ -144,18 +145,21 @@ export class Claims {
     return active instanceof Departure && active.timestamp === timestamp ? active : null;
   }
 
-  /** Handles a mesh record that concerns a claim. @param claimant from the preceding record */
-  receive(record: Record, from: number, reader: BatchReader, claimant: Claimant = null): void {
+  /** Handles a mesh record that concerns a claim. */
+  receive(record: Record, from: number, reader: BatchReader): void {
     const { claimClock, unswitched, buffers, messages, loop, peers, wills, sessions } = this.#mesh;
     const claim = { clientId: reader.text(), timestamp: reader.number() };
     claimClock.saw(claim.timestamp);
     switch (record) {
-      case Record.claimant:
+      case LegacyRecord.claimant: {
         assert(reader.byte() === Record.claim, "a claim follows its claimant");
-        return this.receive(Record.claim, from, reader, claim.clientId);
+        const name = { clientId: reader.text(), timestamp: reader.number() };
+        return this.#received(from, { ...name, cleanStart: reader.byte() === 1, claimant: claim.clientId });
+      }
       case Record.claim:
-        if (!this.#isForeign(claim.clientId, claimant)) wills.unanswered.claimed(claim);
-        return this.#claimed(from, { ...claim, cleanStart: reader.byte() === 1, claimant });
+        return this.#received(from, { ...claim, cleanStart: reader.byte() === 1, claimant: null });
+      case Record.userClaim:
+        return this.#received(from, { ...claim, cleanStart: reader.byte() === 1, claimant: reader.text() });
       case Record.answer:
         return this.#answered(from, claim, reader);
       case Record.moving:
@@ -189,9 +193,15 @@ export class Claims {
         return hasReturned ? void peers.send(from, Record.online, claim) : undefined;
       }
       default:
+        assert(record === Record.online, "a batch has only records that its receiver supports");
         sessions.awaited.returned(claim.clientId);
         return sessions.wills.discard(claim.clientId, ({ claimedAt }) => claimedAt <= claim.timestamp);
     }
+  }
+
+  #received(from: number, claim: RemoteClaim): void {
+    if (!this.#isForeign(claim.clientId, claim.claimant)) this.#mesh.wills.unanswered.claimed(claim);
+    this.#claimed(from, claim);
   }
 
   /** Handles a claim from another shard. */
@@ -229,17 +239,15 @@ export class Claims {
     if (claimant !== null && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
     session?.writer?.beforeTakeover?.({ cleanStart, isLate });
     const surrendered = sessions.surrender(clientId, cleanStart);
-    if (surrendered === null) return this.#answerNone(from, claim);
+    const answer = session === null ? ClaimAnswer.none : ClaimAnswer.ended;
+    if (surrendered === null) return this.#answerNone(from, claim, answer);
     const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#mesh, () =>
       this.#onDeparted(departure),
     );
     return this.#activate(departure);
   }
 
-  /**
-   * The client's new connection may already have replaced the retained message, typically with "online". A node that
-   * does not know {@link Record.willDue} would not object to the will.
-   */
+  /** The client's new connection may already have replaced the retained message, typically with "online". */
   #dropRetainedWill(clientId: string): void {
     const { sessions } = this.#mesh;
     sessions.wills.discard(clientId, ({ publication }) => publication.retain);
@@ -248,17 +256,17 @@ export class Claims {
     if (session?.persistent === false && session.will?.publication.retain === true) sessions.wills.cancel(session);
   }
 
-  #answerNone(from: number, claim: ClaimName): void {
+  #answerNone(from: number, claim: ClaimName, answer: ClaimAnswer = ClaimAnswer.none): void {
     const { sessions, journal, receipts, wills } = this.#mesh;
     // The will of a connection that is taken over is published before the new connection is accepted.
     const decided = wills.decided(claim.clientId);
-    if (decided !== null) return void decided.then(() => this.#answerNone(from, claim));
+    if (decided !== null) return void decided.then(() => this.#answerNone(from, claim, answer));
     // The end of the old session has to be stored before the new one begins, and the new connection's messages
     // and events must not overtake the old connection's.
     const delivered = receipts.ofClient(claim.clientId);
     const ended = sessions.isEnding(claim.clientId) ? journal.settled().then(() => delivered) : delivered;
-    if (ended === null) return this.#answer(from, claim, ClaimAnswer.none);
-    return void ended.then(() => this.#answer(from, claim, ClaimAnswer.none));
+    if (ended === null) return this.#answer(from, claim, answer);
+    return void ended.then(() => this.#answer(from, claim, answer));
   }
 
   #answer(to: number, claim: ClaimName, answer: ClaimAnswer): void {
@@ -273,6 +281,7 @@ export class Claims {
     if (answer !== ClaimAnswer.superseded) {
       const offer = answer === ClaimAnswer.offer ? readOffer(reader) : null;
       if (own?.answered(from, offer) !== true && offer !== null) peers.send(from, Record.declined, claim);
+      if (answer !== ClaimAnswer.none) own?.foundOwner();
       return;
     }
     if (own !== null) return own.supersede();

@@ -16,6 +16,7 @@ import { type HeldMessage, HeldMessages } from "./held-messages.ts";
 import type { ClaimName } from "./peers.ts";
 import { writeState } from "./state-record.ts";
 import type { Mesh } from "../mesh.ts";
+import { timeouts } from "../timing.ts";
 
 /** The states of a {@link Departure}. */
 export type DepartureState =
@@ -28,18 +29,6 @@ export type DepartureState =
   /** The new shard owns the session. The filters stay announced until all shards route to the new shard. */
   | "transferred"
   | "ended";
-
-/** How long the old shard waits for a silent shard's mesh messages, which are not durable. */
-const switchMilliseconds = 1000;
-
-/** How long a stored session stays reserved for a claim once another claim is waiting. */
-const contestedMilliseconds = 2000;
-
-/** How long an offer is valid, for a stored session and for a session in memory. */
-const offerMilliseconds = { stored: 10_000, memory: 3000 } as const;
-
-/** How long the filters stay announced after the new shard has crashed. Its successor announces them again. */
-const lingerMilliseconds = 60_000;
 
 /** Larger queues are left in the store, instead of being copied into the transfer entry. */
 const transferredBytesMax = 64 * 1024;
@@ -64,8 +53,8 @@ export class Departure implements Receiver, ClaimName {
   readonly #onChange: () => void;
   /** Shards whose mesh messages belong to this shard up to a position; see `MessageSource.precedes`. */
   readonly #sources: Map<number, number>;
-  /** True until the other shards have delivered the messages that the client has published here. */
-  #awaitsReceipts: boolean;
+  /** The conditions for the release: the other shards have switched, and have delivered the client's messages. */
+  readonly #awaited = new Set<"switch" | "receipts">(["switch"]);
   readonly #standIns: Subscription[] = [];
   /** Shared groups that still count the session as a member on this shard. */
   readonly #groups: CrossShardGroup[] = [];
@@ -94,11 +83,8 @@ export class Departure implements Receiver, ClaimName {
     this.#onChange = onChange;
     this.#sources = new Map([mesh.shard, ...mesh.links.keys()].map((shard) => [shard, Infinity]));
     const receipts = mesh.receipts.ofClient(this.clientId);
-    this.#awaitsReceipts = receipts !== null;
-    void receipts?.then(() => {
-      this.#awaitsReceipts = false;
-      this.#releaseIfSwitched();
-    });
+    if (receipts !== null) this.#awaited.add("receipts");
+    void receipts?.then(() => this.#met("receipts"));
     const own: Subscription[] = [];
     for (const subscription of session.subscriptions) own.push(subscription);
     const writer = mesh.peers.send(this.to, Record.answer, this);
@@ -107,8 +93,8 @@ export class Departure implements Receiver, ClaimName {
     if (writer !== null) writeOffer(writer, offer);
     for (const subscription of own) if (subscription.group === null) this.#standInFor(subscription);
     // Without a store, the claiming shard has created a new session by then, and a client must not have two.
-    if (this.persistent) this.#after(offerMilliseconds.stored, () => this.cancel());
-    else this.#after(offerMilliseconds.memory, () => this.#discard());
+    if (this.persistent) this.#after(timeouts.offer, () => this.cancel());
+    else this.#after(timeouts.progress, () => this.#discard());
   }
 
   get state(): DepartureState {
@@ -152,7 +138,9 @@ export class Departure implements Receiver, ClaimName {
   moving(): void {
     if (this.#state !== "offered") return;
     this.#state = "switching";
-    this.#after(switchMilliseconds, () => this.#release());
+    this.#after(timeouts.response, () => this.#release());
+    if (this.#mesh.carrier.isDistributed && !this.#queuesMeshMessages)
+      this.#after(timeouts.grace, () => this.#met("switch"));
     this.#sources.delete(this.#mesh.shard);
     this.switched(this.to);
   }
@@ -169,7 +157,19 @@ export class Departure implements Receiver, ClaimName {
   }
 
   #releaseIfSwitched(): void {
-    if (this.#sources.size === 0 && !this.#awaitsReceipts) this.#release();
+    if (this.#sources.size === 0) this.#met("switch");
+  }
+
+  #met(condition: "switch" | "receipts"): void {
+    this.#awaited.delete(condition);
+    if (this.#awaited.size === 0) this.#release();
+  }
+
+  /** False if everything that the offline session would queue arrives through the inbox. */
+  get #queuesMeshMessages(): boolean {
+    const { sessions, dispatcher, journal } = this.#mesh;
+    if (!this.persistent || sessions.settings.queuesQos0 === true || this.#session.qosMin > 0) return true;
+    return dispatcher.levels.hasMemoryTopics || journal.admit("replace") !== "admitted";
   }
 
   #release(): void {
@@ -199,7 +199,7 @@ export class Departure implements Receiver, ClaimName {
 
   /** Limits the time for which an unresponsive claiming shard can block another claim. */
   contest(): void {
-    if (this.persistent) this.#after(contestedMilliseconds, () => this.cancel());
+    if (this.persistent) this.#after(timeouts.contest, () => this.cancel());
   }
 
   /** Keeps the session on this shard, unless it has been transferred. A later request entry is refused. */
@@ -224,7 +224,8 @@ export class Departure implements Receiver, ClaimName {
   gone(shard: number): void {
     if (shard !== this.to) this.switched(shard);
     else if (this.hasSession) this.cancel();
-    else if (this.persistent) this.#after(lingerMilliseconds, () => this.end());
+    // The filters stay announced until the successor has announced them again.
+    else if (this.persistent) this.#after(timeouts.failover, () => this.end());
     else this.end();
   }
 
@@ -251,12 +252,7 @@ export class Departure implements Receiver, ClaimName {
   }
 
   #after(milliseconds: number, run: () => void): void {
-    const { loop } = this.#mesh;
-    const inTurn = (): void => {
-      loop.wake();
-      run();
-    };
-    this.#timers.push(loop.after(milliseconds, inTurn));
+    this.#timers.push(this.#mesh.reachability.timeout(milliseconds, run));
   }
 
   /** Ends the session on this shard and returns its state. */

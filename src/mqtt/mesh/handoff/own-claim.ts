@@ -1,6 +1,7 @@
 import { assert, type Timer } from "../../../foundation/base/mod.ts";
 import type { ClaimingClient, ClaimOutcome, SessionState } from "../../session/mod.ts";
 import type { ForwardedMessage, SessionOwner } from "../../../storage/store/mod.ts";
+import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import { ForwardedKind, type InboxKey } from "../routing/durable-forwarding.ts";
 import { Arrival } from "./arrival.ts";
@@ -8,6 +9,8 @@ import { type Claimant, isForeign } from "./claimant.ts";
 import { type HandoffRequest, type SessionOffer, writeRequest } from "./handoff-entry.ts";
 import type { ClaimName } from "./peers.ts";
 import type { Mesh } from "../mesh.ts";
+import { timeouts } from "../timing.ts";
+import { LegacyRecord } from "../link/previous-release.ts";
 
 /** A client's request for its session. */
 export interface ClaimRequest extends ClaimingClient, ClaimName {
@@ -49,15 +52,6 @@ interface Requested extends Pick<Subscribing, "arrival" | "from" | "round"> {
   readonly entries: InboxKey[];
 }
 
-/** Interval at which a claim checks whether it can proceed without the shards that have not responded. */
-const pollMilliseconds = 300;
-
-/** Claim timeout without a shared store. Shards that have not responded by then are ignored. */
-const memorySearchMilliseconds = 1000;
-
-/** How long a client waits for a shard that owns its session, for a failover, or for one commit of the handoff. */
-const deadlineMilliseconds = 5000;
-
 /** The claiming shard's side of a handoff; see docs/internals/session-handoff.md. */
 export class OwnClaim implements ClaimName {
   readonly clientId: string;
@@ -87,7 +81,7 @@ export class OwnClaim implements ClaimName {
 
   /** Call if the claim cannot begin its search yet. */
   queue(): void {
-    this.#pollAfter(pollMilliseconds);
+    this.#pollAfter(timeouts.stall);
   }
 
   /** Asks all other slots for the session, unless it is on this shard. */
@@ -99,15 +93,23 @@ export class OwnClaim implements ClaimName {
     const state: Searching = { name: "searching", silent: peers.slots(), offer: null, polls: 0 };
     this.#state = state;
     for (const shard of peers.ready()) this.#ask(shard);
-    this.#pollAfter(forwarding === null ? memorySearchMilliseconds : pollMilliseconds);
+    this.#pollAfter(forwarding === null ? timeouts.response : timeouts.stall);
     return this.#decide(state);
   }
 
   #ask(shard: number): void {
-    const { peers } = this.#mesh;
+    const { peers, links } = this.#mesh;
     const { claimant, timestamp } = this;
-    if (claimant !== null) peers.send(shard, Record.claimant, { clientId: claimant, timestamp });
-    peers.send(shard, Record.claim, this)?.byte(this.#client?.cleanStart === true ? 1 : 0);
+    const hasUser = claimant !== null && links.get(shard)?.state?.isPreviousRelease !== true;
+    if (claimant !== null && !hasUser) peers.send(shard, LegacyRecord.claimant, { clientId: claimant, timestamp });
+    const writer = peers.send(shard, hasUser ? Record.userClaim : Record.claim, this);
+    writer?.byte(this.#client?.cleanStart === true ? 1 : 0);
+    if (hasUser) writer?.text(claimant);
+  }
+
+  /** Call when a shard has offered or ended the session. A cluster's other shards then have nothing to add. */
+  foundOwner(): void {
+    if (this.#state.name === "searching" && this.#mesh.carrier.isDistributed) this.#pollAfter(timeouts.grace);
   }
 
   /** Handles the response that the session belongs to another user. A session that is already moving still arrives. */
@@ -150,19 +152,21 @@ export class OwnClaim implements ClaimName {
   }
 
   #pollAfter(milliseconds: number): void {
+    const { reachability, peers } = this.#mesh;
+    const isAwaited = ({ shard }: Link): boolean =>
+      this.#state.name !== "searching" || this.#state.silent.has(peers.slotOf(shard));
     this.#poll?.cancel();
-    this.#poll = this.#mesh.loop.after(milliseconds, () => this.#onPoll());
+    this.#poll = reachability.timeout(milliseconds, () => this.#onPoll(), isAwaited);
   }
 
   #onPoll(): void {
-    const { loop, wills, shard } = this.#mesh;
-    loop.wake();
+    const { reachability, wills, shard } = this.#mesh;
     // Started here, so that a usual claim needs only one timer.
-    this.#deadline ??= loop.after(deadlineMilliseconds - pollMilliseconds, () => this.#onDeadline());
+    this.#deadline ??= reachability.timeout(timeouts.claim - timeouts.stall, () => this.#onDeadline());
     const state = this.#state;
-    if (state.name === "subscribing") this.#met(state, "routes");
+    if (state.name === "subscribing" && !state.awaited.has("release")) this.#met(state, "routes");
     if (state.name !== "searching") return;
-    this.#pollAfter(pollMilliseconds);
+    this.#pollAfter(timeouts.stall);
     state.polls++;
     // From now on, the claim can be granted although a silent slot has an older connection of the client.
     const { clientId, timestamp, claimant } = this;
@@ -200,12 +204,11 @@ export class OwnClaim implements ClaimName {
   #progressed(): void {
     if (this.#deadline === null) return;
     this.#deadline.cancel();
-    this.#deadline = this.#mesh.loop.after(deadlineMilliseconds, () => this.#onDeadline());
+    this.#deadline = this.#mesh.reachability.timeout(timeouts.claim, () => this.#onDeadline());
   }
 
   #onDeadline(): void {
-    const { forwarding, loop } = this.#mesh;
-    loop.wake();
+    const { forwarding } = this.#mesh;
     // With a store, a second session would hide the first, so the client is rejected and has to retry.
     if (this.#state.name === "requested") this.#report("unavailable");
     else if (forwarding !== null || this.#state.name === "queued") this.#end("unavailable");
@@ -224,12 +227,16 @@ export class OwnClaim implements ClaimName {
     const round = confirmations.request();
     const state: Subscribing = { name: "subscribing", arrival, from, round, awaited: new Set(["release", "routes"]) };
     this.#state = state;
+    this.#pollAfter(timeouts.stall);
     confirmations.when(round, () => this.#met(state, "routes"));
   }
 
   /** Handles the old shard's `released` record. */
   released(): void {
-    if (this.#state.name === "subscribing") this.#met(this.#state, "release");
+    if (this.#state.name !== "subscribing") return;
+    // A redirect costs copies, so slots that have responded promptly so far get more time to confirm.
+    this.#pollAfter(this.#deadline === null ? timeouts.stall : timeouts.grace);
+    this.#met(this.#state, "release");
   }
 
   #met(state: Subscribing, condition: "release" | "routes"): void {

@@ -1,4 +1,5 @@
 import type { Loop } from "../../../foundation/base/mod.ts";
+import { timeouts } from "../timing.ts";
 
 /** Dependencies of {@link PauseGuard}. */
 export interface PauseGuardDependencies {
@@ -6,12 +7,6 @@ export interface PauseGuardDependencies {
   /** Resolves when everything that the other shards have sent so far has arrived, or after a timeout. */
   readonly roundTrip: () => Promise<void> | null;
 }
-
-/**
- * A longer gap between two ticks, or between two batches of a remote shard, counts as a pause. Both normally occur ten
- * times a second. Less than the time for which a claim waits for a silent shard.
- */
-const pauseMilliseconds = 250;
 
 /**
  * Protects clients of other nodes from this shard's outdated view after its process was paused. Other nodes do not wait
@@ -33,7 +28,7 @@ export class PauseGuard {
   /** Call on every tick of a shard in a cluster. */
   onTick(): void {
     void this.caughtUp();
-    this.#deadline = this.#dependencies.loop.now() + pauseMilliseconds;
+    this.#deadline = this.#dependencies.loop.now() + timeouts.pause;
   }
 
   /** See `SessionClaims.caughtUp`. */
@@ -44,7 +39,7 @@ export class PauseGuard {
 
   #catchUp(): void {
     const { loop, roundTrip } = this.#dependencies;
-    this.#deadline = loop.now() + pauseMilliseconds;
+    this.#deadline = loop.now() + timeouts.pause;
     const catchingUp: Promise<void> = Promise.resolve(roundTrip()).then(() => {
       // After another pause, a later round trip is in progress.
       if (this.#catchingUp !== catchingUp) return this.#catchingUp ?? undefined;
@@ -59,7 +54,7 @@ export class PauseGuard {
     const now = this.#dependencies.loop.now();
     const known = this.#shards.get(shard);
     if (known === undefined) return void this.#shards.set(shard, { heardAt: now, lateUntil: -Infinity });
-    if (now - known.heardAt > pauseMilliseconds) known.lateUntil = now + pauseMilliseconds;
+    if (now - known.heardAt > timeouts.pause) known.lateUntil = now + timeouts.pause;
     known.heardAt = now;
   }
 

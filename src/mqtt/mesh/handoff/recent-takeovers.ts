@@ -1,7 +1,5 @@
 import type { ClaimName } from "./peers.ts";
-
-/** Longer than a claim can wait. */
-const keptMilliseconds = 6000;
+import { timeouts } from "../timing.ts";
 
 /**
  * The claims for which this shard has recently given up a session. While a user replaces its session, the session
@@ -21,7 +19,7 @@ export class RecentTakeovers {
     if (now >= this.#rotatesAt) {
       this.#previous = this.#current;
       this.#current = new Map();
-      this.#rotatesAt = now + keptMilliseconds;
+      this.#rotatesAt = now + timeouts.offer;
     }
     return this.#current.get(clientId) ?? this.#previous.get(clientId) ?? 0;
   }

@@ -5,6 +5,7 @@ import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
 import type { MemoryClient } from "../../../../test/fixtures/shard/memory-client.ts";
 import { MemoryCluster } from "../../../../test/fixtures/shard/memory-cluster.ts";
+import { LinkState } from "../link/link-state.ts";
 
 const hooks: Hooks = { authenticate: ({ userName }) => ({ kind: "accepted", userName }) };
 const options = {
@@ -128,4 +129,16 @@ test("a client that was accepted while the user's node was silent is disconnecte
   own.send({ type: "disconnect", reasonCode: 4, properties: {} });
   await cluster.settled();
   assert.deepEqual(watcher.words(), ["offline qos0"]);
+});
+
+test("a session stays with its user when it is claimed with the records of 0.4.0", async () => {
+  using folder = testFolder();
+  await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
+  const state = new LinkState();
+  state.markPreviousRelease();
+  Object.assign(cluster.network.carrier(1), { stateOf: () => state });
+  cluster.crash(0);
+  await connect(cluster, await cluster.replace(), "backend", persistent);
+  assert.deepEqual((await connect(cluster, 1, "other", persistent)).words(), refused);
+  assert.deepEqual((await connect(cluster, 1, "backend", persistent)).words(), ["connack present"]);
 });

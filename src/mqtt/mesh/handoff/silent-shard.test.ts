@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { ConfigSettings } from "../../../foundation/config/mod.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import type { PacedChannel } from "../../../../test/fixtures/store/paced-ports.ts";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
@@ -11,8 +12,8 @@ const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 100
 const silent = 2;
 
 /** Three shards that act as cluster nodes. */
-async function start(folder: string): Promise<DurableCluster> {
-  const cluster = await DurableCluster.start({ folder, shards: 3, seed: 5, leaseMilliseconds: 1e9 });
+async function start(folder: string, settings: ConfigSettings = {}): Promise<DurableCluster> {
+  const cluster = await DurableCluster.start({ folder, shards: 3, seed: 5, leaseMilliseconds: 1e9, settings });
   for (const shard of [0, 1, 2]) Object.assign(cluster.network.carrier(shard), { isDistributed: true });
   return cluster;
 }
@@ -65,6 +66,61 @@ test("a session moves without a silent shard, and gets what that shard still sen
   assert.deepEqual(moved.words(), ["connack present", "before qos1 #1", "stale route qos1 #2", "new route qos1 #3"]);
   assert.equal(bystander.take().filter(({ type }) => type === "publish").length, 3);
   assert.equal(cluster.shards[0]?.router.subscriptionCount, 0);
+});
+
+/** Much less than the time for which a claim waits if no shard has the session. */
+async function elapseBriefly(cluster: DurableCluster): Promise<void> {
+  for (let step = 0; step < 5; step++) await cluster.advance(0.01);
+}
+
+for (const [action, before, after, response] of [
+  ["resumes its stored session", persistent, persistent, "connack present"],
+  ["discards its stored session", persistent, {}, "connack"],
+  ["replaces its clean session", {}, {}, "connack"],
+] as const) {
+  test(`a client that ${action} waits only for the owner, and not for a silent shard`, async () => {
+    using folder = testFolder();
+    await using cluster = await start(folder.path);
+    const older = await connect(cluster, 0, before, 0);
+    separate(cluster, "hold");
+    older.publish("a", "");
+    await cluster.settled();
+    const newer = await connect(cluster, 1, after, 0);
+    await elapseBriefly(cluster);
+    const responses = [older.words(), newer.words()];
+    separate(cluster, "release");
+    await cluster.settled();
+    assert.deepEqual([...responses, newer.words()], [["connack", "disconnect 0x8e"], [response], []]);
+  });
+}
+
+test("of two shards that cannot reach each other, only one gets the owner's consent to accept a client", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  await connect(cluster, 0, {}, 0);
+  cluster.network.carrier(1).hold(silent);
+  cluster.network.carrier(silent).hold(1);
+  const [first, second] = [await connect(cluster, 1, {}, 0), await connect(cluster, silent, {}, 0)];
+  await elapseBriefly(cluster);
+  const responses = [first.words(), second.words()];
+  separate(cluster, "release");
+  await cluster.settled();
+  assert.deepEqual([...responses, first.words(), second.words()], [["connack"], [], ["disconnect 0x8e"], ["connack"]]);
+});
+
+test("a session that queues QoS 0 messages moves only after a briefly silent shard has delivered them", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path, { queue_qos0_messages: true });
+  (await connect(cluster, 0, persistent, 0)).subscribe("a");
+  const publisher = cluster.stream(silent);
+  publisher.connect("publisher");
+  await cluster.settled();
+  separate(cluster, "hold");
+  publisher.publish("a", "late");
+  const moved = await connect(cluster, 1, persistent, 800);
+  separate(cluster, "release");
+  await cluster.settled();
+  assert.deepEqual(moved.words(), ["connack present", "late qos0"]);
 });
 
 for (const filter of ["a", "$share/g/a"]) {

@@ -92,7 +92,6 @@ export class WillOrder implements WillPeers {
     if (claim === undefined || !claim.hasPublished || claim.unfenced.length === 0) return;
     const { forwarding, journal } = this.#mesh;
     const entry = beginEntry(claim);
-    // Older nodes do not read this far.
     if (typeof claim.claimant === "string") entry.text(claim.claimant);
     if (journal.isReplicated === true) forwarding?.control(ForwardedKind.willFence, claim.unfenced, entry);
     claim.unfenced = [];
@@ -147,7 +146,9 @@ export class WillOrder implements WillPeers {
 
   /** Resolves when the client's announced wills are published or discarded; null if none waits for objections. */
   decided(clientId: string): Promise<void> | null {
-    if (!this.#mesh.sessions.wills.isAnnounced(clientId)) return null;
+    const { sessions, reachability } = this.#mesh;
+    // Behind a stalled link, the objections take longer than a claim waits. The client's messages still wait.
+    if (!sessions.wills.isAnnounced(clientId) || reachability.nextRecovery() !== null) return null;
     return new Promise((resolve) => this.afterObjections(resolve));
   }
 

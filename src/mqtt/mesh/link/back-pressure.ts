@@ -2,9 +2,7 @@ import { dropMessage, DropReason } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { Link } from "./link.ts";
 import type { Mesh } from "../mesh.ts";
-
-/** A congested shard that accepts nothing for this many milliseconds counts as stuck. */
-const stuckMilliseconds = 1000;
+import { timeouts } from "../timing.ts";
 
 /** The state of a congested shard: one with more bytes in transit to it than allowed. */
 interface CongestedShard {
@@ -93,6 +91,6 @@ export class BackPressure {
   }
 
   #isStuck({ movedAt }: CongestedShard): boolean {
-    return this.#mesh.loop.now() - movedAt >= stuckMilliseconds;
+    return this.#mesh.loop.now() - movedAt >= timeouts.response;
   }
 }

@@ -1,6 +1,6 @@
 import { assert } from "../../../foundation/base/mod.ts";
 import type { Topic } from "../../router/mod.ts";
-import type { StagedPayloads } from "./staged-payloads.ts";
+import type { StagedPayloads } from "./previous-release.ts";
 
 /** Reads the records of one batch in the order in which they were written. */
 export class BatchReader {

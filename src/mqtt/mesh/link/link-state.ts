@@ -1,5 +1,5 @@
 /** Indexes of a {@link LinkState}'s numbers in shared memory. */
-const Cell = { progress: 0, pendingBytes: 1, windowBytes: 2, confirmedAt: 3, count: 4 } as const;
+const Cell = { progress: 0, pendingBytes: 1, windowBytes: 2, confirmedAt: 3, transferAt: 4, release: 5, count: 6 } as const;
 
 /** The state of the link to another node. The main thread writes it to shared memory, and the shards read it. */
 export class LinkState {
@@ -33,6 +33,26 @@ export class LinkState {
   setLoad(pendingBytes: number, windowBytes: number): void {
     Atomics.store(this.#cells, Cell.pendingBytes, Math.min(pendingBytes, 0x7fff_ffff));
     Atomics.store(this.#cells, Cell.windowBytes, windowBytes);
+  }
+
+  /** True if the other node runs Akasa 0.4.0. */
+  get isPreviousRelease(): boolean {
+    return Atomics.load(this.#cells, Cell.release) === 1;
+  }
+
+  markPreviousRelease(): void {
+    Atomics.store(this.#cells, Cell.release, 1);
+  }
+
+  /** Records the progress of a large frame, in either direction, behind which other frames wait. */
+  transferring(now: number): void {
+    Atomics.store(this.#cells, Cell.transferAt, now | 0);
+  }
+
+  /** Milliseconds since {@link transferring}. */
+  transferAge(now: number): number {
+    const at = Atomics.load(this.#cells, Cell.transferAt);
+    return at === 0 ? Infinity : Math.abs((now - at) | 0);
   }
 
   /** Records a monotonic time at which the other node certainly had not seen an eviction of this node. */

@@ -6,7 +6,7 @@ import { Coalescing } from "./coalescing.ts";
 import type { LinkState } from "./link-state.ts";
 import type { Record } from "./record.ts";
 import type { SpareBatches } from "./spare-batches.ts";
-import { StagedPayloads } from "./staged-payloads.ts";
+import { StagedPayloads } from "./previous-release.ts";
 
 /** Size of the batch header, which holds the sender's clock. */
 const headBytes = 8;
@@ -42,6 +42,9 @@ export class Link {
   sentBytes = 0;
   /** QoS 1 and 2 messages since `Reachability` last reset the count. */
   acknowledgedMessages = 0;
+  /** Messages so far, and how many of them a receipt has confirmed. */
+  sentMessages = 0;
+  confirmedMessages = 0;
   /** The last of this shard's inbox entries for which the shard has sent a receipt. */
   confirmedUpTo = 0;
   /** Bytes of messages that were sent to follow an inbox entry, since their publishers were last paused. */

@@ -1,3 +1,5 @@
+import type { LegacyRecord } from "./previous-release.ts";
+
 /**
  * Record types, stored in the first byte of each record in a batch. The comments list the fields, with their sizes in
  * bytes. Timestamps come from the mesh clock or, for claims, from the claim clock.
@@ -74,12 +76,10 @@ export const Record = {
   willSettled: 41,
   /** client id, timestamp(8) of a claim that some slot has not responded to: its connection begins to publish. */
   published: 42,
-  /** `Claimant`, timestamp(8): the user of the {@link Record.claim} that follows directly. */
-  claimant: 43,
   /** {@link EntryState}(2), sequence number(8): the next record, a message or an `ask`, follows that inbox entry. */
   after: 44,
-  /** U+0000, 0(8): the first record on a link. Akasa 0.4.0 sends the next seven records only after it. */
-  backlogSupport: 60,
+  /** The fields of {@link Record.claim}, `Claimant`: a claim that may take only the session of that user. */
+  userClaim: 45,
   /** ShareName, filter, sender's number of the group(4), 1 if it has messages(1), messages moved(4). */
   backlogStatus: 61,
   /** ShareName, filter, count(4): the sender's members have room for messages from the receiver's backlog. */
@@ -90,14 +90,10 @@ export const Record = {
   unstored: 57,
   /** request(8), success(1): the response to {@link Record.probe} or {@link Record.unstored}. */
   outcome: 58,
-  /** payload ID(8), size of the payload(4), data: the next part of a payload that is sent ahead of its message. */
-  payloadPart: 63,
-  /** payload ID(8): no further message refers to the payload. */
-  payloadEnd: 64,
 } as const;
 
 /** One of {@link Record}'s values. */
-export type Record = (typeof Record)[keyof typeof Record];
+export type Record = (typeof Record)[keyof typeof Record] | (typeof LegacyRecord)[keyof typeof LegacyRecord];
 
 /** What the sender of a {@link Record.after} knows about its entry. Akasa 0.4.0 writes 0, and skips the field. */
 export const EntryState = { written: 0, committed: 1 } as const;
@@ -107,14 +103,16 @@ export type EntryState = (typeof EntryState)[keyof typeof EntryState];
 
 /** A shard's response to a claim. */
 export const ClaimAnswer = {
-  /** It does not have the session, or has ended it. */
+  /** It does not have the session. */
   none: 0,
   /** It knows a later claim. */
   superseded: 1,
   /** It has the session and will hand it over. */
   offer: 2,
-  /** The session belongs to another user. Only for a claim with a {@link Record.claimant}. */
+  /** The session belongs to another user. Only for a {@link Record.userClaim}. */
   foreign: 3,
+  /** It had the session, and has ended it. Akasa 0.4.0 sends `none` instead, and reads this as `none`. */
+  ended: 4,
 } as const;
 
 /** One of {@link ClaimAnswer}'s values. */

@@ -11,12 +11,10 @@ import { writeMessage } from "../routing/message-record.ts";
 import { ClockOrder } from "./clock-order.ts";
 import { CommitOrder } from "./commit-order.ts";
 import type { Mesh } from "../mesh.ts";
+import { timeouts } from "../timing.ts";
 
 /** Messages sent per step to a shard that needs all of them. */
 const messagesPerStep = 512;
-
-/** How long a shard counts as new after it became ready. Longer than the spread with which nodes learn of a crash. */
-const newMilliseconds = 5000;
 
 /** Ticks between two attempts to drop tombstones. */
 const ticksPerCleanup = 10;
@@ -118,7 +116,7 @@ export class RetainedReplication {
     this.lagging.delete(shard);
     if (!carrier.isDistributed) return;
     // The shard may not have known the new shards, and then sent them no changes.
-    for (const link of links.values()) if (link.readyAt > loop.now() - newMilliseconds) this.#sendAll(link);
+    for (const link of links.values()) if (link.readyAt > loop.now() - timeouts.contact) this.#sendAll(link);
   }
 
   /**

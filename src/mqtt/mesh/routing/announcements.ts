@@ -3,14 +3,8 @@ import type { CrossShardGroup, OwnInterest } from "../../router/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import { confirmationMilliseconds } from "./reachability.ts";
 import type { Mesh } from "../mesh.ts";
-
-/** Timeout of an echo request. */
-const echoMilliseconds = 1000;
-
-/** An evicted node accepts no QoS 1 or 2 message after this time. The margin is for clocks with different rates. */
-const evictionMilliseconds = confirmationMilliseconds + 50;
+import { timeouts } from "../timing.ts";
 
 /**
  * Announces this shard's subscriptions, and tracks when all other shards have received them. It requests an echo from
@@ -105,7 +99,7 @@ export class Announcements implements OwnInterest {
       if (this.#roundTrip === promise) this.#roundTrip = null;
       resolve();
     };
-    const timeout = this.#mesh.loop.after(echoMilliseconds, end);
+    const timeout = this.#mesh.reachability.timeout(timeouts.response, end);
     void this.askWithoutTimeout().then(end);
     this.#changed = false;
     return (this.#roundTrip = promise);
@@ -125,7 +119,7 @@ export class Announcements implements OwnInterest {
   evicted(): void {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#eviction = promise;
-    this.#mesh.loop.after(evictionMilliseconds, () => {
+    this.#mesh.loop.after(timeouts.eviction, () => {
       if (this.#eviction === promise) this.#eviction = null;
       resolve();
     });

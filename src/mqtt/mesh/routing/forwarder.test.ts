@@ -20,7 +20,6 @@ function forward(change: object): Buffer[] {
     receipts: { unconfirmed: () => 0 },
     unstored: { trackerOf: () => null },
     backPressure: { refuses: () => false },
-    pacing: { stagedAt: () => null },
     loop: { now: () => 0 },
     sender: { sendIfLarge: () => {} },
     ...change,
@@ -38,13 +37,5 @@ test("an unstored message follows its publisher's unconfirmed inbox entry", () =
   assert.deepEqual(
     batches.map(([record]) => record),
     [Record.unstored, Record.after, Record.unstored],
-  );
-});
-
-test("only the shards that have a staged payload get a reference to it", () => {
-  const batches = forward({ pacing: { stagedAt: ({ shard }: Link) => (shard === 2 ? null : { id: 5 }) } });
-  assert.deepEqual(
-    batches.map((batch) => batch.includes("payload")),
-    [false, true, false],
   );
 });

@@ -6,7 +6,6 @@ import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import { writeGroupProgress } from "./group-progress-record.ts";
 import { writeMessage } from "./message-record.ts";
-import type { StagedPayload } from "./pacing.ts";
 import { writeAfter } from "./receipts.ts";
 import type { Mesh } from "../mesh.ts";
 
@@ -21,8 +20,6 @@ export class Forwarder implements RemoteShards {
   readonly shard: number;
   readonly #mesh: Mesh;
   readonly #fanOut = new FanOut();
-  /** The staged payload to which the latest record refers; 0 if none. */
-  #stagedId = 0;
   /** The receipts that publishers wait for because of {@link followingBytesMax}. */
   readonly #awaited = new Map<Link, Promise<void>>();
   /** The publisher that last exceeded that limit, and the link. */
@@ -74,7 +71,7 @@ export class Forwarder implements RemoteShards {
     writer.byte(Record.handOn);
     writer.word(group.idAt(shard));
     writeGroupProgress(writer, progress);
-    writeMessage(writer, publication, loop.now(), this.#stagedAt(link, publication) ?? "complete");
+    writeMessage(writer, publication, loop.now());
     sender.sendIfLarge(link);
   }
 
@@ -95,13 +92,12 @@ export class Forwarder implements RemoteShards {
       }
       link.begin(null);
       this.#followInbox(link, publication);
-      const staged = this.#stagedAt(link, publication);
       if (this.#fanOut.repeat(link)) continue;
       const writer = this.#fanOut.begin(link);
       writer.byte(Record.retained);
       writer.short(persistent.length);
       for (const shard of persistent) writer.short(shard);
-      writeMessage(writer, publication, loop.now(), staged ?? "complete");
+      writeMessage(writer, publication, loop.now());
       replication.writeOrder(writer, publication, timestamp);
       this.#fanOut.end(link);
     }
@@ -152,14 +148,13 @@ export class Forwarder implements RemoteShards {
       if (link === undefined || backPressure.refuses(link, publication)) continue;
       const own = link.message(publication, now);
       this.#followInbox(link, publication);
-      const staged = this.#stagedAt(link, publication);
       if (shards.length === 1) {
         own.byte(Record.forward);
-        writeMessage(own, publication, now, staged ?? "compact");
+        writeMessage(own, publication, now, "compact");
       } else if (!fanOut.repeat(link)) {
         const writer = fanOut.begin(link);
         writer.byte(Record.forward);
-        writeMessage(writer, publication, now, staged ?? "complete");
+        writeMessage(writer, publication, now);
         fanOut.end(link);
       }
     }
@@ -169,17 +164,9 @@ export class Forwarder implements RemoteShards {
     }
   }
 
-  /** Returns the payload that the link's shard already has. Links that differ in this cannot share a record. */
-  #stagedAt(link: Link, publication: Publication): StagedPayload | null {
-    const staged = this.#mesh.pacing.stagedAt(link, publication);
-    const id = staged === null ? 0 : staged.id;
-    if (id !== this.#stagedId) this.#fanOut.reset();
-    this.#stagedId = id;
-    return staged;
-  }
-
   /** Makes the link's next record wait for the publisher's last inbox entry. Every mesh message passes through here. */
   #followInbox(link: Link, publication: Publication): void {
+    link.sentMessages++;
     if (publication.qos > 0) link.acknowledgedMessages++;
     const { publisherId } = publication;
     const sequence = this.#mesh.receipts.unconfirmed(link, publisherId);

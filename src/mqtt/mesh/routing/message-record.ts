@@ -18,7 +18,7 @@ import { PublisherNames } from "./publisher-names.ts";
 //   user        length(4) bytes: the user name of the publisher; only with flag 64 and without flag 16
 //   published   length(2) bytes: the topic to which it was published; only with flag 32
 //   properties  length(4) bytes: those that are forwarded, encoded as in a PUBLISH
-//   payload     length(4) bytes; or the length 0xffffffff and the ID(8) of a staged payload
+//   payload     length(4) bytes; from Akasa 0.4.0 also the length 0xffffffff and the ID(8) of a staged payload
 //
 // Shards do not share a clock, so the record holds the message's age instead of its arrival time.
 
@@ -35,13 +35,13 @@ const wordMax = 0xffff_ffff;
  * Appends a message to the batch.
  * @param now monotonic milliseconds of this shard
  * @param form `compact` omits the topic and publisher if they repeat those in the previous message. Do not use it for
- * bytes that are copied to other batches. A staged payload stands for the complete form with only that payload's ID.
+ * bytes that are copied to other batches.
  */
 export function writeMessage(
   writer: BatchWriter,
   publication: Publication,
   now: number,
-  form: "compact" | "complete" | { readonly id: number } = "complete",
+  form: "compact" | "complete" = "complete",
 ): void {
   const {
     messageExpiryInterval: expiry,
@@ -83,15 +83,10 @@ export function writeMessage(
   }
   if (publishedTopic !== null) writer.text(publishedTopic);
   const properties = publication.propertiesEnd - publication.propertiesStart;
-  writer.reserve(8 + properties + (typeof form === "string" ? payloadEnd - payloadStart : 0));
+  writer.reserve(8 + properties + payloadEnd - payloadStart);
   const lengthAt = writer.at;
   writer.at = copyForwarded(writer.bytes, lengthAt + 4, publication);
   writer.bytes.writeUInt32LE(writer.at - lengthAt - 4, lengthAt);
-  if (typeof form !== "string") {
-    writer.word(wordMax);
-    writer.number(form.id);
-    return;
-  }
   writer.word(payloadEnd - payloadStart);
   writer.copy(publication.bytes, payloadStart, payloadEnd);
 }
@@ -145,7 +140,8 @@ export class MessageReader {
     frame.propertiesEnd = reader.at;
     const payloadSize = reader.word();
     if (payloadSize === wordMax) {
-      this.#readStaged(reader);
+      assert(reader.staged !== null, "only a link has staged payloads");
+      reader.staged.attach(reader.number(), frame);
     } else {
       frame.payloadStart = reader.skip(payloadSize);
       frame.payloadEnd = reader.at;
@@ -158,19 +154,6 @@ export class MessageReader {
     this.publication.userName = reader.userName;
     this.publication.author = author;
     return topic;
-  }
-
-  /** Points the frame at a staged payload, which has to share a buffer with the properties. */
-  #readStaged(reader: BatchReader): void {
-    assert(reader.staged !== null, "only a link has staged payloads");
-    const frame = this.#frame;
-    const payload = reader.staged.get(reader.number());
-    const properties = reader.bytes.subarray(frame.propertiesStart, frame.propertiesEnd);
-    frame.bytes = properties.length === 0 ? payload : Buffer.concat([properties, payload]);
-    frame.propertiesStart = 0;
-    frame.propertiesEnd = properties.length;
-    frame.payloadStart = properties.length;
-    frame.payloadEnd = frame.bytes.length;
   }
 
   #readSource(reader: BatchReader, flags: number): void {

@@ -1,12 +1,8 @@
+import type { Timer } from "../../../foundation/base/mod.ts";
 import type { Topic } from "../../router/mod.ts";
 import type { Link } from "../link/link.ts";
 import type { Mesh } from "../mesh.ts";
-
-/** A link without progress for this long is stalled. Each tick sends a heartbeat, so no link is idle. */
-const stallMilliseconds = 300;
-
-/** How long a node accepts QoS 1 and 2 messages after its membership was confirmed; see `LinkState.confirm`. */
-export const confirmationMilliseconds = 950;
+import { timeouts } from "../timing.ts";
 
 /** The progress of the link to a shard on another machine. */
 interface Watched {
@@ -54,6 +50,26 @@ export class Reachability {
   nextRecovery(): Promise<void> | null {
     if (this.#stalled.size === 0 || this.#mesh.journal.state === "cut_off") return null;
     return (this.#change ??= Promise.withResolvers()).promise;
+  }
+
+  /**
+   * Starts a timeout for a response. The timeout restarts while a large frame is crossing the link to an awaited
+   * shard, because the request or the response may be behind that frame. `run` is called in a turn.
+   */
+  timeout(milliseconds: number, run: () => void, isAwaited: (link: Link) => boolean = () => true): Timer {
+    const { links, loop } = this.#mesh;
+    const latest = loop.now() + timeouts.failover;
+    const check = (): void => {
+      const now = loop.now();
+      let age = Infinity;
+      for (const link of links.values()) if (isAwaited(link)) age = Math.min(age, link.state?.transferAge(now) ?? age);
+      const left = Math.min(Math.max(milliseconds, timeouts.stall) - age, latest - now);
+      loop.wake();
+      if (left >= 1) timer = loop.after(left, check);
+      else run();
+    };
+    let timer = loop.after(milliseconds, check);
+    return { cancel: () => timer.cancel() };
   }
 
   /** Returns a function that is true while the link's data so far is on its way to another machine, and moving. */
@@ -107,7 +123,7 @@ export class Reachability {
       watched.progress = progress;
       watched.movedAt = loop.now();
       if (this.#stalled.delete(link.shard)) this.#wake();
-    } else if (loop.now() - watched.movedAt >= stallMilliseconds) {
+    } else if (loop.now() - watched.movedAt >= timeouts.stall) {
       this.#stalled.add(link.shard);
       for (const { messages } of inFlight.splice(0)) statistics.messagesAtRisk += messages;
     }
@@ -118,7 +134,7 @@ export class Reachability {
     if (time < this.#confirmedUntil) return true;
     this.#confirmedUntil = Infinity;
     for (const { state } of this.#mesh.links.values()) {
-      const left = state === null ? Infinity : confirmationMilliseconds - state.confirmationAge(time);
+      const left = state === null ? Infinity : timeouts.confirmation - state.confirmationAge(time);
       this.#confirmedUntil = Math.min(this.#confirmedUntil, time + left);
     }
     return time < this.#confirmedUntil;

@@ -4,12 +4,10 @@ import type { Link } from "../link/link.ts";
 import { EntryState, Record } from "../link/record.ts";
 import type { DurableForwarding } from "./durable-forwarding.ts";
 import type { Mesh } from "../mesh.ts";
+import { timeouts } from "../timing.ts";
 
 /** The inbox entry that a receipt has to cover; `sequence` is 0 if there is none. */
 type LastEntry = Readonly<{ link: Link; sequence: number }>;
-
-/** A caller waits for a silent shard for two of these intervals, one of them after the commit and the transfer. */
-const silenceMilliseconds = 500;
 
 /** Writes a {@link Record.after}. */
 export function writeAfter(writer: BatchWriter, sequence: number, entry: EntryState = EntryState.written): void {
@@ -61,7 +59,7 @@ export class Receipts {
     const hasEntries = sent?.isEmpty === false && [...sent.slots()].some((slot) => sent.lastOf(slot, clientId) > 0);
     const hasLeft = this.#left.has(clientId) || this.#leftEarlier?.has(clientId) === true;
     if (!hasEntries && !hasLeft) return null;
-    const asked = [...links.values()].filter((link) => hasLeft || this.unconfirmed(link, clientId) > 0);
+    const asked = [...links.values()].filter((link) => (hasLeft && link.sentMessages > link.confirmedMessages) || this.unconfirmed(link, clientId) > 0);
     const receipts = this.#collect(this.#entriesAt(asked, clientId));
     // The commit orders the inboxes that no receipt covers: in this slot and on crashed shards.
     const mustCommit = hasEntries && journal.pending > journal.committed && journal.admit("replace") === "admitted";
@@ -94,14 +92,13 @@ export class Receipts {
     const { promise, resolve } = Promise.withResolvers<void>();
     const ticket = entries.some(({ sequence }) => sequence > 0) ? journal.pending : 0;
     const transfers = entries.map(({ link }) => reachability.transferOf(link));
+    // The second half of the timeout begins after the commit and the transfer.
     const check = (): void => {
       const isCommitting = journal.committed < ticket && journal.admit("replace") === "admitted";
-      timer = loop.after(
-        silenceMilliseconds,
-        isCommitting || transfers.some((isMoving) => isMoving()) ? check : resolve,
-      );
+      const isBusy = isCommitting || transfers.some((isMoving) => isMoving());
+      timer = reachability.timeout(timeouts.response / 2, isBusy ? check : resolve);
     };
-    let timer: Timer = loop.after(silenceMilliseconds, check);
+    let timer: Timer = loop.after(timeouts.response / 2, check);
     void Promise.all(entries.map((entry) => this.#request(entry, state))).then(() => {
       timer.cancel();
       resolve();
@@ -114,7 +111,9 @@ export class Receipts {
     // Without an inbox entry to follow, the receipt confirms only mesh messages.
     const sequence = restored.has(link.shard) ? last : 0;
     if (sequence > 0) writeAfter(link.begin(null), sequence, state);
+    const { sentMessages } = link;
     await calls.echo(link);
+    link.confirmedMessages = Math.max(link.confirmedMessages, sentMessages);
     link.confirmedUpTo = Math.max(link.confirmedUpTo, sequence);
   }
 

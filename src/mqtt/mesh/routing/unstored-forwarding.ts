@@ -8,6 +8,7 @@ import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import type { Mesh } from "../mesh.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
+import { timeouts } from "../timing.ts";
 
 /** The question whether the stored subscribers of a topic are connected. */
 interface Probe {
@@ -18,7 +19,7 @@ interface Probe {
 }
 
 /** Limits for a silent shard. A shard that runs detects its stalled subscribers earlier. */
-const timeoutMilliseconds = { probe: 1000, unstored: 30_000 } as const;
+const timeoutMilliseconds = { probe: timeouts.response, unstored: 10 * timeouts.progress } as const;
 
 /** Both sides of the probes and acknowledgements. The `Forwarder` and the `MeshReceiver` carry the messages. */
 export class UnstoredForwarding implements UnstoredPeers {

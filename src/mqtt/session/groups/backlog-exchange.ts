@@ -16,8 +16,8 @@ export interface BacklogStatus {
 
 /** Carries the records of the exchange. */
 export interface BacklogPeers {
-  /** The shards that take part. */
-  readonly shards: ReadonlySet<number>;
+  /** The other shards. */
+  readonly shards: Iterable<number>;
   report(shard: number, group: GroupName, status: BacklogStatus): void;
   /** Asks for up to `count` messages. The next status ends the request. */
   request(shard: number, group: GroupName, count: number): void;

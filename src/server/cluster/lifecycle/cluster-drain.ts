@@ -3,6 +3,7 @@ import { AkasaError, type Clock, type Logger, pause } from "../../../foundation/
 import type { ClusterConfig } from "../../../foundation/config/mod.ts";
 import type { DrainChange, DrainProgress, DrainStatus, DrainStep } from "../../shard/mod.ts";
 import type { ClusterState, NodeEntry } from "../node/membership.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** A local shard. Rejects if the shard has exited. */
 export type DrainableShard = (step: DrainStep | null) => Promise<DrainProgress>;
@@ -35,9 +36,6 @@ type DrainState =
   | { readonly kind: "stopping"; readonly clientsPerSecond: number; readonly deadline: number };
 
 const stepMilliseconds = 100;
-
-/** How long a step waits for a shard. A hung shard must not stall the drain of the other shards. */
-const shardMilliseconds = 1000;
 
 /**
  * How long a stopping node waits for disconnected clients that have a will. Clients that reconnect later wait for the
@@ -178,7 +176,7 @@ export class ClusterDrain {
     if (!("clientsPerSecond" in state)) return;
     const now = clock.now();
     // After a stall, the rate does not catch up in a burst.
-    const elapsed = Math.min(now - this.#steppedAt, shardMilliseconds);
+    const elapsed = Math.min(now - this.#steppedAt, timeouts.response);
     this.#steppedAt = now;
     const remaining = this.#total("remaining");
     const timeLeft = state.kind === "stopping" ? Math.max(state.deadline - now, 0) : Infinity;
@@ -215,7 +213,7 @@ export class ClusterDrain {
       progress.set(shard, await call(this.isDraining ? { ...common, clients: clientsOf(shard) } : null));
     });
     const late = Promise.withResolvers<void>();
-    const timer = clock.after(shardMilliseconds, late.resolve);
+    const timer = clock.after(timeouts.response, late.resolve);
     await Promise.race([Promise.allSettled(calls), late.promise]);
     timer.cancel();
     // A slow shard still has its clients, or is assumed to have one, until it responds or exits.

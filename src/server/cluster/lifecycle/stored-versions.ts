@@ -18,6 +18,11 @@ export interface Negotiator {
 /** The previous release. 0.3.0 has the same versions but lacks some mesh records, so the name must be checked. */
 const oldestPeer = "0.4.0";
 
+/** True if an admitted node runs {@link oldestPeer} or one of its patch releases. */
+export function isPreviousRelease({ version }: Pick<NodeInfo, "version">): boolean {
+  return version.startsWith(oldestPeer.replace(/\d+$/, ""));
+}
+
 /** Checks whether a node may join, without writing to etcd. */
 export function admissionIn(state: ClusterState, { name, about }: Pick<Negotiator, "name" | "about">): Admission {
   const outdated = [...state.nodes]

@@ -5,7 +5,7 @@ import type { ListedNode } from "./node-list.ts";
 import { claimHomeSlots, homeSlots, slotsMax, type WantedShards } from "./slot-homes.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
-import { admissionIn, recordSupport } from "../lifecycle/stored-versions.ts";
+import { admissionIn, recordSupport, isPreviousRelease } from "../lifecycle/stored-versions.ts";
 import { TakeoverWatch } from "../lease/takeover-watch.ts";
 import { LogRetention } from "../log/log-retention.ts";
 import { waitForSpace } from "./full-etcd.ts";
@@ -493,9 +493,10 @@ async function register(options: IncarnationOptions, membership: Membership): Pr
 }
 
 function peersIn({ index }: IncarnationOptions, { nodes, list }: ClusterState): Peer[] {
-  return [...nodes].flatMap(([other, { run }]) => {
+  return [...nodes].flatMap(([other, entry]) => {
     const { name = "" } = list[other] ?? {};
-    return other === index || name === "" ? [] : [{ index: other, run, ...addressOf(name) }];
+    const peer = { index: other, run: entry.run, isPreviousRelease: isPreviousRelease(entry) };
+    return other === index || name === "" ? [] : [{ ...peer, ...addressOf(name) }];
   });
 }
 

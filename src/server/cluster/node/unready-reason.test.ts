@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ManualClock, systemClock } from "../../../foundation/base/mod.ts";
 import { SkipTest } from "../../../../test/kit/skip-test.ts";
 import { SmallDisk } from "../../../../test/kit/small-disk.ts";
-import { admissionIn } from "../lifecycle/stored-versions.ts";
+import { admissionIn, isPreviousRelease } from "../lifecycle/stored-versions.ts";
 import { localNodeInfo } from "./node-info.ts";
 import type { ClusterState, NodeEntry } from "./membership.ts";
 import { fullDisk, diskBackoff, clockSkew } from "./unready-reason.ts";
@@ -43,6 +43,11 @@ test("a node joins nodes of the previous release, and of later releases with a v
     const state = clusterWith({ version, newestFormat: about.format + 1 });
     assert.equal(admissionIn(state, { name: "mqtt-2", about }).ok, true, version);
   }
+});
+
+test("only nodes of the previous release get the records of that release", () => {
+  const versions = ["0.4.0", "0.4.12", "0.40.0", about.version];
+  assert.deepEqual(versions.filter((version) => isPreviousRelease({ version })), ["0.4.0", "0.4.12"]);
 });
 
 test("a node with the wrong clock reports the offset, and the clock it was compared with", () => {

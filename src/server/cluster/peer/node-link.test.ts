@@ -68,3 +68,19 @@ test("a heartbeat at the end of a large frame does not make a slow link look fas
   // 2,500 bytes per millisecond, for the round trip plus 100 ms.
   assert.equal(Math.round(windowBytes / 2500), 110);
 });
+
+test("both ends of a link report a large frame that is slow, but not a small frame", () => {
+  for (const bytes of [100, 1_000_000]) {
+    const clock = new ManualClock();
+    const socket = new PassThrough() as unknown as Socket;
+    const options = { clock, onFrame: () => {}, hasRoom: () => true };
+    const [sender, receiver] = [new NodeLink(options), new NodeLink(options)];
+    for (const link of [sender, receiver]) link.attach(socket, 0);
+    sender.send(frameHead(Frame.batch, 0, bytes), Buffer.alloc(bytes));
+    receiver.takeBytes(socket, bytes / 4);
+    clock.advance(200);
+    receiver.takeBytes(socket, bytes / 4);
+    sender.take(socket, Frame.taken, Buffer.alloc(24).fill(1, 23));
+    for (const { state } of [sender, receiver]) assert.equal(state.transferAge(clock.now()), bytes > 100 ? 0 : Infinity);
+  }
+});

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../../foundation/base/mod.ts";
-import { LinkState } from "../../../mqtt/mesh/mod.ts";
+import { LinkState, timeouts } from "../../../mqtt/mesh/mod.ts";
 import type { LinkStatus } from "../../shard/mod.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
 import { ClockOffset } from "./clock-offset.ts";
@@ -17,8 +17,6 @@ export interface NodeLinkOptions {
   readonly onFrame: (kind: Frame, body: Buffer<ArrayBuffer>) => void;
   /** Returns false while the local shards are congested. Acknowledgements are then withheld as backpressure. */
   readonly hasRoom: () => boolean;
-  /** Called when a peer that has room has received more data, even if only a part of a frame. */
-  readonly onProgress?: () => void;
 }
 
 interface Sent {
@@ -39,17 +37,8 @@ const framesPerAck = 256;
 /** Delay of the acknowledgement for fewer frames. */
 const ackDelayMilliseconds = 5;
 
-/** Interval between acknowledgements while the local shards are congested, or a large frame is arriving. */
-const repeatedAckMilliseconds = 50;
-
-/** Interval between checks of a transfer's progress. */
-const checkMilliseconds = 500;
-
 /** The link reconnects after this many checks without progress. A pause of this process counts as only one check. */
 const idleChecksMax = 6;
-
-/** A link is slow if a frame or a saturation lasts longer than this, and stalled if nothing moves for this long. */
-const overdueMilliseconds = 1000;
 
 /** The age of the confirmation with which a link starts: long expired. */
 const unconfirmedMilliseconds = 3_600_000;
@@ -102,7 +91,10 @@ export class NodeLink {
   #idleChecks = 0;
   /** Bytes that have arrived on all data connections. */
   #receivedBytes = 0;
-  /** The same count at the peer, as last reported. */
+  /** When the latest counted frame was complete, and the bytes since then. */
+  #frameAt = 0;
+  #partialBytes = 0;
+  /** `#receivedBytes` at the peer, as last reported. */
   #deliveredBytes = 0;
   #acked = 0;
   #ackTimer: Timer | null = null;
@@ -134,8 +126,8 @@ export class NodeLink {
   get status(): LinkStatus {
     const now = this.#options.clock.now();
     const delay = now - (this.#unacked[0]?.sentAt ?? now);
-    const isSlow = delay > 0 && Math.max(delay, now - this.#window.saturatedSince) > overdueMilliseconds;
-    const state = this.silence > overdueMilliseconds ? "stalled" : isSlow ? "slow" : "ok";
+    const isSlow = delay > 0 && Math.max(delay, now - this.#window.saturatedSince) > timeouts.response;
+    const state = this.silence > timeouts.response ? "stalled" : isSlow ? "slow" : "ok";
     return { state, delaySeconds: Math.round(delay) / 1000, pendingBytes: this.#unackedBytes };
   }
 
@@ -207,6 +199,8 @@ export class NodeLink {
     this.heardAt = this.#options.clock.now();
     this.receivedAt = this.heardAt;
     this.#receivedBytes = (this.#receivedBytes + count) % byteCountMax;
+    this.#noteTransfer(this.#partialBytes, this.#frameAt);
+    this.#partialBytes += count;
     if (this.#ackTimer === null) this.#repeatAck();
   }
 
@@ -221,6 +215,8 @@ export class NodeLink {
     if (body === null) return;
     if (connection === this.#control) return this.#options.onFrame(kind, body);
     this.received++;
+    this.#frameAt = this.heardAt;
+    this.#partialBytes = 0;
     this.#options.onFrame(kind, body);
     if (this.received - this.#acked === framesPerAck) this.#sendAck();
     else this.#ackTimer ??= this.#options.clock.after(ackDelayMilliseconds, () => this.#sendAck());
@@ -254,7 +250,15 @@ export class NodeLink {
     this.#deliveredBytes = bytes;
     // A congested peer that has received everything withholds its acknowledgement, but the link works.
     if (hasMoved || received === this.sent) this.#progressed();
-    if (hasMoved && acked === received) this.#options.onProgress?.();
+    if (!hasMoved || acked !== received) return;
+    this.state.progressed();
+    this.#noteTransfer(this.#unacked[0]?.head.readUInt32BE(0) ?? 0, this.#pendingSince);
+  }
+
+  /** Call when a part of a frame has arrived at either end. */
+  #noteTransfer(frameBytes: number, since: number): void {
+    const now = this.#options.clock.now();
+    if (frameBytes > smallFrameBytesMax && now - since > timeouts.heartbeat) this.state.transferring(now);
   }
 
   /** Forgets the first `count` frames, which the peer has acknowledged. */
@@ -269,7 +273,7 @@ export class NodeLink {
       const now = this.#options.clock.now();
       this.#window.acknowledged(last.pendingBytes, last.sentAt, now, last.pendingSince);
       this.#pendingSince = now;
-      this.#options.onProgress?.();
+      this.state.progressed();
     }
     for (const { head, onAcked } of acked) {
       this.#unackedBytes -= head.readUInt32BE(0);
@@ -284,7 +288,7 @@ export class NodeLink {
   }
 
   #checkLater(): void {
-    this.#checkTimer ??= this.#options.clock.after(checkMilliseconds, () => {
+    this.#checkTimer ??= this.#options.clock.after(timeouts.progress / idleChecksMax, () => {
       this.#checkTimer = null;
       if (this.#unacked.length === 0) return;
       if (++this.#idleChecks > idleChecksMax) this.detach();
@@ -292,8 +296,9 @@ export class NodeLink {
     });
   }
 
+  /** Keeps the peer informed while the local shards are congested, or a large frame is arriving. */
   #repeatAck(): void {
-    this.#repeatTimer ??= this.#options.clock.after(repeatedAckMilliseconds, () => this.#sendAck());
+    this.#repeatTimer ??= this.#options.clock.after(timeouts.heartbeat / 2, () => this.#sendAck());
   }
 
   #sendAck(): void {

@@ -4,7 +4,7 @@ import { deserialize, serialize } from "node:v8";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { cannotListen, type Clock, type Logger } from "../../../foundation/base/mod.ts";
 import { PendingCalls } from "../../../foundation/async/mod.ts";
-import { newChannel, type Outgoing, type PortEnd, type ShardEnd, shardsMax } from "../../../mqtt/mesh/mod.ts";
+import { newChannel, type Outgoing, type PortEnd, type ShardEnd, shardsMax, timeouts } from "../../../mqtt/mesh/mod.ts";
 import { Frame, frameHead } from "./frame.ts";
 import { receiveSnapshot, sendSnapshot } from "./snapshot-transfer.ts";
 import type { LinkStatus } from "../../shard/mod.ts";
@@ -31,6 +31,8 @@ export interface Peer {
   readonly run: string;
   readonly host: string;
   readonly port: number;
+  /** Default: false. */
+  readonly isPreviousRelease?: boolean;
 }
 
 /** A local shard, which is notified when remote shards start and end. */
@@ -82,9 +84,6 @@ interface Greeting extends Partial<FlushedRequest> {
   readonly isControl?: boolean;
 }
 
-/** Timeout of a statistics request. */
-const answerMilliseconds = 1000;
-
 interface PeerState {
   readonly peer: Peer;
   readonly link: NodeLink;
@@ -99,17 +98,6 @@ interface PeerState {
   /** The latest connection on which the peer has requested a snapshot. */
   snapshotSocket?: Socket;
 }
-
-/** A peer that is silent for this long is no longer {@link Relay.audible}. */
-const audibleMilliseconds = 1000;
-
-const dialMilliseconds = 100;
-
-/** Handshake timeout, for both incoming and outgoing connections. */
-const handshakeMilliseconds = 5000;
-
-/** How long a log record waits for the frames sent before it, while no byte of them arrives. */
-const lateMilliseconds = 900;
 
 /**
  * Connects the local shards to the shards of other nodes. The relay holds one end of the channel for each pair of a
@@ -145,7 +133,7 @@ export class Relay implements FrameCounts {
     this.#options = options;
     const greet = (socket: Socket): void => this.#accept(socket);
     const { tls } = options;
-    const checks = { requestCert: true, rejectUnauthorized: true, handshakeTimeout: handshakeMilliseconds };
+    const checks = { requestCert: true, rejectUnauthorized: true, handshakeTimeout: timeouts.contact };
     this.#server =
       tls === null
         ? createTcpServer({ noDelay: true }, greet)
@@ -182,7 +170,7 @@ export class Relay implements FrameCounts {
     // Track the socket. Otherwise, closing the relay right away would be reported as a certificate error.
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
-    socket.setTimeout(handshakeMilliseconds, () => socket.destroy());
+    socket.setTimeout(timeouts.contact, () => socket.destroy());
     socket.on("secureConnect", () => socket.destroy());
     socket.on("error", ({ message: reason }) => logger.warn("peers will reject this node's certificate", { reason }));
   }
@@ -233,7 +221,7 @@ export class Relay implements FrameCounts {
 
   /** Indexes of the peers that sent something recently. Shards send a heartbeat ten times per second. */
   get audible(): readonly number[] {
-    const since = this.#options.clock.now() - audibleMilliseconds;
+    const since = this.#options.clock.now() - timeouts.response;
     return [...this.#links].filter(([, { link }]) => link.isConnected && link.heardAt > since).map(([index]) => index);
   }
 
@@ -294,7 +282,7 @@ export class Relay implements FrameCounts {
       head.writeUInt32BE(id, head.length - 4);
       link.sendControl(head);
     };
-    const timeout = { clock: this.#options.clock, milliseconds: answerMilliseconds, reply: null };
+    const timeout = { clock: this.#options.clock, milliseconds: timeouts.response, reply: null };
     return this.#questions.call(send, { timeout });
   }
 
@@ -348,12 +336,12 @@ export class Relay implements FrameCounts {
       const { clock } = this.#options;
       const checkProgress = (): void => {
         this.progressAt = connected.link.receivedAt;
-        const left = this.progressAt + lateMilliseconds - clock.now();
+        const left = this.progressAt + timeouts.frames - clock.now();
         connected.isLate = left < 1;
         if (connected.isLate) resolve();
         else late = clock.after(left, checkProgress);
       };
-      let late = clock.after(lateMilliseconds, checkProgress);
+      let late = clock.after(timeouts.frames, checkProgress);
       const check = (): void => {
         if (connected.link.received < frames && this.#links.get(index) === connected) {
           connected.waiting.push(check);
@@ -403,9 +391,9 @@ export class Relay implements FrameCounts {
       clock: this.#options.clock,
       onFrame: (kind, body) => this.#take(connected, kind, body),
       hasRoom: () => this.#hasRoom(),
-      onProgress: () => link.state.progressed(),
       protocol: this.#options.protocol,
     });
+    if (peer.isPreviousRelease === true) link.state.markPreviousRelease();
     const state = { listed: Promise.withResolvers<void>(), isLate: false, wasConnected: false, waiting: [] };
     const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), ...state };
     this.#links.set(peer.index, connected);
@@ -438,8 +426,8 @@ export class Relay implements FrameCounts {
       if (error.code === "ECONNREFUSED" && connected.wasConnected) onRefused(peer);
       else this.#warn(peer.host, error);
     });
-    socket.setTimeout(handshakeMilliseconds, () => socket.destroy());
-    socket.on("close", () => clock.after(dialMilliseconds, () => this.#redialWhenClosed(connected)));
+    socket.setTimeout(timeouts.contact, () => socket.destroy());
+    socket.on("close", () => clock.after(timeouts.heartbeat, () => this.#redialWhenClosed(connected)));
     if (!isCaller) return void socket.on(tls === null ? "connect" : "secureConnect", () => socket.destroy());
     readLink(socket, (text) => {
       const greeting = readGreeting(text);
@@ -459,7 +447,7 @@ export class Relay implements FrameCounts {
     socket.on("error", () => {
       // The next data connection reports a lasting cause.
     });
-    socket.setTimeout(handshakeMilliseconds, () => socket.destroy());
+    socket.setTimeout(timeouts.contact, () => socket.destroy());
     readLink(socket, (text) => {
       const greeting = readGreeting(text);
       if (greeting === null || !this.#accepts(connected, greeting)) return null;
@@ -483,7 +471,7 @@ export class Relay implements FrameCounts {
 
   #redialWhenClosed(connected: PeerState): void {
     if (connected.link.isConnected)
-      this.#options.clock.after(dialMilliseconds, () => this.#redialWhenClosed(connected));
+      this.#options.clock.after(timeouts.heartbeat, () => this.#redialWhenClosed(connected));
     else this.#dial(connected);
   }
 
@@ -494,7 +482,7 @@ export class Relay implements FrameCounts {
     socket.on("error", () => {
       // A close event follows, and the peer reconnects.
     });
-    socket.setTimeout(handshakeMilliseconds, () => socket.destroy());
+    socket.setTimeout(timeouts.contact, () => socket.destroy());
     readLink(socket, (text) => {
       const greeting = readGreeting(text);
       if (greeting?.flushedOf !== undefined) {

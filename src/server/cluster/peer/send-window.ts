@@ -1,7 +1,7 @@
-/** The queueing delay that a full window adds to the round trip. */
-const targetMilliseconds = 100;
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
-/** The smallest window has that delay at 20 Mbit/s. */
+
+/** A full window adds one heartbeat to the round trip. The smallest window does so at 20 Mbit/s. */
 const windowBytesMin = 256 * 1024;
 const windowBytesMax = 64 * 1024 * 1024;
 
@@ -30,9 +30,9 @@ export class SendWindow {
   acknowledged(pendingBytes: number, sentAt: number, now: number, pendingSince: number = sentAt): void {
     const delay = Math.max(1, now - sentAt);
     if (pendingBytes < emptyBytes || delay < this.#roundTrip) this.#roundTrip = delay;
-    const hasQueued = delay - this.#roundTrip >= targetMilliseconds / 2;
+    const hasQueued = delay - this.#roundTrip >= timeouts.heartbeat / 2;
     this.saturatedSince = hasQueued ? Math.min(this.saturatedSince, sentAt) : Infinity;
-    const factor = Math.min(growthFactor, (this.#roundTrip + targetMilliseconds) / Math.max(1, now - pendingSince));
+    const factor = Math.min(growthFactor, (this.#roundTrip + timeouts.heartbeat) / Math.max(1, now - pendingSince));
     const estimate = Math.floor(pendingBytes * factor);
     if (factor >= 1 && estimate < this.bytes && now - this.#usedAt < unusedMilliseconds) return;
     this.bytes = Math.min(windowBytesMax, Math.max(windowBytesMin, estimate));
