@@ -1,20 +1,17 @@
 // Measures what one CONNECT, SUBSCRIBE or PUBLISH costs a cluster, by the number of its nodes.
-import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { connect as connectTcp, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connectAsync, type IClientOptions, type MqttClient } from "mqtt";
-import { Frame } from "../src/server/cluster/peer/frame.ts";
-import { readBodies } from "../src/server/cluster/peer/read-bodies.ts";
+import { countingProxy } from "../test/fixtures/cluster/counting-proxy.ts";
 import { ClusterMachines, loopbackMachines } from "../test/kit/cluster-machines.ts";
 import { bindAddress } from "../test/kit/shaped-links.ts";
 
 const usage = `node bench/cluster-requests.ts [--nodes 3,5,7] [--count 300]
 
-Starts a cluster of each size (Linux only), of which up to five nodes are storage nodes, and sends one request at a time.
+Starts a cluster of each size (Linux only), with up to five storage nodes, and sends one request at a time.
 Prints per request: the median latency, the CPU time of all nodes and of all etcd members, and the mesh batches between
 the nodes, which a proxy counts. The load of the idle cluster is subtracted. Finally one node is paused.
 
@@ -34,21 +31,6 @@ const [sizes, count] = [values.nodes.split(",").map(Number), Number(values.count
 const persistent = { clean: false, properties: { sessionExpiryInterval: 3600 } };
 
 type Request = (index: number) => Promise<unknown>;
-
-/** Forwards a node's port, and calls `onBatch` for each mesh batch in either direction. */
-async function countingProxy(port: number, onBatch: () => void): Promise<AsyncDisposable> {
-  const server = createServer({ noDelay: true }, (socket) => {
-    const onward = connectTcp({ host: bindAddress, port, noDelay: true });
-    for (const [from, to] of [[socket, onward] as const, [onward, socket] as const]) {
-      from.on("error", () => to.destroy()).on("close", () => to.destroy()).pipe(to);
-      readBodies(from, { lengthAt: 0, bytesMax: () => Infinity }, (_, head) => {
-        if (head[4] === Frame.batch || head[4] === Frame.bundle) onBatch();
-      });
-    }
-  });
-  await once(server.listen(port, "127.0.0.1"), "listening");
-  return server;
-}
 
 function cpuMicroseconds(pids: readonly number[]): number {
   const threads = pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`));

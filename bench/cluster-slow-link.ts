@@ -26,7 +26,7 @@ const { values } = parseArgs({
   },
 });
 
-const persistent = { clean: false, properties: { sessionExpiryInterval: 3600 } };
+const persistent = { clientId: "stored", clean: false, properties: { sessionExpiryInterval: 3600 } };
 
 /** Resolves with the client's next messages, and rejects if the client is disconnected first. */
 function received(client: MqttClient, count: number): Promise<Buffer[]> {
@@ -54,7 +54,7 @@ async function measure(folder: string): Promise<void> {
     ownEtcd: true,
     startSeconds: 180,
     clusterSettings: { bind_address: bindAddress },
-    settings: { max_packet_size_server: large.length + 1024 },
+    settings: { max_packet_size_server: large.length + 1024, connect_timeout_seconds: 60 },
   });
   using clients = new DisposableStack();
   const connect = async (node: number, change: IClientOptions = {}): Promise<MqttClient> => {
@@ -75,16 +75,19 @@ async function measure(folder: string): Promise<void> {
       return seconds;
     },
   };
+  for (const proxy of links.all) proxy.burstMilliseconds = 100;
   links.shape({ megabits: Number(values.megabits) });
   for (const kind of ["clean", "persistent", "retained"]) {
     const subscriber = await connect(1, kind === "persistent" ? persistent : {});
     await subscriber.subscribeAsync(kind, { qos: 1 });
     const arrived = received(subscriber, count);
-    const publish = (): Promise<unknown> => publisher.publishAsync(kind, large, { qos: 1, retain: kind === "retained" });
+    const publish = (): Promise<unknown> =>
+      publisher.publishAsync(kind, large, { qos: 1, retain: kind === "retained" });
     const transfer = secondsOf(Promise.all([arrived, ...Array.from({ length: count }, publish)]));
     const longest = Object.entries(bystanders).map(async ([name, request]) => {
       let seconds = 0;
-      while (await Promise.race([transfer.then(() => false), sleep(200, true)])) seconds = Math.max(seconds, await request());
+      while (await Promise.race([transfer.then(() => false), sleep(200, true)]))
+        seconds = Math.max(seconds, await request());
       return [name, seconds] as const;
     });
     const delays = Object.fromEntries(await Promise.all(longest));
@@ -97,5 +100,7 @@ if (values.help) {
   process.stdout.write(usage);
 } else {
   const folder = mkdtempSync(join(tmpdir(), "akasa-slow-link-"));
-  await measure(folder).finally(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  process.stderr.write(`If the run fails, its logs stay in ${folder}\n`);
+  await measure(folder);
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }

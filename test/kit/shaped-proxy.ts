@@ -10,6 +10,8 @@ export class ShapedProxy implements AsyncDisposable {
   /** For all connections together. */
   bytesPerSecond: number = Infinity;
   delayMilliseconds = 0;
+  /** Unused time that the proxy makes up for, so that late timers on a busy machine do not lower the bandwidth. */
+  burstMilliseconds = 0;
   /** Bytes that were passed on to the target. */
   forwardedBytes = 0;
   readonly #clock: Clock;
@@ -66,7 +68,7 @@ export class ShapedProxy implements AsyncDisposable {
           const slice = chunk.subarray(at, at + sliceBytes);
           const now = this.#clock.now();
           this.#freeAt[direction] =
-            Math.max(now, this.#freeAt[direction]) + (slice.length * 1000) / this.bytesPerSecond;
+            Math.max(now - this.burstMilliseconds, this.#freeAt[direction]) + (slice.length * 1000) / this.bytesPerSecond;
           const wait = this.#freeAt[direction] - now;
           if (wait >= 1) await pause(this.#clock, wait);
           await this.#stall?.promise;

@@ -294,7 +294,8 @@ export class Mesh implements SessionClaims {
     this.reachability.joined();
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
-    if (link.state?.isPreviousRelease === true) this.peers.send(shard, LegacyRecord.greeting, { clientId: "\0", timestamp: 0 });
+    if (link.state?.isPreviousRelease === true)
+      this.peers.send(shard, LegacyRecord.greeting, { clientId: "\0", timestamp: 0 });
     this.sessions.groups.backlogs.peerChanged(shard);
     this.announcements.joined(link);
     if (this.#ready) link.begin(Record.ready);

@@ -60,5 +60,7 @@ export function checkedTimeouts(all: Timeouts): Timeouts {
 
 /** The timeouts of all shards and nodes, in milliseconds. */
 export const timeouts: Timeouts = checkedTimeouts(
-  Object.fromEntries(Object.entries(heartbeats).map(([name, count]) => [name, count * heartbeatMilliseconds])) as Timeouts,
+  Object.fromEntries(
+    Object.entries(heartbeats).map(([name, count]) => [name, count * heartbeatMilliseconds]),
+  ) as Timeouts,
 );

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ConfigSettings } from "../../../foundation/config/mod.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import type { PacedChannel } from "../../../../test/fixtures/store/paced-ports.ts";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
@@ -12,7 +11,7 @@ const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 100
 const silent = 2;
 
 /** Three shards that act as cluster nodes. */
-async function start(folder: string, settings: ConfigSettings = {}): Promise<DurableCluster> {
+async function start(folder: string, settings = {}): Promise<DurableCluster> {
   const cluster = await DurableCluster.start({ folder, shards: 3, seed: 5, leaseMilliseconds: 1e9, settings });
   for (const shard of [0, 1, 2]) Object.assign(cluster.network.carrier(shard), { isDistributed: true });
   return cluster;

@@ -1,5 +1,13 @@
 /** Indexes of a {@link LinkState}'s numbers in shared memory. */
-const Cell = { progress: 0, pendingBytes: 1, windowBytes: 2, confirmedAt: 3, transferAt: 4, release: 5, count: 6 } as const;
+const Cell = {
+  progress: 0,
+  pendingBytes: 1,
+  windowBytes: 2,
+  confirmedAt: 3,
+  transferAt: 4,
+  release: 5,
+  count: 6,
+} as const;
 
 /** The state of the link to another node. The main thread writes it to shared memory, and the shards read it. */
 export class LinkState {

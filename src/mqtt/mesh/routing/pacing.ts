@@ -58,7 +58,8 @@ export class Pacing {
   gone(shard: number): void {
     const remains = (link: Link): boolean => link.shard !== shard;
     this.#links = this.#links.filter(remains);
-    for (const { waiters } of this.#queues.values()) for (const waiter of waiters) waiter.links = waiter.links.filter(remains);
+    for (const { waiters } of this.#queues.values())
+      for (const waiter of waiters) waiter.links = waiter.links.filter(remains);
   }
 
   /** See `SessionClaims.mustPace`. */

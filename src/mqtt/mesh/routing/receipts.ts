@@ -59,7 +59,9 @@ export class Receipts {
     const hasEntries = sent?.isEmpty === false && [...sent.slots()].some((slot) => sent.lastOf(slot, clientId) > 0);
     const hasLeft = this.#left.has(clientId) || this.#leftEarlier?.has(clientId) === true;
     if (!hasEntries && !hasLeft) return null;
-    const asked = [...links.values()].filter((link) => (hasLeft && link.sentMessages > link.confirmedMessages) || this.unconfirmed(link, clientId) > 0);
+    const asked = [...links.values()].filter(
+      (link) => (hasLeft && link.sentMessages > link.confirmedMessages) || this.unconfirmed(link, clientId) > 0,
+    );
     const receipts = this.#collect(this.#entriesAt(asked, clientId));
     // The commit orders the inboxes that no receipt covers: in this slot and on crashed shards.
     const mustCommit = hasEntries && journal.pending > journal.committed && journal.admit("replace") === "admitted";

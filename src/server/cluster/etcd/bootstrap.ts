@@ -7,6 +7,7 @@ import { cannotListen, type Clock, errorDetail, type Logger } from "../../../fou
 import { sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type EtcdMember, hasRun, majorityOf, peerUrlOf } from "./etcd-members.ts";
 import { followRenewals, type NodeTls } from "../peer/node-tls.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** The result of probing another node's etcd peer URL. */
 export type ProbeResult =
@@ -29,9 +30,6 @@ const membersPath = "/members";
 
 /** Not 200, so that an etcd member treats the empty node as unreachable. */
 const emptyStatus = 503;
-
-/** Timeout of a probe. */
-const answerMilliseconds = 1000;
 
 /**
  * Chooses the next step from the probe results. A member that lost its data must never restart under its old identity:
@@ -67,7 +65,7 @@ export interface ProbeOptions {
 
 /** Reads JSON from an etcd peer URL, which responds even without a quorum. */
 export async function readPeer(url: URL, { tls, clock }: ProbeOptions): Promise<{ status: number; body: unknown }> {
-  const timeout = { clock, milliseconds: answerMilliseconds };
+  const timeout = { clock, milliseconds: timeouts.response };
   const { status, body } = await sendHttpRequest({ url, connection: { ...tls, agent: false }, timeout });
   return { status, body: JSON.parse(body.toString()) };
 }

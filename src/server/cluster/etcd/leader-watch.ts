@@ -1,9 +1,7 @@
 import { type Clock, repeat } from "../../../foundation/base/mod.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { readStatus } from "../log/log-messages.ts";
-
-/** Interval of leader checks while a request is pending. */
-const pollMilliseconds = 100;
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /**
  * Detects etcd leader changes. etcd silently drops requests that were forwarded to a failed leader, so waiting for the
@@ -34,7 +32,7 @@ export class LeaderWatch {
     const poll = async (): Promise<void> => {
       if (!lost.signal.aborted && (await this.#hasChanged(statusMilliseconds))) lost.abort();
     };
-    const timer = repeat(this.#clock, () => pollMilliseconds, poll);
+    const timer = repeat(this.#clock, () => pollMilliseconds.short, poll);
     try {
       return await ask(lost.signal);
     } finally {

@@ -25,20 +25,16 @@ import { memberNames } from "../node/witness.ts";
 import { memberOf } from "../../../foundation/config/mod.ts";
 import { enrollLearner, planMemberStartup, type MemberOptions, programForLearner } from "./member-startup.ts";
 import { retryUntilAvailable } from "../node/retry.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** How long a removed node tries to remove its own etcd member. After that, the remaining nodes remove it. */
 const leaveMilliseconds = 10_000;
-const pollMilliseconds = 100;
 
 /** Time in which members that start together normally elect a leader. */
 const startMilliseconds = 3000;
 
 /** How long a starting node waits for its member, before it continues with the other members. */
 const firstReadMilliseconds = 10_000;
-
-/** Interval between two surveys of the members, and the interval while the local member is not healthy. */
-const surveyMilliseconds = 1000;
-const unhealthySurveyMilliseconds = 250;
 
 /** Failed probes after which a running member counts as unhealthy. One probe can fail because of an election. */
 const failedProbesMax = 2;
@@ -115,7 +111,11 @@ export class ManagedEtcd {
     const { client, clock } = options;
     const etcd = new ManagedEtcd(options, await planMemberStartup(options));
     // Wait for startup and the first election here, so that they do not cause warnings later.
-    for (const until = clock.now() + startMilliseconds; clock.now() < until; await pause(clock, pollMilliseconds)) {
+    for (
+      const until = clock.now() + startMilliseconds;
+      clock.now() < until;
+      await pause(clock, pollMilliseconds.short)
+    ) {
       if ((await listMembers(client).catch(() => null)) !== null) break;
     }
     return etcd;
@@ -143,7 +143,7 @@ export class ManagedEtcd {
       await promoteMember(client, own).catch(async (error: unknown) => {
         const what = "waiting for the local etcd member to catch up";
         if (polls % pollsPerWarning === pollsPerWarning - 1) this.#options.logger.warn(what, { reason: String(error) });
-        await pause(clock, pollMilliseconds);
+        await pause(clock, pollMilliseconds.short);
       });
     }
   }
@@ -183,7 +183,7 @@ export class ManagedEtcd {
         break;
       } catch (error) {
         logger.debug("failed to remove the local etcd member", { error: String(error) });
-        await pause(clock, pollMilliseconds);
+        await pause(clock, pollMilliseconds.short);
       }
     }
     await this.stop();
@@ -205,7 +205,7 @@ export class ManagedEtcd {
   /** Replaces a member that restarted from its data while no peer was reachable, but had been removed from etcd. */
   async #rejoin(): Promise<void> {
     await this.#member?.stop();
-    await pause(this.#options.clock, pollMilliseconds);
+    await pause(this.#options.clock, pollMilliseconds.short);
     this.#run(await planMemberStartup(this.#options));
   }
 
@@ -217,7 +217,7 @@ export class ManagedEtcd {
     const member = { ...own, clientURLs: [this.#member.settings.client] };
     for (const until = clock.now() + firstReadMilliseconds; this.restarts === 0 && clock.now() < until;) {
       if ((await survey.probe(member)).state === "healthy") return this.#noteHealthy();
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.short);
     }
   }
 
@@ -236,7 +236,7 @@ export class ManagedEtcd {
         logger[level]("local etcd member is not restored yet; retrying", { reason });
         this.#lastFailure = reason;
       }
-      await pause(clock, this.obstacle === null ? surveyMilliseconds : unhealthySurveyMilliseconds);
+      await pause(clock, this.obstacle === null ? pollMilliseconds.idle : pollMilliseconds.normal);
     }
     this.#survey[Symbol.dispose]();
   }

@@ -18,6 +18,7 @@ import { DiskStore, holdsStore } from "../../../storage/store/mod.ts";
 import { writeMemberTls } from "./member-tls.ts";
 import { addressOf, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Directory, addresses and certificates of an etcd member. */
 export type MemberConfig = Omit<MemberSettings, "beginning" | "program">;
@@ -27,7 +28,6 @@ export const membersFolder = "etcd";
 
 /** How long to wait for the etcd member of a killed node to release its ports. */
 const releaseMilliseconds = 2000;
-const pollMilliseconds = 50;
 
 /**
  * The member's data directory for the current TLS setting (`own`) and for the opposite setting (`other`). Members are
@@ -99,7 +99,7 @@ async function awaitPort(host: string, port: number, { until, clock }: { until: 
           cause: error,
         });
       }
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.eager);
     }
   }
 }

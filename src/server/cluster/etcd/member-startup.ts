@@ -29,6 +29,8 @@ import { listedAs } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { hasMemberData, memberFolders, type MemberConfig, prepareMemberConfig } from "./member-config.ts";
 import { retryUntilAvailable, type Waiting } from "../node/retry.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** Options of a node whose etcd is managed by Akasa. */
 export interface MemberOptions extends Waiting {
@@ -40,15 +42,9 @@ export interface MemberOptions extends Waiting {
   readonly client: EtcdClient;
 }
 
-/** Interval between probes of the other nodes. */
-const pollMilliseconds = 200;
-
 /** Polls before the first warning, and between later warnings. */
 const pollsBeforeWarning = 15;
 const pollsPerWarning = 150;
-
-/** Margin beyond the lease duration. A node that is still registered after that is really running. */
-const leaseMarginMilliseconds = 3000;
 
 /** How long an empty node waits to be contacted by members of an existing cluster before it bootstraps. */
 const listenMilliseconds = 2000;
@@ -219,7 +215,7 @@ async function awaitOthers(
     if (step.kind === "join" || (step.kind === "found" && wasFound)) return { step, versions: [...versions.values()] };
     wasFound = step.kind === "found" && clock.now() - since >= listenMilliseconds;
     if (polls % pollsPerWarning === pollsBeforeWarning && step.kind === "wait") logWaiting(options, answers, site);
-    await pause(clock, pollMilliseconds);
+    await pause(clock, pollMilliseconds.normal);
   }
 }
 
@@ -288,7 +284,7 @@ export async function enrollLearner({ client, logger }: MemberOptions, peer: str
  */
 async function awaitAbsence(options: MemberOptions, index: number): Promise<void> {
   const { config, name, client, clock } = options;
-  const until = clock.now() + config.cluster.lease_seconds * 1000 + leaseMarginMilliseconds;
+  const until = clock.now() + config.cluster.lease_seconds * 1000 + timeouts.progress;
   for (;;) {
     const other = (await retryUntilAvailable(options, () => readClusterState(client)))?.nodes.get(index);
     if (other === undefined) return;
@@ -296,6 +292,6 @@ async function awaitAbsence(options: MemberOptions, index: number): Promise<void
       const advice = "each machine needs a unique node name";
       throw new AkasaError("config_invalid", `cluster.node: ${name} is already running on ${other.host}: ${advice}`);
     }
-    await pause(clock, pollMilliseconds);
+    await pause(clock, pollMilliseconds.normal);
   }
 }

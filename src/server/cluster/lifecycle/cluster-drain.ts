@@ -4,6 +4,7 @@ import type { ClusterConfig } from "../../../foundation/config/mod.ts";
 import type { DrainChange, DrainProgress, DrainStatus, DrainStep } from "../../shard/mod.ts";
 import type { ClusterState, NodeEntry } from "../node/membership.ts";
 import { timeouts } from "../../../mqtt/mesh/mod.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** A local shard. Rejects if the shard has exited. */
 export type DrainableShard = (step: DrainStep | null) => Promise<DrainProgress>;
@@ -34,8 +35,6 @@ type DrainState =
   | { readonly kind: "serving" | "stopped" }
   | { readonly kind: "draining"; readonly clientsPerSecond: number }
   | { readonly kind: "stopping"; readonly clientsPerSecond: number; readonly deadline: number };
-
-const stepMilliseconds = 100;
 
 /**
  * How long a stopping node waits for disconnected clients that have a will. Clients that reconnect later wait for the
@@ -156,7 +155,7 @@ export class ClusterDrain {
     const { clock } = this.#options;
     while ("clientsPerSecond" in this.#state) {
       if (this.#state.kind === "stopping" && this.#mayStop(this.#state.deadline)) return this.close();
-      await pause(clock, stepMilliseconds);
+      await pause(clock, pollMilliseconds.short);
       await this.#step();
     }
     return undefined;

@@ -7,6 +7,7 @@ import { allWith, decoded, Prefix, putOf, readKeys, transact, valueOf } from "..
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import { type ClusterDrainOptions, type DrainableShard, drainTargets } from "./cluster-drain.ts";
 import { clientsIn, planTransfers, type Transfer } from "./rebalance-plan.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Options of a {@link ClusterRebalance}. */
 export interface ClusterRebalanceOptions extends Pick<ClusterDrainOptions, "settings" | "shards" | "clock" | "logger"> {
@@ -50,9 +51,6 @@ interface Stored {
 }
 
 const orderKey = `${Prefix.rebalance}order`;
-
-/** Interval between two polls for a new order. Also the most time that a delayed step makes up for. */
-const idleMilliseconds = 1000;
 
 /** How long the nodes wait for all reports. */
 const reportMilliseconds = 30_000;
@@ -102,10 +100,10 @@ export class ClusterRebalance {
   async step(state: ClusterState): Promise<void> {
     const { clock, logger } = this.#options;
     const elapsed = clock.now() - this.#steppedAt;
-    if (this.#isStepping || (this.#own?.report.state !== "running" && elapsed < idleMilliseconds)) return;
+    if (this.#isStepping || (this.#own?.report.state !== "running" && elapsed < pollMilliseconds.idle)) return;
     this.#steppedAt = clock.now();
     this.#isStepping = true;
-    await this.#advance(state, Math.min(elapsed, idleMilliseconds) / 1000).catch((error: unknown) =>
+    await this.#advance(state, Math.min(elapsed, pollMilliseconds.idle) / 1000).catch((error: unknown) =>
       logger.debug("rebalance step failed", { error: String(error) }),
     );
     this.#isStepping = false;

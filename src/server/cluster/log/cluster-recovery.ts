@@ -35,6 +35,7 @@ import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
 import { holdProcess } from "../node/retry.ts";
 import { checkAlone, RecoveryEtcd } from "./recovery-etcd.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Describes the data from which a cluster would be recovered. */
 export interface RecoveryReport {
@@ -63,8 +64,6 @@ interface FolderSummary extends Pick<RecoveryReport, "sessions" | "queuedMessage
   /** Upper bound (exclusive) of the slots that occur in the data. */
   readonly slots: number;
 }
-
-const pollMilliseconds = 250;
 
 /** Margin beyond the lease duration for a restarted etcd to expire the leases of dead nodes. */
 const leaseMarginMilliseconds = 10_000;
@@ -237,7 +236,7 @@ async function stateWithoutNodes(
     if (running === "") return state;
     if (clock.now() > until)
       throw new AkasaError("usage", `nothing to recover: ${running} is still running; see akasa cluster leave`);
-    await pause(clock, pollMilliseconds);
+    await pause(clock, pollMilliseconds.normal);
   }
 }
 

@@ -6,6 +6,8 @@ import type { NodeLog } from "./node-log.ts";
 import type { ReplicatedWriter } from "./replicated-writer.ts";
 import { budgetBytes, compactionRevision, type ReplicaPosition, roomBytes } from "./retention-policy.ts";
 import { storageNodes } from "./snapshot-copy.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** The part of the cluster state that decides how much log is retained. */
 export interface RetentionState extends Pick<ClusterState, "revision" | "end" | "list" | "progress" | "log"> {
@@ -40,12 +42,6 @@ export interface LogRetentionOptions {
 /** Why durable writes are rejected: the log is at its limit, or etcd has raised its alarm; see {@link AlarmOutcome}. */
 export type SpaceProblem = "logFull" | "alarm" | Exclude<AlarmOutcome, "cleared">;
 
-/** Interval between checks of etcd's size. */
-const checkMilliseconds = 250;
-
-/** The same interval while the log does not grow and has room. */
-const idleCheckMilliseconds = 1000;
-
 /** Interval between progress reports, normally and while the log exceeds its budget. */
 const reportMilliseconds = { normal: 5000, urgent: 500 } as const;
 
@@ -54,9 +50,6 @@ const flushMilliseconds = 1000;
 
 /** Revisions without a log record after which a replica advances its position, so that they can be compacted. */
 const idleRevisionsMax = 1000;
-
-/** A log that is at its limit for a shorter time only delays writes. */
-const fullMilliseconds = 3000;
 
 /** Delays between attempts to clear the alarm while nothing more can be compacted. */
 const alarmBackoff = [1000, 300_000] as const;
@@ -101,7 +94,7 @@ export class LogRetention {
   get problem(): SpaceProblem | null {
     const outcome = this.#attempts?.outcome ?? "cleared";
     if (this.usage?.hasAlarm === true) return outcome === "cleared" ? "alarm" : outcome;
-    return this.#fullSince !== null && this.#options.clock.now() - this.#fullSince >= fullMilliseconds
+    return this.#fullSince !== null && this.#options.clock.now() - this.#fullSince >= timeouts.progress
       ? "logFull"
       : null;
   }
@@ -118,7 +111,7 @@ export class LogRetention {
       if (this.#isCheckDue()) {
         await this.#check().catch((error: unknown) => logger.debug("log retention failed", { error: String(error) }));
       }
-      await pause(clock, checkMilliseconds);
+      await pause(clock, pollMilliseconds.normal);
     }
   }
 
@@ -130,7 +123,7 @@ export class LogRetention {
     const { usage, replica } = this;
     if (usage === null || usage.hasAlarm || usage.usedBytes > budgetBytes(usage)) return true;
     const { time, position } = this.#checked;
-    return replica?.position !== position || this.#options.clock.now() - time >= idleCheckMilliseconds;
+    return replica?.position !== position || this.#options.clock.now() - time >= pollMilliseconds.idle;
   }
 
   async #check(): Promise<void> {

@@ -22,6 +22,8 @@ import {
 import { PartWindow, transferMilliseconds } from "./part-window.ts";
 import { RaftPadding } from "./raft-padding.ts";
 import type { Pieces } from "../etcd/protocol-buffers.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Options of a {@link NodeLog}. */
 export interface NodeLogOptions {
@@ -94,10 +96,6 @@ const watchedRevisionsMax = 1000;
 const pageRevisions = 32;
 
 const logKeys = { from: Prefix.log, to: prefixEnd(Prefix.log) };
-
-/** Timeout of an append. It can be shorter than other timeouts, because a retry detects a record that was committed. */
-const appendMilliseconds = 1000;
-const pauseMilliseconds = 100;
 
 /** Limit of the time that an append gets in addition, for the latency of a distant or busy quorum. */
 const latencyMillisecondsMax = 2000;
@@ -195,7 +193,7 @@ export class NodeLog {
   async #append(record: Buffer, onFailed: (reason: string) => void): Promise<Appended> {
     while (this.isFull && !this.#closed) {
       onFailed("no space in etcd");
-      await pause(this.#options.clock, pauseMilliseconds);
+      await pause(this.#options.clock, pollMilliseconds.short);
     }
     this.#roomBytes -= record.length;
     const value = await this.#stored(record, onFailed);
@@ -203,7 +201,7 @@ export class NodeLog {
     for (let attempt = 1; !this.#closed; attempt++) {
       const message = overwrite(this.#key, value, this.#last);
       // A fixed timeout would resend a record forever on a link that is too slow or too long for it.
-      const roundTrips = appendMilliseconds + this.#latencyMilliseconds;
+      const roundTrips = timeouts.response + this.#latencyMilliseconds;
       const timeout = roundTrips + Math.min(attempt, attemptsMax) * transferMilliseconds(value.length);
       const append = (isLost: AbortSignal): Promise<Buffer> =>
         this.#options.client.callMethod("KV/Txn", message, timeout, isLost);
@@ -334,7 +332,7 @@ export class NodeLog {
     const onEnd = (): void => {
       if (this.#closed || this.#stream !== current) return;
       client.skipMember(current.member);
-      clock.after(pauseMilliseconds, () => {
+      clock.after(pollMilliseconds.short, () => {
         if (!this.#closed && this.#stream === current) this.#open(follower);
       });
     };
@@ -470,7 +468,7 @@ export class NodeLog {
     } catch (error) {
       if (error instanceof EtcdError && error.code === compactedCode) throw error;
       onFailed(errorDetail(error));
-      await pause(this.#options.clock, pauseMilliseconds);
+      await pause(this.#options.clock, pollMilliseconds.short);
       return null;
     }
   }

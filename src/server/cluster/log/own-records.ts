@@ -3,6 +3,7 @@ import type { TurnEvents } from "../../../storage/store/mod.ts";
 import type { NodeLog } from "./node-log.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
 import type { NodeRecord, SentFrames } from "./record-bytes.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** The part of a record that counts the frames which its node sent before the record. */
 export type RecordHead = Pick<NodeRecord, "run" | "sent">;
@@ -38,9 +39,6 @@ export interface OwnRecordsListener {
   /** {@link OwnRecords.isQuorumLost} has changed. */
   readonly state: () => void;
 }
-
-/** Durable writes are rejected when a commit makes no progress for this long. An etcd election takes less time. */
-const commitTimeoutMilliseconds = 3000;
 
 /** Appends this node's records to the log, one at a time. The owner decides when a record counts as committed. */
 export class OwnRecords {
@@ -86,12 +84,11 @@ export class OwnRecords {
     const checkProgress = (): void => {
       // A record that is in the log is applied after the earlier records, which may be waiting for their frames.
       const framesAt = this.isLogged ? frames.progressAt : undefined;
-      const left =
-        Math.max(log.busyUntil ?? -Infinity, framesAt ?? -Infinity) + commitTimeoutMilliseconds - clock.now();
+      const left = Math.max(log.busyUntil ?? -Infinity, framesAt ?? -Infinity) + timeouts.progress - clock.now();
       if (left >= 1) this.#commitTimer = clock.after(left, checkProgress);
       else this.#setQuorumLost(true, reason);
     };
-    this.#commitTimer = clock.after(commitTimeoutMilliseconds, checkProgress);
+    this.#commitTimer = clock.after(timeouts.progress, checkProgress);
     const record = this.protocol.writeRecord({ run, number, sent: frames.sent(), segments });
     const onFailed = (why: string): void => {
       reason = why;

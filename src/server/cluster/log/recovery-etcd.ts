@@ -16,10 +16,10 @@ import {
   type MemberConfig,
   prepareMemberConfig,
 } from "../etcd/member-config.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Startup timeout of a member, which reads all its data before it responds. */
 const startMilliseconds = 120_000;
-const pollMilliseconds = 100;
 
 /** Runs the managed etcd member of the surviving node during disaster recovery. Does not keep the process alive. */
 export class RecoveryEtcd {
@@ -95,7 +95,7 @@ export class RecoveryEtcd {
         const advice = `recover on another storage node, or move ${folder} elsewhere to use only the local database`;
         throw new AkasaError("store_damaged", `etcd failed to start (${life.reason ?? "no response"}): ${advice}`);
       }
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.short);
     }
   }
 }

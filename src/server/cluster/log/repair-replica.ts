@@ -16,6 +16,7 @@ import {
   type SnapshotCopyDependencies,
   storageNodes,
 } from "./snapshot-copy.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Dependencies of {@link repairReplica}. */
 export interface RepairDependencies extends SnapshotCopyDependencies {
@@ -30,8 +31,6 @@ const abandonedMessage = "this node's store keeps becoming corrupt; replace its 
 
 const waitingMessage =
   "this node's store is corrupt; waiting for a storage node with intact data (if none is left, see akasa repair --force)";
-
-const pollMilliseconds = 250;
 
 /** Delays between two attempts to salvage the store, each of which reads all of it. */
 const salvageBackoff = { quietMilliseconds: 3_600_000, pauseMillisecondsMin: 1000, pauseMillisecondsMax: 900_000 };
@@ -77,7 +76,8 @@ async function stayOut(dependencies: RepairDependencies): Promise<never> {
   using _ = dependencies.onWait?.({ cause: "copying", message: abandonedMessage });
   const status = { isReady: false, unreached: [], needsSnapshot: { position: null } };
   await retryUntilAvailable(dependencies, () => membership.publishStatus(status));
-  for (; ; await pause(clock, pollMilliseconds)) meet(await retryUntilAvailable(dependencies, () => membership.read()));
+  for (; ; await pause(clock, pollMilliseconds.normal))
+    meet(await retryUntilAvailable(dependencies, () => membership.read()));
 }
 
 async function replaceWithSnapshot({ folder, logger }: RepairDependencies, fetch: FetchPages): Promise<void> {

@@ -5,6 +5,8 @@ import { endsSnapshot, isDamage, type StoreEntries, verifiedEntries } from "../.
 import { type ClusterState, type Membership, replicasIn, type SnapshotNeed } from "../node/membership.ts";
 import { retryUntilAvailable, unlessStopped, type Waiting } from "../node/retry.ts";
 import type { Relay } from "../peer/relay.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** Dependencies of {@link copySnapshot}. */
 export interface SnapshotCopyDependencies extends Waiting {
@@ -34,12 +36,6 @@ export interface SnapshotTarget {
 /** Interval between warnings while no running node has the data. */
 const warningMilliseconds = 30_000;
 
-/** How long to wait for the connection to the source node. */
-const connectMilliseconds = 5000;
-
-/** Interval between membership polls, and minimum delay between two attempts. */
-const pollMilliseconds = 250;
-
 /** The indexes of the storage nodes, whether they run or not. */
 export function storageNodes({ list }: Pick<ClusterState, "list">): number[] {
   return list.flatMap(({ hasLeft, servesOnly }, node) => (hasLeft || servesOnly === true ? [] : [node]));
@@ -56,7 +52,7 @@ export async function copySnapshot(dependencies: SnapshotCopyDependencies, targe
   const step = { cause: "copying" as const, message: target.waitingMessage };
   using _ = dependencies.onWait?.(step);
   let warnedAt = -Infinity;
-  for (let since = clock.now(); ; await pause(clock, pollMilliseconds)) {
+  for (let since = clock.now(); ; await pause(clock, pollMilliseconds.normal)) {
     const state = await retryUntilAvailable(dependencies, () => membership.read());
     // Connect even if there is no source yet: a starting node proceeds only after it has connected to all peers.
     meet(state);
@@ -77,7 +73,7 @@ export async function copySnapshot(dependencies: SnapshotCopyDependencies, targe
       continue;
     }
     // The source serves snapshots only to peers that it already knows.
-    if (!relay.connected.includes(source) && clock.now() - since < connectMilliseconds) continue;
+    if (!relay.connected.includes(source) && clock.now() - since < timeouts.contact) continue;
     // This node may soon have the only intact data, so no other node may give up on it.
     await publishNeed(dependencies, state, null);
     const other = state.list[source]?.name ?? "";

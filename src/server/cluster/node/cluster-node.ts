@@ -48,15 +48,7 @@ import { slotsMax } from "./slot-homes.ts";
 import { homeSlotListeners } from "./slot-listeners.ts";
 import { StatusRefresh } from "./status-refresh.ts";
 import { waitUntilJoinable } from "./unready-reason.ts";
-
-/** Interval of the reconcile loop. It can delay a failover by this much. */
-const reconcileMilliseconds = 250;
-
-/** Delay between two attempts to join the cluster. */
-const joinMilliseconds = 1000;
-
-/** Poll interval in the `starting` state, while other nodes may be waiting for their slots. */
-const startingMilliseconds = 100;
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Delay after startup before the spare thread for failovers is created. */
 const spareMilliseconds = 3000;
@@ -347,7 +339,7 @@ export class ClusterNode implements ClusterPeers {
       } catch (error) {
         if (!(error instanceof EvictedError) || isStopping()) throw error;
         logger.warn("node was evicted while joining; retrying");
-        await pause(clock, joinMilliseconds);
+        await pause(clock, pollMilliseconds.idle);
       }
     }
   }
@@ -364,7 +356,7 @@ export class ClusterNode implements ClusterPeers {
       } catch (error) {
         logger.debug("cluster reconciliation failed", { error: String(error) });
       }
-      await pause(clock, startingMilliseconds);
+      await pause(clock, pollMilliseconds.short);
     }
   }
 
@@ -381,7 +373,7 @@ export class ClusterNode implements ClusterPeers {
       }
       const woken = Promise.withResolvers<void>();
       this.#reconcileNow = woken.resolve;
-      await Promise.race([woken.promise, pause(clock, reconcileMilliseconds)]);
+      await Promise.race([woken.promise, pause(clock, pollMilliseconds.normal)]);
     }
   }
 
@@ -452,7 +444,7 @@ export class ClusterNode implements ClusterPeers {
           return;
         }
         if (!isStopping()) logger.error("failed to rejoin the cluster; retrying", { reason: String(error) });
-        await pause(clock, joinMilliseconds);
+        await pause(clock, pollMilliseconds.idle);
       }
     }
   }

@@ -8,12 +8,11 @@ import { ReplicatedWriter } from "../log/replicated-writer.ts";
 import { slotsMax } from "./slot-homes.ts";
 import { unlessStopped } from "./retry.ts";
 import type { StorageOptions } from "./node-data.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 type Options = StorageOptions & { readonly servesOnly: boolean };
 
 type Retention = Pick<LogRetention, "hasChecked" | "usage" | "problem" | "replica">;
-
-const pollMilliseconds = 20;
 
 /**
  * Resolves when etcd has no NOSPACE alarm. Meanwhile a storage node applies the log, because the log can only be
@@ -22,7 +21,7 @@ const pollMilliseconds = 20;
  */
 export async function waitForSpace(options: Options, retention: Retention, logId: bigint): Promise<void> {
   const waitWhile = async (condition: () => boolean): Promise<void> => {
-    while (condition()) await unlessStopped(options, pause(options.clock, pollMilliseconds));
+    while (condition()) await unlessStopped(options, pause(options.clock, pollMilliseconds.eager));
   };
   const hasAlarm = (): boolean => retention.usage?.hasAlarm === true;
   await waitWhile(() => !retention.hasChecked);

@@ -16,6 +16,8 @@ import { type NodeData, statelessData, storageData, type StorageData } from "./n
 import { fullDisk, type Joining, waitUntilJoinable, diskBackoff, clockSkew } from "./unready-reason.ts";
 import type { ReplicaHealth } from "./replica-health.ts";
 import { retryUntilAvailable, unlessStopped } from "./retry.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** A configuration with a cluster. */
 export type ClusterNodeConfig = Config & { readonly cluster: ClusterConfig };
@@ -38,29 +40,14 @@ export interface IncarnationOptions extends Joining {
   readonly backoffUntil?: number;
 }
 
-/** Poll interval while this node waits for its slots. */
-const waitMilliseconds = 50;
-
 /**
  * How long a node that owns some of its home slots waits for the rest. A shard in another slot may need a shard in the
  * slots that have arrived, in order to finish a handoff and stop.
  */
 const remainingSlotsMilliseconds = 1000;
 
-/** Poll interval while this node waits for other nodes. */
-const pollMilliseconds = 250;
-
 /** Polls between two warnings about the nodes that are being waited for. */
 const pollsPerWarning = 20;
-
-/** How long a node that already owns its slot waits for unreachable peers. */
-const meetMilliseconds = 5000;
-
-/** Interval between checks of the lease. */
-const leaseCheckMilliseconds = 100;
-
-/** While a peer has not confirmed this node's membership for this long, etcd is asked instead, at this interval. */
-const confirmMilliseconds = 400;
 
 /** A lease that has been expired for 24 days would look valid again, so its age is kept between one and two weeks. */
 const weekMilliseconds = 7 * 24 * 3_600_000;
@@ -138,7 +125,7 @@ export class Incarnation {
     this.retention = dependencies.retention;
     this.#lease = dependencies.lease;
     this.#protocol = dependencies.protocol;
-    this.#leaseTimer = options.clock.after(leaseCheckMilliseconds, () => this.#checkLease());
+    this.#leaseTimer = options.clock.after(timeouts.heartbeat, () => this.#checkLease());
   }
 
   /**
@@ -277,8 +264,8 @@ export class Incarnation {
       else logger.info("etcd is reachable again");
     }
     const age = Math.min(this.relay.confirmationAge, clock.now() - this.#confirmationAskedAt);
-    if (age >= confirmMilliseconds && !isOver) void this.#confirmMembership();
-    this.#leaseTimer = clock.after(leaseCheckMilliseconds, () => this.#checkLease());
+    if (age >= timeouts.reconfirm && !isOver) void this.#confirmMembership();
+    this.#leaseTimer = clock.after(timeouts.heartbeat, () => this.#checkLease());
   }
 
   /** Lets the shards keep accepting messages while a peer is silent. Requests overlap, because one may hang. */
@@ -299,7 +286,7 @@ export class Incarnation {
     // From now on, other nodes may return this node's slots.
     await retryUntilAvailable(this.#options, () => this.membership.publishStatus({ isReady: true, unreached: [] }));
     this.first = await this.#awaitHomeSlots();
-    await this.#awaitPeers(meetMilliseconds);
+    await this.#awaitPeers(timeouts.contact);
   }
 
   /**
@@ -365,7 +352,7 @@ export class Incarnation {
       const owners = new Set([...state.slots].flatMap(([slot, { node }]) => (isLive(state, slot) ? [node] : [])));
       if (replicasIn(state).some(([node]) => owners.has(node))) return;
       if (polls % pollsPerWarning === 0) logger.warn("stateless node is waiting for a storage node");
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.normal);
     }
   }
 
@@ -383,7 +370,7 @@ export class Incarnation {
       this.meet(state);
       const running = new Set(Array.from(state.slots.values(), ({ node }) => node));
       const met = this.relay.met(running).then(() => true);
-      const late = pause(clock, pollMilliseconds).then(() => false);
+      const late = pause(clock, pollMilliseconds.normal).then(() => false);
       if (await Promise.race([met, late])) return;
       if (polls % pollsPerWarning !== 0) continue;
       const { connected } = this.relay;
@@ -399,7 +386,7 @@ export class Incarnation {
    */
   async #awaitHomeSlots(): Promise<readonly number[]> {
     const { clock, name } = this.#options;
-    for (let until = Infinity; ; await pause(clock, waitMilliseconds)) {
+    for (let until = Infinity; ; await pause(clock, pollMilliseconds.eager)) {
       const state = await this.#read();
       // Other nodes reuse the slots of a removed node.
       if (!isListed(state, this.#options)) throw new NodeRemovedError(`${name} was removed from the cluster`);

@@ -4,6 +4,7 @@ import { EtcdClient } from "../etcd/etcd-client.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { leaderOf } from "../etcd/etcd-members.ts";
 import { readClusterState } from "./membership.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Why a node is not ready for clients. The message appears in /health, which is unauthenticated. */
 export interface Obstacle {
@@ -27,8 +28,6 @@ export class JoinSteps {
 }
 
 const starting: Obstacle = { cause: "starting", message: "this node is starting and restoring its sessions" };
-
-const pollMilliseconds = 1000;
 
 /** The cluster status of a node that has not joined yet. Polls etcd until it is disposed. */
 export class JoinStatus implements Disposable {
@@ -74,7 +73,7 @@ export class JoinStatus implements Disposable {
         this.#seen = { leader: null, nodes: [], refused: [] };
       }
       client.close();
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.idle);
     }
   }
 }

@@ -23,6 +23,8 @@ import type { ListedNode, NodeList } from "./node-list.ts";
 import { fenceOperation } from "../log/fence.ts";
 import type { RefusedNode } from "../../shard/mod.ts";
 import { homesOf, type SlotHomes, slotsMax } from "./slot-homes.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** The etcd entry of a running node. */
 export interface NodeEntry extends NodeInfo {
@@ -123,14 +125,8 @@ export interface MembershipOptions {
   readonly logger: Logger;
 }
 
-/** Margin beyond the renewal interval in which a running node must respond to a duplicate-node check. */
-const contestMarginMilliseconds = 3000;
-
 /** Half of all slots. With the fences, their operations stay below etcd's default limit of 128 per transaction. */
 const slotsPerTransaction = slotsMax / 2;
-
-/** Poll interval of the duplicate-node check. */
-const pollMilliseconds = 100;
 
 /**
  * Cluster membership and slot ownership in etcd. Each running node has an entry that is attached to a lease, which the
@@ -217,9 +213,9 @@ export class Membership {
     const { clock, index, leaseSeconds } = this.#options;
     const key = `${Prefix.contender}${index}/${this.run}`;
     await transact(this.#options.client, [putOf(key, "", this.#lease)]);
-    const until = clock.now() + renewalMilliseconds(leaseSeconds) + contestMarginMilliseconds;
+    const until = clock.now() + renewalMilliseconds(leaseSeconds) + timeouts.progress;
     while (clock.now() < until) {
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.short);
       if ((await readKeys(this.#options.client, key)).length === 0) return true;
     }
     await this.#call("/v3/kv/deleterange", { key: encoded(key) });

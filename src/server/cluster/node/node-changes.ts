@@ -8,11 +8,8 @@ import { type IncarnationOptions, isLive } from "./incarnation.ts";
 import type { ClusterState } from "./membership.ts";
 import { addToNodeList, nameAt, namesOf, type NodeList, removeFromNodeList, storageNodeNames } from "./node-list.ts";
 import { homeSlots } from "./slot-homes.ts";
-
-/** How long a node removal waits for the failover of the node's sessions. */
-const failoverMilliseconds = 60_000;
-
-const pollMilliseconds = 250;
+import { pollMilliseconds } from "../poll-intervals.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** Adds nodes to the cluster and removes them: `akasa cluster join` and `akasa cluster leave`. */
 export class NodeChanges {
@@ -83,7 +80,7 @@ export class NodeChanges {
   /** Waits until other nodes have taken over the slots of a removed node, and returns the first slot's new owner. */
   async #failoverTarget(removed: number): Promise<string | null> {
     const { clock, index, isStopping } = this.#options;
-    const until = clock.now() + failoverMilliseconds;
+    const until = clock.now() + timeouts.failover;
     while (removed !== index && !isStopping() && clock.now() < until) {
       const state = this.#latest();
       const slots = state === null ? [] : homeSlots(state.homes, removed).filter((slot) => state.slots.has(slot));
@@ -94,7 +91,7 @@ export class NodeChanges {
       );
       const [owner] = owners;
       if (state !== null && owner !== undefined && !owners.includes(removed)) return nameAt(state.list, owner);
-      await pause(clock, pollMilliseconds);
+      await pause(clock, pollMilliseconds.normal);
     }
     return null;
   }

@@ -25,6 +25,7 @@ import { catchUp } from "../log/catch-up.ts";
 import { repairReplica } from "../log/repair-replica.ts";
 import type { ReplicaHealth } from "./replica-health.ts";
 import type { Joining } from "./unready-reason.ts";
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** Members common to both kinds of {@link NodeData}. */
 interface CommonData {
@@ -68,9 +69,6 @@ export interface IncarnationParts {
   /** Ends the incarnation. `sign` describes the cause. */
   readonly onGone: (sign: string) => void;
 }
-
-/** A stateless node switches to another storage node if the current one is silent for this long. */
-const replicaMilliseconds = 1000;
 
 /** A joining storage node. */
 export type StorageOptions = Joining & { readonly config: Config; readonly health: ReplicaHealth };
@@ -185,7 +183,7 @@ export function statelessData(joining: Joining, parts: IncarnationParts): Statel
   });
   relay.onFromReplica = (message) => store.take(message);
   const meet = (state: ClusterState): void => {
-    const [connected, silent] = [relay.connected, relay.silent(replicaMilliseconds)];
+    const [connected, silent] = [relay.connected, relay.silent(timeouts.response)];
     store.choose(
       replicasIn(state).map(([node, { run, storeFails }]) => {
         return {

@@ -2,9 +2,7 @@ import type { Incarnation, IncarnationOptions } from "./incarnation.ts";
 import type { ClusterState } from "./membership.ts";
 import { nameAt } from "./node-list.ts";
 import { shouldEvict } from "./partition.ts";
-
-/** Margin beyond the lease duration after which a registered but silent peer counts as unreachable. */
-const silenceMilliseconds = 1000;
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** Lease durations after which a silent peer counts as unreachable even if it is busy. */
 const busyLeasesMax = 10;
@@ -26,7 +24,7 @@ export class PartitionResolver {
     const overdue = relay.silent(leaseMilliseconds * busyLeasesMax);
     // Silence does not indicate a partition while either side is too busy to serve the link.
     const silent = relay
-      .silent(leaseMilliseconds + silenceMilliseconds)
+      .silent(leaseMilliseconds + timeouts.response)
       .filter((node) => overdue.includes(node) || !(state.busy.has(node) || state.busy.has(index)));
     const unreached = silent.filter((node) => state.nodes.get(node)?.isReady === true).toSorted((a, b) => a - b);
     const published = state.nodes.get(index);
@@ -37,7 +35,7 @@ export class PartitionResolver {
       return;
     }
     // Give the other nodes time to publish their unreachable peers too.
-    if (clock.now() - this.#publishedAt < silenceMilliseconds) return;
+    if (clock.now() - this.#publishedAt < timeouts.response) return;
     for (const node of unreached) {
       const entry = state.nodes.get(node);
       if (entry === undefined || !shouldEvict(node, index, state.nodes)) continue;

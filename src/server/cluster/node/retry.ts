@@ -1,6 +1,7 @@
 import { AkasaError, type Clock, errorDetail, type Logger, pause } from "../../../foundation/base/mod.ts";
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { ObstacleCause } from "../../shard/mod.ts";
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Dependencies of the functions that wait for another machine. */
 export interface Waiting {
@@ -14,12 +15,6 @@ export interface Waiting {
 
 /** Describes an etcd that does not respond. A member that restarts without a quorum serves no requests. */
 const noQuorumMessage = "this node cannot reach etcd, or etcd has no quorum; waiting for a majority of its members";
-
-/** Delay between two attempts. */
-const waitMilliseconds = 50;
-
-/** Delay between two attempts of {@link retryFor}. */
-const pollMilliseconds = 250;
 
 /** Failed attempts between two warnings. */
 const attemptsPerWarning = 100;
@@ -46,14 +41,14 @@ export async function retryUntilAvailable<T>(
       step.message = isUnavailable ? noQuorumMessage : `waiting for etcd: ${reason}`;
       if (attempts === 0) steps.use(onWait?.(step));
       if (attempts % attemptsPerWarning === 0) logger.warn("waiting for etcd", { reason });
-      await pause(clock, waitMilliseconds);
+      await pause(clock, pollMilliseconds.eager);
     }
   }
 }
 
 /** Retries after any error. Rejects with the last error once `milliseconds` have passed. */
 export async function retryFor<T>(clock: Clock, milliseconds: number, attempt: () => Promise<T>): Promise<T> {
-  for (const until = clock.now() + milliseconds; ; await pause(clock, pollMilliseconds)) {
+  for (const until = clock.now() + milliseconds; ; await pause(clock, pollMilliseconds.normal)) {
     try {
       return await attempt();
     } catch (error) {
@@ -72,7 +67,7 @@ export async function unlessStopped<T>(
 ): Promise<T> {
   let isDone = false;
   const stopped = async (): Promise<never> => {
-    while (!isDone && !isStopping()) await pause(clock, waitMilliseconds);
+    while (!isDone && !isStopping()) await pause(clock, pollMilliseconds.eager);
     throw new Error("aborted: the node is stopping or was evicted");
   };
   try {

@@ -3,12 +3,7 @@ import { canTakeOver, type Incarnation, type IncarnationOptions, isLive } from "
 import { type ClusterState, replicasIn } from "./membership.ts";
 import { nameAt } from "./node-list.ts";
 import { homeSlots } from "./slot-homes.ts";
-
-/** How long a node that starts at the same time gets to claim its slot before this node runs a shard for the slot. */
-const arrivalMilliseconds = 5000;
-
-/** How long the preferred failover target of a slot gets before any other node takes the slot over. */
-const preferenceMilliseconds = 1000;
+import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /**
  * Moves slots for one incarnation. When a node fails, the storage nodes take over its slots (failover) and run an
@@ -87,7 +82,7 @@ export class SlotFailover {
     if (!canTakeOver(this.#run.data, state, slot)) return false;
     const since = this.#vacantSince.get(slot) ?? clock.now();
     this.#vacantSince.set(slot, since);
-    return (preferredTarget(slot, state) ?? index) === index || clock.now() - since >= preferenceMilliseconds;
+    return (preferredTarget(slot, state) ?? index) === index || clock.now() - since >= timeouts.response;
   }
 
   async #takeOver(slot: number, state: ClusterState, threads: ShardThreads): Promise<void> {
@@ -132,7 +127,7 @@ export class SlotFailover {
   /** True if the slot's home is another node, which is starting at the same time and will soon claim the slot. */
   #isArriving(slot: number, { homes, nodes }: ClusterState): boolean {
     const home = homes[slot] ?? null;
-    return home !== null && home !== this.#options.index && nodes.has(home) && this.uptime < arrivalMilliseconds;
+    return home !== null && home !== this.#options.index && nodes.has(home) && this.uptime < timeouts.contact;
   }
 }
 

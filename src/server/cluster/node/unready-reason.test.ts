@@ -47,7 +47,10 @@ test("a node joins nodes of the previous release, and of later releases with a v
 
 test("only nodes of the previous release get the records of that release", () => {
   const versions = ["0.4.0", "0.4.12", "0.40.0", about.version];
-  assert.deepEqual(versions.filter((version) => isPreviousRelease({ version })), ["0.4.0", "0.4.12"]);
+  assert.deepEqual(
+    versions.filter((version) => isPreviousRelease({ version })),
+    ["0.4.0", "0.4.12"],
+  );
 });
 
 test("a node with the wrong clock reports the offset, and the clock it was compared with", () => {

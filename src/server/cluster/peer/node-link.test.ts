@@ -81,6 +81,7 @@ test("both ends of a link report a large frame that is slow, but not a small fra
     clock.advance(200);
     receiver.takeBytes(socket, bytes / 4);
     sender.take(socket, Frame.taken, Buffer.alloc(24).fill(1, 23));
-    for (const { state } of [sender, receiver]) assert.equal(state.transferAge(clock.now()), bytes > 100 ? 0 : Infinity);
+    for (const { state } of [sender, receiver])
+      assert.equal(state.transferAge(clock.now()), bytes > 100 ? 0 : Infinity);
   }
 });

@@ -1,6 +1,5 @@
 import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
-
 /** A full window adds one heartbeat to the round trip. The smallest window does so at 20 Mbit/s. */
 const windowBytesMin = 256 * 1024;
 const windowBytesMax = 64 * 1024 * 1024;

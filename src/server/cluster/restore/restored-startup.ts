@@ -7,8 +7,7 @@ import { readClusterState } from "../node/membership.ts";
 import { storageNodeNames } from "../node/node-list.ts";
 import { retryUntilAvailable } from "../node/retry.ts";
 import { clearRestoredMark } from "./restore-folder.ts";
-
-const pollMilliseconds = 200;
+import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Polls between two warnings. */
 const pollsPerWarning = 150;
@@ -47,7 +46,7 @@ export async function awaitRestoredMajority(options: MemberOptions): Promise<voi
     if (voters.length >= majorityOf(storageNodeNames(state.list).length)) break;
     await checkNoOtherCluster(options);
     if (polls % pollsPerWarning === 0) logger.warn(waitingMessage);
-    await pause(clock, pollMilliseconds);
+    await pause(clock, pollMilliseconds.normal);
   }
   await clearRestoredMark(config.data_dir);
 }
