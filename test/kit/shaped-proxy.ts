@@ -68,7 +68,8 @@ export class ShapedProxy implements AsyncDisposable {
           const slice = chunk.subarray(at, at + sliceBytes);
           const now = this.#clock.now();
           this.#freeAt[direction] =
-            Math.max(now - this.burstMilliseconds, this.#freeAt[direction]) + (slice.length * 1000) / this.bytesPerSecond;
+            Math.max(now - this.burstMilliseconds, this.#freeAt[direction]) +
+            (slice.length * 1000) / this.bytesPerSecond;
           const wait = this.#freeAt[direction] - now;
           if (wait >= 1) await pause(this.#clock, wait);
           await this.#stall?.promise;
