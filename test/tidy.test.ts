@@ -246,6 +246,7 @@ describe("code", () => {
         "test/kit/inbox.ts": "the deadline of every wait for a packet",
         "test/kit/poll-interval.ts": "pauses between checks of a condition",
         "test/kit/real-clients.ts": "the deadline of a program",
+        "test/kit/saved-compile-cache.ts": "saves the cache in the background",
         "test/soak/wait.ts": "idle periods are part of the soak test",
         "test/system/bridge-site.ts": "pauses between checks of a condition",
         "test/system/cluster-busy.test.ts": "blocks the event loop, which is the fault under test",

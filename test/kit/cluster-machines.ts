@@ -73,6 +73,7 @@ export interface ProgramStart {
 const installed = fileURLToPath(new URL("../../bin/akasa.js", import.meta.url));
 const nextRelease = new URL("next-release.ts", import.meta.url).href;
 const aheadClock = new URL("ahead-clock.ts", import.meta.url).href;
+const savedCompileCache = new URL("saved-compile-cache.ts", import.meta.url).href;
 
 /** As bin/akasa.js gives them. */
 const installedFlags = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1"];
@@ -257,7 +258,9 @@ export class ClusterMachines implements AsyncDisposable {
     const clock = aheadMilliseconds === 0 ? [] : ["--import", aheadClock];
     const preloads = release === undefined ? clock : [...clock, "--import", nextRelease];
     const entry = main ?? (release === undefined ? akasaMain : sourceMain);
-    const program = asInstalled ? [...installedFlags, ...preloads, main ?? installed] : [...preloads, entry];
+    const program = asInstalled
+      ? [...installedFlags, ...preloads, main ?? installed]
+      : ["--import", savedCompileCache, ...preloads, entry];
     return [process.execPath, ...program, "start", "--config", file];
   }
 

@@ -4,6 +4,7 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setDefaultCACertificates } from "node:tls";
 import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
@@ -12,10 +13,12 @@ import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, currentEtcd, needShippedEtcd } from "../kit/etcd.ts";
-import { freePort, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { freePorts, run, SkipTest, temporaryFolder, TestAuthority } from "../kit/mod.ts";
+import { BalancedFleet } from "./balanced-fleet.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";
 import { eventually } from "./cluster-processes.ts";
 import { FlowSink } from "./flow-sink.ts";
+import { startShippedBalancer } from "./load-balancers.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -144,8 +147,30 @@ async function checkEtcdVersion({ site }: ClusterMachines, pattern: RegExp): Pro
     assert.match(((await askEtcd(member, "maintenance/status")) as { version: string }).version, pattern);
 }
 
+/** The listeners that the shipped HAProxy file expects, and a function for requests about streams. */
+async function tlsListeners(folder: string) {
+  const authority = new TestAuthority();
+  setDefaultCACertificates([authority.caPem]);
+  const { certFile, keyFile } = authority.server();
+  const tls = { cert_file: certFile, key_file: keyFile };
+  const [apiKey, keys_file] = [makeApiKey("test", "admin"), join(folder, "keys")];
+  writeFileSync(keys_file, apiKey.line);
+  const [mqtts, https] = [await freePorts(3), await freePorts(3)];
+  return {
+    balanced: mqtts.map((port, node) => ({ mqtt: `127.0.0.1:${port}`, httpPort: https[node] })),
+    listenersOf: (node: number) => ({
+      mqtts: { addr: `127.0.0.1:${mqtts[node]}`, ...tls, proxy_mode: "Normal" as const, trusted_proxies: ["127.0.0.1"] },
+      http: { addr: `127.0.0.1:${https[node]}`, keys_file, tls },
+    }),
+    request: async (node: number, method: string, path: string): Promise<string> => {
+      const headers = { authorization: `Bearer ${apiKey.key}` };
+      return (await fetch(`https://127.0.0.1:${https[node]}/api/v1/streams/${path}`, { method, headers })).text();
+    },
+  };
+}
+
 scenario(
-  `a ${release} cluster and its etcd are upgraded node by node under traffic, with snapshots in both directions`,
+  `a ${release} cluster and its etcd are upgraded node by node behind HAProxy, with snapshots in both directions`,
   async () => {
     if (spawnSync("git", ["cat-file", "-e", release], { cwd: import.meta.dirname }).status !== 0) {
       throw new SkipTest(`the git history does not contain commit ${release}`);
@@ -162,16 +187,10 @@ scenario(
     await bridged.client.subscribeAsync("events", { qos: 1 });
     const flowsOf = (node: number): string => join(folder, `flows-${node}`);
     for (const node of [0, 1, 2]) writeFlows(flowsOf(node), sink, remote.port);
-    const [apiKey, keys_file] = [makeApiKey("test", "admin"), join(folder, "keys")];
-    writeFileSync(keys_file, apiKey.line);
-    const apis = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-    const request = async (node: number, method: string, path: string): Promise<string> => {
-      const headers = { authorization: `Bearer ${apiKey.key}` };
-      return (await fetch(`http://${apis[node]}/api/v1/streams/${path}`, { method, headers })).text();
-    };
+    const { balanced, listenersOf, request } = await tlsListeners(folder);
     const settingsOf = (node: number): ConfigSettings => ({
       flows_dir: flowsOf(node),
-      listeners: { mqtt: { addr: site.machines[node]?.mqtt ?? "" }, http: { addr: apis[node] ?? "", keys_file } },
+      listeners: { mqtt: { addr: site.machines[node]?.mqtt ?? "" }, ...listenersOf(node) },
       streams: {
         events: { filter: "events" },
         latest: { filter: "latest", max_messages_per_topic: 1, order_by: "levels:0" },
@@ -196,6 +215,8 @@ scenario(
     await eventually(() => assert.match(machines.numbers.map(logOf).join(), /flow source connected/));
     const traffic = new Traffic(machines, bridged);
     await using _ = { [Symbol.asyncDispose]: () => traffic.stop() };
+    await using haproxy = await startShippedBalancer("haproxy", balanced);
+    await using fleet = await BalancedFleet.start(haproxy);
 
     /** Reads a queue and the stream from the store of a node. */
     const checkStore = async (node: number, clientId: string): Promise<void> => {
@@ -209,7 +230,7 @@ scenario(
     /** Returns what the node logs from its start until it listens. */
     const restart = async (node: number, as: "old" | "new", downtime: "short" | "long"): Promise<string> => {
       traffic.node = (node + 1) % 3;
-      await traffic.flows();
+      await Promise.all([traffic.flows(), fleet.flows()]);
       await machines.end(node, "node", "SIGTERM");
       if (downtime === "long") await outlastLog(machines, traffic.node);
       const before = logOf(node).length;
@@ -252,6 +273,7 @@ scenario(
     await checkEtcdVersion(machines, /^3\.7\./);
     await traffic.flows();
     await traffic.stop();
+    await fleet.check();
 
     await checkStore(2, "migrated");
     const count = traffic.acknowledged;

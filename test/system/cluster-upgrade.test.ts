@@ -6,7 +6,7 @@ import { type ClusterVersions, encodings, supportedBy } from "../../src/server/c
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { temporaryFolder } from "../kit/mod.ts";
-import { configurationSettings } from "./cluster-history/configuration.ts";
+import { deploy } from "./cluster-history/deployment.ts";
 import { type Fault, faults, startNode, type World } from "./cluster-history/faults.ts";
 import { History } from "./cluster-history/history.ts";
 import { streamSettings } from "./cluster-history/streams.ts";
@@ -21,11 +21,12 @@ scenario(
     const folder = temporaryFolder("upgrade");
     const logs = join(folder, "logs");
     const site = await loopbackMachines(3);
+    const deployment = await deploy(site, folder, "deployed");
     await using machines = await ClusterMachines.start(site, {
       folder,
       logs,
       leaseSeconds: 10,
-      settingsOf: configurationSettings(logs, 3),
+      settingsOf: deployment.settingsOf,
       settings: streamSettings,
       startSeconds: 120,
       // The upgrade has reached the last node.
@@ -34,6 +35,7 @@ scenario(
     const random = new SeededRandom(1);
     const world: World = {
       machines,
+      deployment,
       network: null,
       random,
       patienceSeconds: 120,

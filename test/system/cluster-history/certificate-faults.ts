@@ -7,7 +7,7 @@ import { eventually } from "../cluster-processes.ts";
 import type { Fault, World } from "./faults.ts";
 
 /** The default faults with TLS. Several other faults send requests to etcd without a certificate. */
-export const faultsWithTls = "certificate-renewed,node-dies,engine-dies,rolling-restart,power-fails";
+export const faultsWithTls = "certificate-renewed,node-dies,node-replaced,engine-dies,rolling-restart,power-fails";
 
 /** One certificate for all nodes that this process starts from now on. */
 export class NodeCertificate {

@@ -1,4 +1,5 @@
 import { connect, type IClientOptions, type IPublishPacket, type MqttClient } from "mqtt";
+import { pause, systemClock } from "../../../src/foundation/base/mod.ts";
 import type { Changes } from "./changes.ts";
 import type { Judge } from "./judge.ts";
 
@@ -25,6 +26,9 @@ const lasting: IClientOptions = {
   connectTimeout: connackMilliseconds,
 };
 
+/** The options of a session that ends with its connection. */
+export const cleanSession: IClientOptions = { clean: true, properties: { sessionExpiryInterval: 0 } };
+
 /** Adapts the timeout of later connections to the round trip between the nodes. */
 export function allowForRoundTrip(milliseconds: number): void {
   lasting.connectTimeout = connackMilliseconds + roundTripsPerHandoff * milliseconds;
@@ -48,6 +52,7 @@ export class Visit {
   readonly texts: string[] = [];
   /** `asking` until the node has answered. */
   state: "asking" | "open" | "closed" = "asking";
+  isSessionPresent = false;
 
   /** @param judge looks at what comes, from the first message on */
   constructor(endpoint: Endpoint, options: IClientOptions, changes: Changes, judge: Judge | null = null) {
@@ -56,7 +61,10 @@ export class Visit {
       this.state = state;
       changes.tell();
     };
-    this.client.on("connect", () => become("open"));
+    this.client.on("connect", ({ sessionPresent }) => {
+      this.isSessionPresent = sessionPresent;
+      become("open");
+    });
     this.client.on("close", () => become("closed"));
     this.client.on("error", () => {
       // It closes as well.
@@ -101,6 +109,8 @@ export class Publisher {
   /** How many were. */
   acknowledged = 0;
   readonly client: MqttClient;
+  /** The pause after each acknowledgement. */
+  intervalMilliseconds = 0;
   readonly #options: Pick<IPublishPacket, "qos" | "retain">;
   #pause: PromiseWithResolvers<void> | null = Promise.withResolvers();
   #isSending = false;
@@ -140,6 +150,7 @@ export class Publisher {
       this.#isSending = true;
       await this.#send();
       this.#isSending = false;
+      if (this.intervalMilliseconds > 0) await pause(systemClock, this.intervalMilliseconds);
     }
   }
 

@@ -9,6 +9,7 @@ import { fillDisk } from "../../kit/small-disk.ts";
 import { eventually } from "../cluster-processes.ts";
 import type { SplitNetwork } from "../split-network.ts";
 import { certificateFaults, type NodeCertificate } from "./certificate-faults.ts";
+import type { Deployment } from "./deployment.ts";
 import { etcdFaults } from "./etcd-faults.ts";
 import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
@@ -18,6 +19,7 @@ import type { Endpoint } from "./clients.ts";
 /** Where faults strike. */
 export interface World {
   readonly machines: ClusterMachines;
+  readonly deployment: Deployment;
   /** Null where all machines share one network, and one disk. */
   readonly network: SplitNetwork | null;
   readonly random: Random;
@@ -156,6 +158,22 @@ export const faults: Readonly<Record<string, Fault>> = {
       await machines.end(machine, "node");
       return () => {
         rmSync(machines.dataOf(machine), { recursive: true, force: true });
+        startNode(world, machine);
+      };
+    },
+  },
+  "node-replaced": {
+    what: "machine N is replaced by a machine with an empty disk, to which no files are copied",
+    needsMember: true,
+    isPossible: ({ machines, deployment }) => machines.hasOwnEtcd && deployment.kind === "managed",
+    async strike(world, machine) {
+      const { machines, network } = world;
+      // Unlike a killed process, a dead machine does not close its connections to the other nodes.
+      network?.connect(machine, false);
+      await loseMachine(world, machine);
+      return () => {
+        rmSync(machines.dataOf(machine), { recursive: true });
+        network?.connect(machine, true);
         startNode(world, machine);
       };
     },

@@ -1,5 +1,7 @@
 import { type IClientOptions, type MqttClient, Store } from "mqtt";
-import type { Random } from "../../../src/foundation/base/mod.ts";
+import { pause, type Random, SeededRandom, systemClock } from "../../../src/foundation/base/mod.ts";
+import { ActionSchedule } from "./action-schedule.ts";
+import { actions } from "./actions.ts";
 import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
@@ -17,6 +19,8 @@ import { StreamCheck } from "./streams.ts";
 const messagesPerMove = 30;
 const movesPerFault = 3;
 
+const strikeDelayMillisecondsMax = 50;
+
 /** The topic of which the last message is retained. */
 const retainedTopic = "history/c";
 
@@ -29,11 +33,16 @@ interface Receiver {
 /**
  * A cluster under load while things go wrong. Three clients publish numbers; two subscribers and the two members of a
  * shared group go from node to node; another subscriber is away and fetches its queue once in a round. The messages
- * also go to a stream and a queue. After each round everything that was acknowledged has to be there, and the nodes
- * have to agree with each other.
+ * also go to a stream and a queue. Further clients act on an {@link ActionSchedule}. After each round everything that
+ * was acknowledged has to be there, and the nodes have to agree with each other.
  */
 export class History {
+  /** How often the cluster has confirmed each action. */
+  readonly confirmed: Map<string, number> = new Map(Object.keys(actions).map((name) => [name, 0]));
   readonly #world: World;
+  readonly #endpoints: readonly Endpoint[];
+  /** Separate from the random numbers of the faults. */
+  readonly #actionRandom: Random;
   readonly #changes: Changes;
   readonly #configuration: ConfigurationCheck;
   readonly #streams: StreamCheck;
@@ -56,8 +65,10 @@ export class History {
     this.#world = world;
     world.moveClients = () => this.#moveAll();
     this.#changes = new Changes(world.patienceSeconds);
-    this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
+    this.#actionRandom = new SeededRandom(world.random.below(2 ** 30));
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
+    this.#endpoints = endpoints;
+    this.#configuration = new ConfigurationCheck(world.deployment, endpoints, this.#changes);
     this.#streams = new StreamCheck(endpoints, this.#changes);
     world.purge = (machine) => this.#streams.purge(world.machines, machine);
     const entries = world.balancer === undefined ? endpoints : [world.balancer];
@@ -99,6 +110,18 @@ export class History {
 
   /** Lets something go wrong at a machine, and puts it right; throws where a promise was broken. */
   async round(fault: Fault, machine: number): Promise<void> {
+    const stage = {
+      round: this.#rounds,
+      endpoints: this.#endpoints,
+      changes: this.#changes,
+      configuration: this.#configuration,
+      moveClient: () => this.#moveOne(),
+    };
+    const schedule = new ActionSchedule(stage, this.#actionRandom);
+    await this.#round(fault, machine, schedule).finally(() => schedule.stop());
+  }
+
+  async #round(fault: Fault, machine: number, schedule: ActionSchedule): Promise<void> {
     this.#phases = [];
     this.#phaseStart = performance.now();
     const round = this.#rounds;
@@ -113,7 +136,12 @@ export class History {
     const next = (machine + 1) % machines.numbers.length;
     const late = await LateSubscription.prepare(`late-${round}`, [next, machine], connect);
     const opposite = fault.evictsEither && (await LateSubscription.prepare(`back-${round}`, [machine, next], connect));
+    await schedule.prepare();
+    schedule.enter("strike");
+    // The fault interrupts the first actions at any of their steps.
+    await pause(systemClock, this.#world.random.below(strikeDelayMillisecondsMax));
     const putRight = await fault.strike(this.#world, machine);
+    schedule.enter("fault");
     this.#endPhase("strike");
     void late.run(fault.hasLargeMessage === true ? "large" : "small", this.#changes);
     void opposite?.run("small", this.#changes);
@@ -128,7 +156,9 @@ export class History {
     if (fault.goesOn !== false) await writes.duringFault();
     this.#endPhase("fault");
     await putRight();
+    schedule.enter("restart");
     await this.#comeBack();
+    schedule.finish("failback");
     this.#endPhase("restart");
     if (fault.goesOn === false) await status.reconnect();
     if (mourned.state !== "closed") mourned.cut();
@@ -145,6 +175,8 @@ export class History {
     this.#endPhase("streams");
     await writes.check();
     await status.check();
+    for (const name of await schedule.check()) this.confirmed.set(name, (this.confirmed.get(name) ?? 0) + 1);
+    this.#endPhase("actions");
     await this.#race(round);
     this.#endPhase("race");
     await this.#agree();
@@ -156,6 +188,11 @@ export class History {
     if (healthy !== null) this.#endPhase("healthy clients");
     this.#streams.resume();
     for (const publisher of this.#publishers) publisher.resume();
+  }
+
+  /** The messages of the three publishers that the cluster has acknowledged. */
+  get acknowledged(): number {
+    return this.#publishers.reduce((sum, { acknowledged }) => sum + acknowledged, 0);
   }
 
   /** The completed phases of the latest round, with their durations in seconds. */
@@ -220,7 +257,9 @@ export class History {
   async #comeBack(): Promise<void> {
     const { machines } = this.#world;
     const all = { listen: false };
-    const listening = Promise.all(machines.numbers.map((each) => machines.listens(each)));
+    // The first client of a node must already be subject to the access rules.
+    const opens = (each: number) => machines.listens(each).then(() => this.#configuration.staysClosed(each));
+    const listening = Promise.all(machines.numbers.map(opens));
     const move = (): Promise<true | null> => {
       if (all.listen) return Promise.resolve(true);
       this.#moveOne();

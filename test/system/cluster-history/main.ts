@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { isBuildCurrent } from "../../../scripts/current-build.ts";
 import { SeededRandom } from "../../../src/foundation/base/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineSite } from "../../kit/cluster-machines.ts";
 import { needEtcd } from "../../kit/etcd.ts";
@@ -13,7 +14,7 @@ import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { startLoadBalancer } from "../load-balancers.ts";
 import { SplitNetwork } from "../split-network.ts";
 import { faultsWithTls, NodeCertificate } from "./certificate-faults.ts";
-import { configurationSettings } from "./configuration.ts";
+import { deploy } from "./deployment.ts";
 import { type Fault, faults, type World } from "./faults.ts";
 import { History } from "./history.ts";
 import { smallQuotaBytes } from "./lifecycle-faults.ts";
@@ -23,6 +24,7 @@ const usage = `node test/system/cluster-history/main.ts [options]
 
 Machines with a node and a member of etcd, under load. In each round something goes wrong and is put right; then
 everything that was acknowledged has to be there. Ends at the first broken promise, with what it was.
+Clients act at random times on random nodes, independently of the fault. The nodes run from dist/ if it is up to date.
 
   --rounds N       (default 10); every fault occurs once before any is repeated
   --seed N         chooses what goes wrong, and where (default: another one each time; it is printed)
@@ -32,6 +34,7 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
   --tls            --own-etcd with mutual TLS, and by default the faults ${faultsWithTls}
   --shaped-links   --own-etcd on loopback behind proxies, for the faults with delay, bandwidth and stalls
+  --deployed-files the users and access rules are files of the operator, instead of managed files
   --haproxy        the clients that move connect through HAProxy
   --lease N        seconds after which a silent node counts as dead (default 3); stalls of etcd outlast them
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
@@ -52,6 +55,7 @@ interface Words {
   readonly hasTls: boolean;
   readonly hasShapedLinks: boolean;
   readonly hasBalancer: boolean;
+  readonly hasDeployedFiles: boolean;
   readonly lease: number;
   readonly patience: number;
   readonly isOverloaded: boolean;
@@ -69,6 +73,7 @@ function readWords(): Words | null {
       tls: { type: "boolean", default: false },
       "shaped-links": { type: "boolean", default: false },
       haproxy: { type: "boolean", default: false },
+      "deployed-files": { type: "boolean", default: false },
       serving: { type: "string", default: "0" },
       shards: { type: "string", default: "1" },
       "own-etcd": { type: "boolean", default: false },
@@ -95,6 +100,7 @@ function readWords(): Words | null {
     ownEtcd: values["own-etcd"] || values.tls || values["shaped-links"],
     hasShapedLinks: values["shaped-links"],
     hasBalancer: values.haproxy,
+    hasDeployedFiles: values["deployed-files"],
     hasTls: values.tls,
     lease,
     patience,
@@ -121,22 +127,13 @@ function mayHaveOwnWorld(): boolean {
   return spawnSync("unshare", [...ownWorld, "ip", "link", "add", "n", "type", "bridge"]).status === 0;
 }
 
-/** Node.js writes its compile cache when a process exits, which a killed node never does. */
-function fillCompileCache(): void {
-  const root = new URL("../../../", import.meta.url);
-  process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL("node_modules/.cache/compiled", root));
-  const modules = [
-    "admin/cli/program",
-    "admin/cli/commands/start",
-    "server/broker/mod",
-    "server/cluster/mod",
-    "server/threads/mod",
-    "mqtt/mesh/mesh",
-  ];
-  spawnSync(process.execPath, [
-    ...modules.map((name) => `--import=${new URL(`src/${name}.ts`, root).href}`),
-    "--eval=0",
-  ]);
+/** Selects the build and a compile cache, as the test runner does. Returns false if the runner has done so. */
+function selectProgram(): boolean {
+  const cache = new URL("../../../node_modules/.cache/compiled", import.meta.url);
+  process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(cache);
+  if (process.env["TEST_PROGRAM"] !== undefined) return false;
+  process.env["TEST_PROGRAM"] = isBuildCurrent() ? "build" : "source";
+  return true;
 }
 
 /** Machines that store. */
@@ -159,6 +156,9 @@ async function separateMachines(folder: string, count: number): Promise<{ site: 
   }
   return { site: { machines, at: (machine, argv) => network.at(machine, argv) }, network };
 }
+
+/** In a history of this length, the cluster has to confirm each action at least once. */
+const roundsForAllActions = 5;
 
 const toldLines = 30;
 
@@ -183,6 +183,7 @@ async function run(words: Words): Promise<number> {
   if (names.includes("node-long-down")) process.env["ETCD_QUOTA_BACKEND_BYTES"] = `${smallQuotaBytes}`;
   const certificate = words.hasTls ? new NodeCertificate(site) : undefined;
   await using links = words.hasShapedLinks ? await ShapedLinks.start(site) : undefined;
+  const deployment = await deploy(site, folder, words.hasDeployedFiles ? "deployed" : "managed");
   await using machines = await ClusterMachines.start(site, {
     folder,
     logs: logFolder,
@@ -190,13 +191,14 @@ async function run(words: Words): Promise<number> {
     stores,
     leaseSeconds: lease,
     startSeconds: patience,
-    settingsOf: configurationSettings(logFolder, site.machines.length),
+    settingsOf: deployment.settingsOf,
     settings: { shards, max_packet_size_server: 16_000_000, ...streamSettings },
     clusterSettings: links === undefined ? {} : { bind_address: bindAddress },
   });
   await using balancer = words.hasBalancer ? await startLoadBalancer("haproxy", site) : undefined;
   const world: World = {
     machines,
+    deployment,
     network: separate?.network ?? null,
     links,
     balancer,
@@ -236,7 +238,10 @@ async function run(words: Words): Promise<number> {
     process.stdout.write(`${what}: ${((performance.now() - since) / 1000).toFixed(1)} s (${history.phases})\n`);
   }
   await history.end();
-  return 0;
+  const counts = Array.from(history.confirmed, ([name, count]) => `${name} ${count}`);
+  process.stdout.write(`acknowledged messages: ${history.acknowledged}\nconfirmed actions: ${counts.join(", ")}\n`);
+  // An action that is always refused checks nothing.
+  return rounds >= roundsForAllActions && [...history.confirmed.values()].includes(0) ? 1 : 0;
 }
 
 async function main(): Promise<number> {
@@ -245,7 +250,8 @@ async function main(): Promise<number> {
     process.stdout.write(usage);
     return 0;
   }
-  if (words.inside === undefined) fillCompileCache();
+  // The kit has already read the variables.
+  if (selectProgram()) process.execve?.(process.execPath, [process.execPath, ...process.execArgv, ...process.argv.slice(1)]);
   if (words.inside !== undefined) process.stdin.resume().on("end", () => process.exit(1));
   else if (!words.hasShapedLinks && mayHaveOwnWorld()) return runInside(words, temporaryFolder("history"));
   return run(words);
