@@ -4,6 +4,7 @@ import { differencesOf, movesIn, sessionsIn } from "../../fixtures/store/compare
 import { faultsOf } from "./checker.ts";
 import { retainedFaults, RetainedRelay } from "./retained-order.ts";
 import { StatusDevices } from "./status-devices.ts";
+import { SubscriptionChanges } from "./subscription-changes.ts";
 import { WillClients } from "./wills.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
@@ -51,6 +52,7 @@ class History {
   readonly #configuration: ConfigurationCheck;
   readonly #wills: WillClients;
   readonly #devices: StatusDevices;
+  readonly #subscriptions: SubscriptionChanges;
   #isLively = false;
 
   constructor({
@@ -80,6 +82,7 @@ class History {
     this.#wills = new WillClients(this.#world);
     this.#devices = new StatusDevices(this.#world);
     this.#configuration = new ConfigurationCheck(this.#world, seed, () => this.#isLively);
+    this.#subscriptions = new SubscriptionChanges(this.#world);
     this.#faults = chosen;
     this.#deathsOverlap = deathsOverlap;
     const now = (): number => timeline.now;
@@ -109,6 +112,7 @@ class History {
     this.#keepRacing(0);
     this.#wills.start(() => this.#isLively);
     this.#devices.start(() => this.#isLively);
+    this.#subscriptions.start(() => this.#isLively);
     new RetainedRelay(timeline, this.#publishers, () => this.#isLively).start();
     this.#keepMoving();
     // Its session begins while things go wrong, and so does its subscription, then or later.
@@ -164,7 +168,8 @@ class History {
   }
 
   #keepConnected(): void {
-    for (const client of this.#present) if (!client.connected) this.#connect(client);
+    // The changing subscribers move only when they must, so that they can wait for a SUBACK through a whole fault.
+    for (const client of [...this.#present, ...this.#subscriptions.clients]) if (!client.connected) this.#connect(client);
     this.#timeline.after(100, () => this.#keepConnected());
   }
 
@@ -260,6 +265,7 @@ class History {
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
       ...this.#subscribers.flatMap((each) => (each.filter === "#" ? this.#wills.faultsOf(each) : [])),
       ...this.#devices.faults((topic) => this.#retainedAt(topic), this.#subscribers),
+      ...this.#subscriptions.faults,
       ...differencesOf(replicas),
       ...this.#configuration.violations(),
       ...movesIn(replicas[0] ?? new Map()),
