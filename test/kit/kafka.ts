@@ -18,6 +18,7 @@ import { SkipTest } from "./skip-test.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 import type { TestAuthority, TestCertificate } from "./test-certificates.ts";
 import { TlsGate } from "./tls-gate.ts";
+import { pollInterval } from "./poll-interval.ts";
 
 const java = "/usr/bin/java";
 const maven = "/usr/bin/mvn";
@@ -242,7 +243,7 @@ export class Kafka implements AsyncDisposable {
       permissionType: AclPermissionTypes.ALLOW,
     };
     await admin.createAcls({ creations: [acl] });
-    while ((await admin.describeAcls({ filter: acl })).length === 0);
+    while ((await admin.describeAcls({ filter: acl })).length === 0) await pollInterval();
     await admin.close();
   }
 

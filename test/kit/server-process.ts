@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { pauseProcess, signalProcess } from "./pause-process.ts";
+import { pollInterval } from "./poll-interval.ts";
 
 /** How a {@link ServerProcess} is started. */
 export interface ServerCommand {
@@ -84,7 +85,7 @@ export class ServerProcess {
     child.kill("SIGKILL");
     for (const pid of others) signalProcess(pid, "SIGKILL");
     await exited;
-    while (others.some(isRunning)) await new Promise((resolve) => setImmediate(resolve));
+    while (others.some(isRunning)) await pollInterval();
   }
 }
 
@@ -97,6 +98,7 @@ async function untilListening(port: number, isOver: () => boolean): Promise<void
     });
     socket.destroy();
     if (isOpen) return;
+    await pollInterval();
   }
 }
 

@@ -29,7 +29,11 @@ export class BalancedFleet implements AsyncDisposable {
       const session = { clientId, clean: false, properties: { sessionExpiryInterval: 3600 } };
       // Akasa 0.4.0 refuses temporarily with a CONNACK, and a repeated SUBSCRIBE would hide a lost subscription.
       const retries = { reconnectOnConnackError: true, resubscribe: false };
-      const client = connect(`mqtts://${host}:${port}`, { ...session, ...retries, protocolVersion: number % 3 === 0 ? 4 : 5 });
+      const client = connect(`mqtts://${host}:${port}`, {
+        ...session,
+        ...retries,
+        protocolVersion: number % 3 === 0 ? 4 : 5,
+      });
       const publisher = new Publisher(client, `fleet/${number}`, { qos: number % 2 === 0 ? 1 : 2, retain: false });
       publisher.intervalMilliseconds = intervalMilliseconds;
       const device = { client, publisher, judge: new Judge(clientId), connections: 0 };
@@ -46,7 +50,9 @@ export class BalancedFleet implements AsyncDisposable {
   static async start(balancer: Endpoint): Promise<BalancedFleet> {
     const fleet = new BalancedFleet(balancer);
     const devices = fleet.#devices;
-    await Promise.all(devices.map(({ client }, number) => subscribe(client, [fleet.#next(number).topic], fleet.#changes)));
+    await Promise.all(
+      devices.map(({ client }, number) => subscribe(client, [fleet.#next(number).topic], fleet.#changes)),
+    );
     for (const { publisher } of devices) publisher.resume();
     return fleet;
   }
@@ -54,7 +60,8 @@ export class BalancedFleet implements AsyncDisposable {
   /** Resolves when every device has received another message. */
   async flows(): Promise<void> {
     const before = this.#devices.map(({ judge }) => judge.count);
-    const stalled = (): number[] => [...before.keys()].filter((each) => this.#devices[each]?.judge.count === before[each]);
+    const stalled = (): number[] =>
+      [...before.keys()].filter((each) => this.#devices[each]?.judge.count === before[each]);
     await this.#changes.until(
       () => stalled().length === 0,
       () => `the devices ${stalled().join(", ")} receive messages`,

@@ -1,12 +1,10 @@
 // Upgrades a cluster of the last release, taken from the repository's history, node by node.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { cliFile } from "../../scripts/compatibility/source-layout.ts";
-import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
-import { SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { temporaryFolder } from "../kit/mod.ts";
+import { mainOfRelease } from "../kit/earlier-release.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
@@ -18,11 +16,7 @@ const release = releases.at(-1) ?? assert.fail("there is no release");
 const persistent = { clean: false, properties: { sessionExpiryInterval: 3600 } };
 
 async function upgrade(): Promise<void> {
-  if (spawnSync("git", ["cat-file", "-e", release], { cwd: import.meta.dirname }).status !== 0) {
-    throw new SkipTest(`the git history does not contain commit ${release}`);
-  }
-  using checkout = checkOut(release);
-  const old = { main: cliFile(checkout.path, "main.ts") };
+  const old = { main: mainOfRelease(release) };
   const folder = temporaryFolder("mixed-delivery");
   // The lease is so long that a busy machine evicts no node.
   const options = {

@@ -1,4 +1,5 @@
 import { type RealClient, run, SkipTest } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { test } from "node:test";
 import { letIn, TestCluster } from "./cluster-processes.ts";
 import { SplitNetwork } from "./split-network.ts";
@@ -15,7 +16,7 @@ function client(network: SplitNetwork, node: number, name: "pub" | "sub", words:
 async function isTold(network: SplitNetwork, health: RegExp): Promise<void> {
   const url = `http://${network.http}/health`;
   const [program = "", ...words] = network.at(null, ["/usr/bin/curl", "-s", "-w", " %{http_code}", url]);
-  while (!health.test((await run(program, words).finished).output.trim()));
+  while (!health.test((await run(program, words).finished).output.trim())) await pollInterval();
 }
 
 test("a node that is cut off acknowledges nothing, sends lasting sessions away, and comes back", async (context) => {

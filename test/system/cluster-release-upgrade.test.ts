@@ -1,19 +1,17 @@
 // Upgrades a cluster of the last release, taken from the repository's history, node by node and under traffic.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setDefaultCACertificates } from "node:tls";
-import { cliFile } from "../../scripts/compatibility/source-layout.ts";
-import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { type ClusterVersions, encodings, supportedBy } from "../../src/server/cluster/mod.ts";
 import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, currentEtcd, needShippedEtcd } from "../kit/etcd.ts";
-import { freePorts, run, SkipTest, temporaryFolder, TestAuthority } from "../kit/mod.ts";
+import { freePorts, run, temporaryFolder, TestAuthority } from "../kit/mod.ts";
+import { mainOfRelease } from "../kit/earlier-release.ts";
 import { BalancedFleet } from "./balanced-fleet.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -159,7 +157,12 @@ async function tlsListeners(folder: string) {
   return {
     balanced: mqtts.map((port, node) => ({ mqtt: `127.0.0.1:${port}`, httpPort: https[node] })),
     listenersOf: (node: number) => ({
-      mqtts: { addr: `127.0.0.1:${mqtts[node]}`, ...tls, proxy_mode: "Normal" as const, trusted_proxies: ["127.0.0.1"] },
+      mqtts: {
+        addr: `127.0.0.1:${mqtts[node]}`,
+        ...tls,
+        proxy_mode: "Normal" as const,
+        trusted_proxies: ["127.0.0.1"],
+      },
       http: { addr: `127.0.0.1:${https[node]}`, keys_file, tls },
     }),
     request: async (node: number, method: string, path: string): Promise<string> => {
@@ -172,14 +175,10 @@ async function tlsListeners(folder: string) {
 scenario(
   `a ${release} cluster and its etcd are upgraded node by node behind HAProxy, with snapshots in both directions`,
   async () => {
-    if (spawnSync("git", ["cat-file", "-e", release], { cwd: import.meta.dirname }).status !== 0) {
-      throw new SkipTest(`the git history does not contain commit ${release}`);
-    }
     const withoutShippedEtcd = process.env["PATH"];
     needShippedEtcd();
     process.env["PATH"] = withoutShippedEtcd;
-    using checkout = checkOut(release);
-    const old = { main: cliFile(checkout.path, "main.ts") };
+    const old = { main: mainOfRelease(release) };
     const folder = temporaryFolder("release-upgrade");
     await using sink = await FlowSink.start();
     await using remote = await startRunningBroker({});

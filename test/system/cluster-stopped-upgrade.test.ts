@@ -1,13 +1,11 @@
 // Upgrades clusters of releases that cannot run beside this release, taken from the repository's history.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { checkOut } from "../../scripts/compatibility/check-out.ts";
-import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
-import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { run, temporaryFolder } from "../kit/mod.ts";
+import { mainOfRelease } from "../kit/earlier-release.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
@@ -18,11 +16,7 @@ process.env["TEST_ETCD"] = "debian";
 const persistent = { clientId: "device", clean: false, properties: { sessionExpiryInterval: 3600 } };
 
 async function upgradeFrom(commit: string, version: string): Promise<void> {
-  if (spawnSync("git", ["cat-file", "-e", commit], { cwd: import.meta.dirname }).status !== 0) {
-    throw new SkipTest(`the git history does not contain commit ${commit}`);
-  }
-  using checkout = checkOut(commit);
-  const old = { main: cliFile(checkout.path, "main.ts") };
+  const old = { main: mainOfRelease(commit) };
   const folder = temporaryFolder("stopped-upgrade");
   await using machines = await ClusterMachines.start(await loopbackMachines(3), {
     folder,

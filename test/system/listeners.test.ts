@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RawClient, type Target } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
@@ -21,7 +22,7 @@ function timerOf(port: number): string | undefined {
 async function untilKeptAlive(port: number, signal: AbortSignal): Promise<void> {
   while (timerOf(port) !== "02") {
     signal.throwIfAborted();
-    await new Promise(setImmediate);
+    await pollInterval();
   }
 }
 

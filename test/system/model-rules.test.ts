@@ -10,6 +10,7 @@ import { rule } from "../../src/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 
 const fixtures = join(import.meta.dirname, "../fixtures/models");
 const fileOf = (model: string): string => join(fixtures, `${model}.onnx`);
@@ -248,5 +249,5 @@ it("a flow step passes the outputs to later steps, skips a bad message, and take
   assert.deepEqual(await broker.burst("in/1", [[[1, 1]], [[1]], [[3, 4]]], 1), [[6, 8]]);
   await assert.rejects(broker.cli("flows upload score torch-embedding.onnx --step 1"), /for each input/);
   await broker.cli("flows upload score square.onnx --step 1");
-  while (String(await broker.burst("in/1", [[[3, 4]]])) !== "9,16");
+  while (String(await broker.burst("in/1", [[[3, 4]]])) !== "9,16") await pollInterval();
 });

@@ -18,6 +18,7 @@ import { createBroker, type EmbeddedBroker } from "../../src/mod.ts";
 import { usesBuild } from "../kit/akasa-main.ts";
 import { cachedTool } from "../kit/cached-tool.ts";
 import { packets, prop, RawClient, type RealClient, run, type Target, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 
 const root = join(import.meta.dirname, "../..");
 const npm = { program: "npm", flags: ["--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error"] };
@@ -233,7 +234,7 @@ describe("from the packed package, in an empty folder", () => {
       await client.publishAcked("plant/press/reading", '{"celsius":20}');
       await client.publishAcked("plant/press/reading", '{"celsius":81.5}');
       const file = join(at, "archive/readings.ndjson");
-      while (!existsSync(file) || statSync(file).size === 0) await client.ping();
+      while (!existsSync(file) || statSync(file).size === 0) await pollInterval();
       assert.match(readFileSync(file, "utf8"), /^{"machine":"press","celsius":81.5,"at":"20.*Z"}\n$/);
       client.close();
       child.signal("SIGTERM");

@@ -34,8 +34,7 @@ for (const recording of recordings) {
       const folder = temporaryFolder("released-data");
       execFileSync("tar", ["-xzf", archiveOf(recording), "--no-same-owner"], { cwd: folder });
       site = await Site.open(folder, { features, shards: recording.shards, isRecording: false });
-      const cache = `NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? ""}`;
-      await site.start(akasaMain, [cache, ...(await recordingMachine(join(folder, "data")))]);
+      await site.start(akasaMain, await recordingMachine(join(folder, "data")));
     });
 
     after(() => site[Symbol.asyncDispose]());

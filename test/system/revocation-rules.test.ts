@@ -11,6 +11,7 @@ import { type ConfigSettings, createConfig } from "../../src/foundation/config/m
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
 import { type ConnectOptions, connectByScram, prop, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { akasa } from "./akasa-process.ts";
 import { passwordLine } from "./password-file.ts";
 import { replace } from "./revocation-sources.ts";
@@ -152,7 +153,7 @@ scenario("disconnects are rate-limited, and correcting the file stops them", asy
   await Promise.any(clients.map((client) => client.arrival()));
   assert.equal(await revoked(), 1);
   await admin.advance(1000);
-  while ((await revoked()) < 2);
+  while ((await revoked()) < 2) await pollInterval();
   replace(password_file, both ?? "");
   await admin.broker.reload();
   await admin.advance(2000);
@@ -208,7 +209,7 @@ scenario("a file that is written in two parts disconnects only the users who are
   // The next poll is scheduled only after a poll has read the file.
   const pollUntilAnnGets = async (code: number): Promise<void> => {
     await admin.advance(1000);
-    while ((await codeFor(admin, ann)) !== code);
+    while ((await codeFor(admin, ann)) !== code) await pollInterval();
   };
   writeFileSync(password_file, linesOf("bob"));
   await pollUntilAnnGets(0x86);

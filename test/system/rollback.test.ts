@@ -4,10 +4,9 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { cliFile } from "../../scripts/compatibility/source-layout.ts";
-import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/mod.ts";
+import { mainOfRelease } from "../kit/earlier-release.ts";
 import { featuresOf } from "./released-data/features.ts";
 import { recordSite } from "./released-data/record-site.ts";
 import { releases } from "./released-data/recordings.ts";
@@ -38,12 +37,13 @@ describe("after today's broker has written data", { skip }, () => {
   /** Runs a shell command in which `akasa` is the given release, or today's version. */
   function shell(command: string, release = "today"): { status: number | null; stderr: string } {
     const script = `akasa() { "$NODE" "$MAIN" "$@"; }; ${command}`;
-    const env = { PATH: process.env["PATH"], NODE: process.execPath, MAIN: mains.get(release) ?? akasaMain };
+    const { PATH, NODE_COMPILE_CACHE } = process.env;
+    const env = { PATH, NODE_COMPILE_CACHE, NODE: process.execPath, MAIN: mains.get(release) ?? akasaMain };
     return spawnSync("sh", ["-c", script], { cwd: folder, env, encoding: "utf8", timeout: 120_000 });
   }
 
   before(async () => {
-    for (const release of sameEngine) mains.set(release, cliFile(resources.use(checkOut(release)).path, "main.ts"));
+    for (const release of sameEngine) mains.set(release, mainOfRelease(release));
     folder = temporaryFolder("rollback");
     await recordSite(folder, akasaMain, { features, shards: 1, signal: "SIGTERM" });
     renameSync(join(folder, "data"), join(folder, "akasa-data"));

@@ -10,6 +10,7 @@ import { textModule } from "../fixtures/rules/text-module.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 
 /** Moves each message to the topic in its data file, which must have one byte. */
 const router = textModule({
@@ -41,7 +42,8 @@ it("a module is added, replaced, rolled back and removed on a running broker", a
   const client = await broker.connect();
   /** A message that passes has no subscribers. Other shards apply a change within a second. */
   const until = async (topic: string, result: "passed" | "dropped"): Promise<void> => {
-    while ((await client.publishAcked(topic, "1")).reasonCode !== (result === "passed" ? 0x10 : 0));
+    while ((await client.publishAcked(topic, "1")).reasonCode !== (result === "passed" ? 0x10 : 0))
+      await pollInterval();
   };
   await broker.rules("create guard drop.wasm --filter in");
   await assert.rejects(broker.rules("create guard pass.wasm"), /already uses guard\.wasm/);
@@ -109,9 +111,9 @@ it("/health names a failing rule and its cause, until the rule is removed", asyn
     (await (await fetch(`${broker.api.admin.url}/health`)).text()).includes("rule guard: its module runs out of fuel");
   assert.equal(await isReported(), false);
   assert.equal((await (await broker.connect()).publishAcked("in", "1")).reasonCode, 0x83);
-  while (!(await isReported()));
+  while (!(await isReported())) await pollInterval();
   await broker.api.request("/rules/guard/definition", { method: "DELETE" });
-  while (await isReported());
+  while (await isReported()) await pollInterval();
 });
 
 /** Follows a chain of pointers through 16 MB forever, so that nearly every read misses the CPU caches. */

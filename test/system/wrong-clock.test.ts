@@ -34,8 +34,7 @@ function openSite(shards: number, flow = { isPaused: true }): Promise<Site> {
 }
 
 function boot(site: Site, name: string, aheadMilliseconds: number, bootedAt = Date.now()): Promise<void> {
-  const cache = `NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? ""}`;
-  return site.start(akasaMain, [cache, ...machineVariables({ boot: name, bootedAt, aheadMilliseconds })]);
+  return site.start(akasaMain, machineVariables({ boot: name, bootedAt, aheadMilliseconds }));
 }
 
 async function fill(site: Site): Promise<void> {

@@ -5,11 +5,17 @@ import { chunkBytes, type Turn, type TurnSink } from "../../../src/network/trans
 export function patterned(size: number, seed: number): Buffer {
   const bytes = Buffer.allocUnsafe(size);
   let state = Math.imul(seed, 0x9e3779b1) | 1;
-  for (let at = 0; at < size; at++) {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, size);
+  for (let at = 0; at < size;) {
     state ^= state << 13;
     state ^= state >>> 17;
     state ^= state << 5;
-    bytes[at] = state;
+    if (at + 4 <= size) {
+      view.setInt32(at, state, true);
+      at += 4;
+    } else {
+      bytes[at++] = state;
+    }
   }
   return bytes;
 }

@@ -169,7 +169,8 @@ class History {
 
   #keepConnected(): void {
     // The changing subscribers move only when they must, so that they can wait for a SUBACK through a whole fault.
-    for (const client of [...this.#present, ...this.#subscriptions.clients]) if (!client.connected) this.#connect(client);
+    for (const client of [...this.#present, ...this.#subscriptions.clients])
+      if (!client.connected) this.#connect(client);
     this.#timeline.after(100, () => this.#keepConnected());
   }
 
@@ -261,6 +262,9 @@ class History {
   /** The promises that are not kept. */
   #broken(): string[] {
     const replicas = this.#world.nodes.map(({ disk }) => disk.entries);
+    // First, because the other checks are too expensive to repeat while sessions wait to expire.
+    const stored = sessionsIn(replicas[0] ?? new Map());
+    if (stored !== this.#wires.size) return [`the store has ${stored} sessions for ${this.#wires.size} clients`];
     const wrong = [
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
       ...this.#subscribers.flatMap((each) => (each.filter === "#" ? this.#wills.faultsOf(each) : [])),
@@ -277,8 +281,6 @@ class History {
       if (sessions !== 1 || connections !== 1)
         wrong.push(`${clientId}: ${sessions} sessions, ${connections} connections`);
     }
-    const stored = sessionsIn(replicas[0] ?? new Map());
-    if (stored !== this.#wires.size) wrong.push(`the store has ${stored} sessions for ${this.#wires.size} clients`);
     for (const [topic, texts] of this.#retained()) {
       if (new Set(texts).size > 1) wrong.push(`the nodes retain for ${topic}: ${texts.join(", ")}`);
     }

@@ -50,9 +50,10 @@ class ChangingSubscriber extends PersistentClient {
   }
 
   get faults(): string[] {
+    const missing = [...this.#owed].filter((text) => !this.#received.has(text));
     const unwanted = [...this.#received].filter((text) => text.includes("unsuback"));
     return [
-      ...Array.from(this.#owed.difference(this.#received), (text) => `${this.clientId}: "${text}" is missing`),
+      ...missing.map((text) => `${this.clientId}: "${text}" is missing`),
       ...unwanted.map((text) => `${this.clientId} has received "${text}"`),
     ];
   }

@@ -5,7 +5,7 @@ import { Refusal, Scene, type Stage } from "./scene.ts";
 
 /** The mean time between two actions. It grows during a long transition, so that a slow machine can catch up. */
 const intervalMilliseconds = 200;
-const growthMilliseconds = 10;
+const growthFactor = 1.08;
 
 /** Scenes of each action whose clients connect in advance, because a CONNECT can wait for a whole transition. */
 const preparedPerAction = 2;
@@ -76,7 +76,7 @@ export class ActionSchedule {
     this.#timer = systemClock.after(this.#random.below(2 * mean), () => {
       if (this.#undrawn.length === 0) this.#undrawn.push(...names);
       this.#start(this.#undrawn.splice(this.#random.below(this.#undrawn.length), 1)[0] as string, transition);
-      this.#continue(transition, mean + growthMilliseconds);
+      this.#continue(transition, Math.ceil(mean * growthFactor));
     });
   }
 

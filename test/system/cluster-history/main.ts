@@ -251,7 +251,8 @@ async function main(): Promise<number> {
     return 0;
   }
   // The kit has already read the variables.
-  if (selectProgram()) process.execve?.(process.execPath, [process.execPath, ...process.execArgv, ...process.argv.slice(1)]);
+  if (selectProgram())
+    process.execve?.(process.execPath, [process.execPath, ...process.execArgv, ...process.argv.slice(1)]);
   if (words.inside !== undefined) process.stdin.resume().on("end", () => process.exit(1));
   else if (!words.hasShapedLinks && mayHaveOwnWorld()) return runInside(words, temporaryFolder("history"));
   return run(words);

@@ -7,6 +7,7 @@ import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboar
 import { startHttpServer } from "../../kit/http-server.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
+import { pollInterval } from "../../kit/poll-interval.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
@@ -49,7 +50,7 @@ scenario("the dashboard tests the connection of a flow, manages it, and handles 
   await letters.getByRole("button", { name: "Retry" }).click();
   while (refusals === refused) await client.ping();
   // The sink has rejected the message again, so it returns to the list.
-  while (!JSON.stringify(await api.json("/flows")).includes('"deadLetters":1'));
+  while (!JSON.stringify(await api.json("/flows")).includes('"deadLetters":1')) await pollInterval();
   isOpen = true;
   await letters.getByRole("button", { name: "Retry", exact: true }).and(page.locator(":not([aria-busy])")).click();
   await letters.waitFor({ state: "detached" });
@@ -89,7 +90,7 @@ scenario("the dashboard shows an invalid flow, and moves an orphaned queue", asy
   writeFileSync(join(flows_dir, "broken.yaml"), "form: [r]\n");
   await using api = await startTestApi({ flows_dir });
   await (await RawClient.connected(api.admin, 5)).publishAcked("a", "kept");
-  while (!JSON.stringify(await api.json("/flows")).includes('"queuedMessages":1'));
+  while (!JSON.stringify(await api.json("/flows")).includes('"queuedMessages":1')) await pollInterval();
   rmSync(join(flows_dir, "a.yaml"));
   await using dashboard = await browser.open(`${api.admin.url}/#flows`);
   await logIn(dashboard.page, api.keys.operator);

@@ -84,7 +84,8 @@ export class Site implements AsyncDisposable {
   /** Runs `akasa start` from an entry point. @param environment variables as `NAME=value` */
   async start(main: string, environment: readonly string[] = []): Promise<void> {
     const words = [process.execPath, main, "start", "--config", this.#writeConfiguration()];
-    this.#process = run("env", ["-i", ...environment, ...words], { within: 300_000 });
+    const cache = `NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? ""}`;
+    this.#process = run("env", ["-i", cache, ...environment, ...words], { within: 300_000 });
     for (const port of this.#hasTenants ? Object.values(this.#ports) : [this.#ports.mqtt, this.#ports.http]) {
       await this.#process.line(new RegExp(`^(?=.*listening).*127\\.0\\.0\\.1:${port}\\b`));
     }

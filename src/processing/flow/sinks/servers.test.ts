@@ -21,6 +21,7 @@ import { temporaryFolder } from "../../../../test/kit/temporary-folder.ts";
 import type { TestAuthority, TestCertificate } from "../../../../test/kit/test-certificates.ts";
 import { TlsGate } from "../../../../test/kit/tls-gate.ts";
 import { VictoriaMetrics } from "../../../../test/kit/victoria-metrics.ts";
+import { pollInterval } from "../../../../test/kit/poll-interval.ts";
 import { systemClock } from "../../../foundation/base/mod.ts";
 import { readBatch } from "../batch.ts";
 import { Bridge } from "../bridge/bridge.ts";
@@ -487,7 +488,7 @@ async function compressedIn(directory: string, count: number): Promise<readonly 
     const complete = names.filter((name) => /^test-[\dTZ-]+\.ndjson\.gz$/.test(name));
     // The uncompressed file goes a moment later.
     if (complete.length === count && names.length === count + 1) return complete.toSorted();
-    await new Promise((resolve) => setImmediate(resolve));
+    await pollInterval();
   }
 }
 
@@ -518,7 +519,7 @@ it("a flow to a folder that cannot be written pauses and says why", async () => 
   writeFileSync(directory, "");
   const opened = openWriter("file", { connection: { directory }, target: {} });
   opened.writer.write(batchOf(numbered(1, 1), 1)).catch(() => {});
-  while (opened.updates.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  while (opened.updates.length === 0) await pollInterval();
   assert.match(JSON.stringify(opened.updates[0]), /"paused".*a file cannot be written/);
   await opened.writer.close();
 });
@@ -634,7 +635,7 @@ it("a web server may name the time from which on it takes messages again", async
   const connection = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
   const opened = openWriter("http", { connection, target: {} });
   opened.writer.write(batchOf(numbered(1, 1), 1)).catch(() => {});
-  while (opened.updates.length === 0) await new Promise((resolve) => setImmediate(resolve));
+  while (opened.updates.length === 0) await pollInterval();
   const [updates] = opened.updates;
   assert.ok(updates?.state === "retrying" && updates.nextTryMilliseconds > 500_000, JSON.stringify(updates));
   await opened.writer.close();
