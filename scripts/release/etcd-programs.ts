@@ -41,7 +41,9 @@ export async function buildEtcd(release: string, architecture?: Architecture): P
   // `go install` refuses the module, because its go.mod has replace directives.
   writeFileSync(join(cwd, "go.mod"), `module etcd\n\ngo 1.26.0\n\nrequire ${etcdModule} v${release}\n`);
   const target = architecture === undefined ? {} : { GOARCH: architectures[architecture].go };
-  const options = { cwd, env: { ...target, CGO_ENABLED: "0", GOFLAGS: "-mod=mod -trimpath -buildvcs=false" } };
+  // Fewer garbage collections in the compiler, and no debug information for the linker to drop, save a quarter.
+  const flags = "-mod=mod -trimpath -buildvcs=false -gcflags=all=-dwarf=false";
+  const options = { cwd, env: { ...target, CGO_ENABLED: "0", GOFLAGS: flags, GOGC: "400" } };
   const program = join(unfinished, etcdName(release));
   await runStep(`etcd ${release}`, "go", ["build", "-ldflags=-s -w", "-o", program, etcdModule], options);
   const modules = run("go", ["list", "-deps", "-f", "{{with .Module}}{{.Path}}\t{{.Dir}}{{end}}", etcdModule], options);
