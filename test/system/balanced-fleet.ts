@@ -8,7 +8,7 @@ import { eventually } from "./cluster-processes.ts";
 
 /** Set TEST_FLEET_DEVICES for more load. */
 const deviceCount = Number(process.env["TEST_FLEET_DEVICES"] ?? 6);
-const intervalMilliseconds = 400;
+const intervalMilliseconds = 800;
 
 interface Device {
   readonly client: MqttClient;
