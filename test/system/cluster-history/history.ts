@@ -19,6 +19,7 @@ import { StreamCheck } from "./streams.ts";
 const messagesPerMove = 30;
 const movesPerFault = 3;
 
+const sweepMilliseconds = 1000;
 const strikeDelayMillisecondsMax = 50;
 
 /** The topic of which the last message is retained. */
@@ -179,8 +180,8 @@ export class History {
     this.#endPhase("actions");
     await this.#race(round);
     this.#endPhase("race");
-    await this.#agree();
     await this.#configuration.converges();
+    await this.#agree();
     checkLogs(machines, this.#world.restored);
     this.#endPhase("comparison");
     // Last, because a member that resumes can still revoke leases, and a node takes time to notice that.
@@ -379,7 +380,10 @@ export class History {
       }),
     );
     let differences: readonly string[] = [];
+    let comparisons = 0;
     const compare = async (): Promise<true | null> => {
+      // Each replica sweeps ended sessions at its own pace, and a comparison pauses all nodes.
+      await pause(systemClock, Math.min(comparisons++, 4) * sweepMilliseconds);
       differences = await faultsOnDisks(machines, machines.folderOf(0));
       return differences.length === 0 ? true : null;
     };
