@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { connectAsync, type IClientOptions, type MqttClient } from "mqtt";
-import { countingProxy } from "../test/fixtures/cluster/counting-proxy.ts";
+import { countingProxy } from "../test/kit/counting-proxy.ts";
 import { ClusterMachines, loopbackMachines } from "../test/kit/cluster-machines.ts";
 import { bindAddress } from "../test/kit/shaped-links.ts";
 

@@ -30,6 +30,8 @@ export type { DocumentCatalog, DocumentFile, LineFormat } from "./configuration/
 export type { ConfigurationHost, NodeConfiguration } from "./configuration/node-configuration.ts";
 export type { ReplicatedConfiguration } from "./configuration/replicated-configuration.ts";
 export { TakeoverWatch } from "./lease/takeover-watch.ts";
+export { Frame } from "./peer/frame.ts";
+export { readBodies } from "./peer/read-bodies.ts";
 export { Relay } from "./peer/relay.ts";
 export type { FromReplica } from "./stateless/replica-message.ts";
 export { fenceOperation } from "./log/fence.ts";

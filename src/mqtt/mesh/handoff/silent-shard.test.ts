@@ -45,7 +45,11 @@ async function connect(
 test("a session moves without a silent shard, and gets what that shard still sends to the old slot", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path);
-  (await connect(cluster, 0, persistent, 0)).subscribe("a");
+  const older = await connect(cluster, 0, persistent, 0);
+  older.subscribe("a");
+  await cluster.settled();
+  // Otherwise, a quick commit could reach this connection before the claim does.
+  older.disconnect();
   // The mesh copy for this subscriber must not reach the session as well.
   const bystander = cluster.stream(1);
   bystander.connect("bystander");
