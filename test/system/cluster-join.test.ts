@@ -43,6 +43,7 @@ class Machine extends Site {
   async kill(): Promise<void> {
     this.program?.signal("SIGKILL");
     await this.program?.finished.catch(() => null);
+    this.program = null;
   }
 
   /** Returns the words of the join command. */
