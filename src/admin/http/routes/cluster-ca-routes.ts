@@ -18,7 +18,7 @@ const confirmation = { milliseconds: 15_000, pollMilliseconds: 200 } as const;
 /** Registers the routes. */
 export function addClusterCaRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
   const { broker, clock } = files;
-  const sharedTextFor = ({ owner }: FastifyRequest): ((id: string) => SharedText) => {
+  const sharedTextFor = (owner: FastifyRequest["owner"]): ((id: string) => SharedText) => {
     if (owner !== localOwner) throw new Problem("not-allowed", "only a command on the broker's machine can do this");
     const { clusterFiles = null } = broker;
     if (clusterFiles === null) throw new Problem("no-cluster", "stop the broker, and run akasa cluster init first");
@@ -28,13 +28,13 @@ export function addClusterCaRoutes(api: FastifyInstance, files: ConfiguredFiles)
   api.post<{ Body: { readonly lifetimeSeconds: number } }>(
     "/cluster/tokens",
     { config: { role: "admin" }, schema: { hide: true, body: lifetime } },
-    async (request) => {
-      const tokens = new JoinTokens(sharedTextFor(request), clock);
+    async ({ owner, body }) => {
+      const tokens = new JoinTokens(sharedTextFor(owner), clock);
       const config = configOf(files);
       if (!usesClusterCa(config))
         throw notConfigured("tokens need a cluster from akasa cluster init; add a node with akasa cluster join NODE");
       const ca = readCertificateFile(authorityFiles(clusterCaFolderOf(config.data_dir)).certFile);
-      const { secret, expiresAt } = await tokens.create(request.body.lifetimeSeconds).catch(withoutQuorum);
+      const { secret, expiresAt } = await tokens.create(body.lifetimeSeconds).catch(withoutQuorum);
       const expires = new Date(expiresAt).toISOString();
       return { token: formatJoinToken({ secret, ca }), member: broker.cluster?.node, expires };
     },
@@ -43,9 +43,9 @@ export function addClusterCaRoutes(api: FastifyInstance, files: ConfiguredFiles)
   api.post<{ Body: NameChanges }>(
     "/cluster/server-names",
     { config: { role: "admin" }, schema: { hide: true, body: Type.Object({ added: list, removed: list }) } },
-    async (request) => {
-      const names = new ClusterNames(sharedTextFor(request));
-      await names.change(request.body).catch(withoutQuorum);
+    async ({ owner, body }) => {
+      const names = new ClusterNames(sharedTextFor(owner));
+      await names.change(body).catch(withoutQuorum);
       for (const until = clock.now() + confirmation.milliseconds; ;) {
         await pause(clock, confirmation.pollMilliseconds);
         const { appliedOn } = await names.read().catch(withoutQuorum);
