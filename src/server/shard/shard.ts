@@ -438,8 +438,9 @@ export class Shard {
     if (!isIsolated && !this.journal.isTaken) return;
     for (const connection of this.context.connections) {
       const { session, keepAliveTimeoutMilliseconds } = connection;
-      if (session === null || (session.durable === null && !isIsolated)) continue;
-      if (isIsolated) this.sessions.awaited.hold(session, keepAliveTimeoutMilliseconds || willGraceMilliseconds(0));
+      // A CONNECT that waits would get no response once the address has moved.
+      if (!isIsolated && (session === null || session.durable === null)) continue;
+      if (isIsolated && session !== null) this.sessions.awaited.hold(session, keepAliveTimeoutMilliseconds || willGraceMilliseconds(0));
       closeConnection(connection, ReasonCode.useAnotherServer, "this node has lost contact with its cluster");
     }
   }
