@@ -3,11 +3,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { checkOut } from "../../scripts/compatibility/check-out.ts";
-import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { makeApiKey } from "../../src/admin/http/mod.ts";
 import { textModule } from "../fixtures/rules/text-module.ts";
 import { ClusterMachines, loopbackMachines, type ProgramStart } from "../kit/cluster-machines.ts";
+import { mainOfRelease } from "../kit/earlier-release.ts";
 import { freePorts } from "../kit/mod.ts";
 import { onLoopback } from "./acme-init.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -143,12 +142,12 @@ scenario(
 scenario(
   "an upgrade from 0.4.0 imports the equal files, and leaves the choice between different files to the operator",
   async () => {
-    using checkout = checkOut("cb751d19");
+    const main = mainOfRelease("cb751d19");
     using site = new Site();
     const different = { "access.acl": "allow all #\n", logins: "" };
     site.fill(0, files);
     site.fill(1, { ...files, ...different });
-    await using machines = await site.startNodes({ main: cliFile(checkout.path, "main.ts") });
+    await using machines = await site.startNodes({ main });
     await site.addUser(0, "before");
     for (const node of [1, 0]) {
       await machines.end(node, "node", "SIGTERM");

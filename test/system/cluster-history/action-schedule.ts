@@ -46,19 +46,21 @@ export class ActionSchedule {
 
   /** Starts every action now, and further actions until the next transition. */
   enter(transition: string): void {
-    this.stop();
+    this.#timer?.cancel();
     for (const action of names) this.#start(action, transition);
     this.#continue(transition, intervalMilliseconds);
   }
 
   /** Starts the actions that are still prepared, and no further actions. */
   finish(transition: string): void {
-    this.stop();
+    this.#timer?.cancel();
     for (const { scene } of this.#runs) scene.start(transition);
   }
 
-  stop(): void {
+  /** Ends all sessions. Call after the comparison of the replicas, which would have to wait for their deletion. */
+  end(): void {
     this.#timer?.cancel();
+    for (const { scene } of this.#runs) scene.end();
   }
 
   /** Call after the cluster has recovered. Returns the name of each action that the cluster has confirmed. */
@@ -125,7 +127,5 @@ async function verify({ scene, outcome }: Run): Promise<void> {
     if (outcome?.kind === "confirmed") await outcome.check();
   } catch (error) {
     throw new Error(`${String(error)}\n${scene.description}`, { cause: error });
-  } finally {
-    scene.end();
   }
 }

@@ -119,7 +119,7 @@ export class History {
       moveClient: () => this.#moveOne(),
     };
     const schedule = new ActionSchedule(stage, this.#actionRandom);
-    await this.#round(fault, machine, schedule).finally(() => schedule.stop());
+    await this.#round(fault, machine, schedule).finally(() => schedule.end());
   }
 
   async #round(fault: Fault, machine: number, schedule: ActionSchedule): Promise<void> {
