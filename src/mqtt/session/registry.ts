@@ -212,7 +212,7 @@ export class SessionRegistry {
     session.permissions = request.permissions;
     session.queueLimits = request.queueLimits ?? this.#context.settings;
     const { journal } = this.#context;
-    // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
+    // [MQTT-3.1.2-4] A crash must not restore a session that the client has discarded.
     const discards = this.isEnding(clientId) && journal.admit("replace") === "admitted";
     const promises = recordOpen(session, present, request) || discards;
     if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
@@ -454,7 +454,7 @@ export class SessionRegistry {
     session.clear();
   }
 
-  /** True if a stored session of the client has ended, and a crash could still bring it back. Only with shards. */
+  /** True if a stored session of the client has ended, and a crash could still bring it back. */
   isEnding(clientId: string): boolean {
     return this.#ending.has(clientId);
   }
@@ -484,7 +484,7 @@ export class SessionRegistry {
     session.expirySeconds = 0;
     const { durable } = session;
     const kept = this.groups.returns.unread(session);
-    if (durable !== null && durable.log.shardIndex !== null) this.#ending.set(session.clientId, durable.log.nextHandle);
+    if (durable !== null) this.#ending.set(session.clientId, durable.log.nextHandle);
     if (kept === 0) durable?.log.ended(durable.session);
     // Keep the record with expiry 0 until the shared messages are redelivered. After a crash, the session then ends
     // instead of coexisting with the client's next session.
