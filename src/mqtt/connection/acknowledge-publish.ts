@@ -138,7 +138,7 @@ function acknowledgeWhen(
 }
 
 function cannotRecordId(journal: Journal, session: Session, { qos }: PublishOrigin): boolean {
-  return qos === 2 && session.durable !== null && journal.admit("add") !== "admitted";
+  return qos === 2 && session.persistent && journal.admit("add") !== "admitted";
 }
 
 function isAccepted(outcome: PublishOutcome): boolean {

@@ -393,7 +393,7 @@ export class Connection implements ChannelOwner, ClientWriter {
 
   /** Calls `write` to send a response. For CONNACK or a stored session, it first waits like {@link acknowledge}. */
   answer(type: PacketType, packetId: number, write: () => void): void {
-    if (this.#session === null || (this.#session.durable === null && type !== PacketType.connack)) return write();
+    if (this.#session === null || (!this.#session.persistent && type !== PacketType.connack)) return write();
     // Use `pending` rather than `ticket`: a large packet adds records over several turns.
     const ticket = this.context.dependencies.journal.pending;
     this.respond({ ticket, type, packetId, reasonCode: 0, write, next: null });

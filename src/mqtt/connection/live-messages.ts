@@ -63,7 +63,7 @@ export class LiveMessages {
   add(session: Session, publication: Publication, subscription: Subscription, retain: boolean): boolean {
     if (this.state !== "holding") return false;
     const acknowledged = publication.qos > 0 && subscription.qos > 0;
-    const isStored = acknowledged && session.durable !== null;
+    const isStored = acknowledged && session.persistent;
     if (isStored || !this.#reserve.lend(this) || (acknowledged && this.#fillsQueueOf(session))) {
       if (acknowledged) this.flush(session, { publication, subscription, retain });
       else this.isFull = true;

@@ -88,7 +88,7 @@ export function subscribe(
   const wanted = { target, options, identifier };
   // Repeating a subscription stores nothing, and most clients do that before they fetch their queue.
   if (
-    session.durable !== null &&
+    session.persistent &&
     dependencies.journal.admit("add") !== "admitted" &&
     !hasSubscription(session, wanted)
   ) {

@@ -63,7 +63,7 @@ export class Backlog {
     const { session, outbox } = this;
     const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
     outbox.enqueue(session.keep(publication), subscription, qos, retain);
-    outbox.arrived(session.queue.arrivalOf(publication, subscription));
+    outbox.arrived(session.context.order.arrivalOf(publication, subscription));
     return true;
   }
 

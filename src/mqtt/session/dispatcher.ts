@@ -28,6 +28,7 @@ import type { GroupDelivery } from "./groups/group-delivery.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
 import { StoreAdmission, type WhenFull } from "./store-admission.ts";
 import { isAtFlowQuota, quotasOf, type Tenant } from "./tenants.ts";
+import { heapForMessage } from "./queue-admission.ts";
 
 /** The result of publishing a message, which determines the reason code of its acknowledgement. */
 export const PublishOutcome = {
@@ -84,7 +85,9 @@ export class Dispatcher {
   readonly storeAdmission: StoreAdmission;
   readonly overflow: OverflowPolicy;
   readonly broadcasts: Broadcasts;
-  readonly fullQueues: FullQueues = new FullQueues();
+  /** Network clients and backlogs refuse by their overflow policy, and in-process clients by their own setting. */
+  readonly fullSessions: FullQueues = new FullQueues();
+  readonly fullFlows: FullQueues = new FullQueues();
   /** Null unless a trace is active. */
   tap: MessageTap | null = null;
   /** Null unless there is a stream or queue. */
@@ -105,7 +108,7 @@ export class Dispatcher {
       ...dependencies,
       deliver: (message, entry) => void this.#deliverOne(message, entry),
     });
-    this.overflow = new OverflowPolicy(dependencies.settings.whenQueueFull, dependencies.settings.overflowRules);
+    this.overflow = new OverflowPolicy(dependencies.settings);
     this.levels = dependencies.levels;
     this.#expiryRules = dependencies.settings.expiryRules ?? null;
     this.#dependencies = dependencies;
@@ -293,13 +296,13 @@ export class Dispatcher {
   #exceedsBudget(topic: Topic): boolean {
     const { memory, otherShards } = this.#statistics;
     // Without the policy `refuse`, other shards report a session only for lack of memory.
-    if (!this.overflow.mayRefuse && this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
+    if (!this.overflow.mayRefuse && this.fullSessions.isFullElsewhere(topic.name)) return true;
     if (!memory.isShort && otherShards.overdrawnShards === 0) return false;
     const { direct, shared, remote } = this.#router.route(topic);
     if (otherShards.overdrawnShards > 0 && remote !== null) return true;
     let bytes = 0;
     for (const { subscriber, qos } of direct)
-      if (qos > 0 && subscriber instanceof Session) bytes += subscriber.heapForMessage;
+      if (qos > 0 && subscriber instanceof Session) bytes += heapForMessage(subscriber);
     if (this.#journal.log === null)
       for (const group of remote?.groups ?? shared)
         if (this.groups?.hasBacklog(group) === true) bytes += heapCost.message;
@@ -308,7 +311,7 @@ export class Dispatcher {
 
   /** Returns false if no queue can refuse the message, which saves the route lookup. */
   #mayBeFull(publication: Publication): boolean {
-    if (this.overflow.refuses(publication) || this.fullQueues.any) return true;
+    if (this.overflow.refuses(publication) || this.fullFlows.any) return true;
     // Without a store all queues are in memory, so a message that does not fit would be lost.
     if (this.#journal.log === null && !hasQueueRoom(this.#dependencies, publication.keptBytes)) return true;
     return this.#dependencies.settings.tenants?.limitsFlows === true && isQualified(publication.topic.name);
@@ -316,13 +319,13 @@ export class Dispatcher {
 
   #isGroupOrRemoteFull(topic: Topic, publication: Publication): boolean {
     if (!this.overflow.refuses(publication)) return false;
-    if (this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
+    if (this.fullSessions.isFullElsewhere(topic.name)) return true;
     return this.groups?.refuses(this.#router.route(topic), publication) === true;
   }
 
   #isFullFor(topic: Topic, publication: Publication): boolean {
     if (!this.#mayBeFull(publication)) return false;
-    if (this.#isGroupOrRemoteFull(topic, publication) || this.fullQueues.isFullElsewhere(topic.name)) return true;
+    if (this.#isGroupOrRemoteFull(topic, publication) || this.fullFlows.isFullElsewhere(topic.name)) return true;
     const { direct } = this.#router.route(topic);
     for (let index = 0; index < direct.length; index++) {
       const subscription = direct[index] as Subscription;

@@ -1,7 +1,11 @@
 // The stored queue of an offline client while it has no `SendQueue`. See docs/internals/delivery.md.
-import { type Excess, joinExcess } from "./queue-policies.ts";
+import { type Excess, joinExcess } from "./overflow-policy.ts";
 import type { Session } from "./session.ts";
 import type { Sweepable } from "./sweep-scheduler.ts";
+import type { DurableQueue } from "./durable-queue.ts";
+import type { Arrival } from "./newest-values.ts";
+import { admitOrDrop, exceededLimit } from "./queue-admission.ts";
+import { DropReason } from "./statistics.ts";
 
 /** Returns true for the stored session of an offline network client, unless publishers wait for the client. */
 export function mayBeDormant(session: Session): boolean {
@@ -11,6 +15,23 @@ export function mayBeDormant(session: Session): boolean {
 /** A send queue reports to other shards that it refuses messages, and leaves places for the jobs of groups. */
 export function prefersSendQueue({ subscriptions, context }: Session): boolean {
   return context.overflow.mayRefuse || subscriptions.hasShared;
+}
+
+/** Leaves replacement and overflow to a later sweep. Returns false if the message was dropped. */
+export function admitsDormant(session: Session, durable: DurableQueue, arrival: Arrival, key: string | null): boolean {
+  const { publication, subscription } = arrival;
+  const { journal, overflow, now } = session.context;
+  if (!publication.durable && journal.admit("buffer") !== "admitted") {
+    session.drop(DropReason.storeRefused, publication);
+    return false;
+  }
+  const admission = admitOrDrop(session, arrival, key);
+  if (admission === "dropped") return false;
+  const bytes = publication.queuedBytes(subscription.identifiers);
+  const mayReplace = key !== null && durable.messages > 0;
+  const excess = admission === "provisional" ? overflow.excessOf(publication, durable.lastSequence, 1, bytes) : null;
+  if (mayReplace || exceededLimit(session, 1, bytes) !== null) session.sweepAt(now())?.add({ excess, mayReplace });
+  return true;
 }
 
 /** A returning client waits at most this many ticks for the removal of replaced values. */

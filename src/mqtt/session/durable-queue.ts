@@ -1,6 +1,7 @@
 import { filterText, type Qos } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import {
+  durableHandle,
   type EventLog,
   type Journal,
   type KeptMessage,
@@ -173,7 +174,8 @@ export class DurableQueue {
   /** Like {@link record}, for a QoS 1 message that is sent now. `kept` is null if it will not be needed again. */
   recordSent(outbox: Outbox, publication: Publication, options: DeliveryOptions, kept: KeptMessage | null): void {
     this.log.entry.awaited = publication.durable;
-    this.numberSent(outbox, ++this.lastSequence);
+    this.sentTo = ++this.lastSequence;
+    this.#number(outbox, this.sentTo);
     if (kept !== null && publication.durable) this.#record(outbox, publication, options, kept);
     this.loadedTo = this.lastSequence;
   }
@@ -224,10 +226,10 @@ export class DurableQueue {
     return sequence <= this.unsureTo;
   }
 
-  /** Names a message that is sent now, without recording it. */
-  numberSent(outbox: Named, sequence: number): void {
-    this.#number(outbox, sequence);
-    this.sentTo = sequence;
+  /** Names a message that is sent ahead of the queue, without recording it. */
+  sendingAhead(outbox: Outbox): void {
+    this.sentTo = this.freeSequence(outbox, outbox.next);
+    this.#number(outbox, this.sentTo);
   }
 
   #number({ name }: Named, sequence: number): void {
@@ -460,8 +462,12 @@ export class DurableQueue {
     return change;
   }
 
-  /** Accounts for a message moved to the outbox. Returns true if it may have been sent before and must be resent. */
-  taken(message: StoredMessage): boolean {
+  /** Names a message that was read for the outbox. A `sent` message is resent. `spent` and `lost` ones are deleted. */
+  take(message: LoadedMessage, { name }: Named): "unsent" | "sent" | "spent" | "lost" {
+    const { sequence, handle = durableHandle, body, qos, publication } = message;
+    name.sequence = sequence;
+    name.handle = handle;
+    name.body = body;
     // The messages that have been sent come first.
     if (this.sent !== null) this.#countSent(-1, -message.storedBytes);
     // A corrupt message may not have been counted.
@@ -479,7 +485,12 @@ export class DurableQueue {
       this.unsureCount--;
       this.sentTo = Math.max(this.sentTo, message.sequence);
     }
-    return message.publication === null || message.sequence <= this.sentTo;
+    // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
+    // Receive Maximum does not limit how many of these messages were sent.
+    const isSpent = sequence <= Math.max(this.sentTo, this.unsureTo) && qos === 0 && publication !== null;
+    if (!isSpent && !message.isLost) return publication === null || sequence <= this.sentTo ? "sent" : "unsent";
+    this.log.finished(this.session, sequence, body);
+    return isSpent ? "spent" : "lost";
   }
 }
 

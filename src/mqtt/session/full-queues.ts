@@ -1,57 +1,116 @@
-import { filterCovers, type TopicFilter, type TopicName } from "../../foundation/protocol/mod.ts";
-import { FullSessions } from "./full-sessions.ts";
+// Shards exchange the subscriptions of their full queues, so that each shard can refuse its own publishers.
+import type { TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
+import { FilterTrie, type TrieNode } from "../router/mod.ts";
+import type { Session } from "./session.ts";
 
-/** A full queue reported by another shard. */
-interface RemoteQueue {
-  readonly shard: number;
-  /** The subscriptions of the queue's client. */
-  readonly filters: readonly TopicFilter[];
+/** Sessions and subscriptions that are checked again in one tick. */
+const checksPerTick = 2048;
+
+/** A filter, and the number of full sessions on other shards that subscribe to it. */
+interface FullFilter extends TrieNode<FullFilter> {
+  sessions: number;
 }
 
-/** Tracks the full queues of in-process clients on all shards. Messages routed to a full queue are rejected. */
+/** The full queues of one kind on all shards. A whole fleet can be full, so no step visits all of them. */
 export class FullQueues {
-  /** The full queues of network clients, which {@link any} and {@link changes} do not cover. */
-  readonly sessions: FullSessions = new FullSessions();
-  /** True if any queue is full. */
+  /** True if a queue on any shard is full. */
   any = false;
-  /** Incremented whenever a queue on this shard becomes full or has space again. */
-  changes = 0;
-  #own = 0;
-  /** By client identifier. */
-  readonly #remote = new Map<string, RemoteQueue>();
-  /** The filters of all {@link #remote} queues; checked for each message while a queue is full. */
-  #filters: readonly TopicFilter[] = [];
+  /** This shard's full sessions by client identifier, in the order of their next check. */
+  readonly #own = new Map<string, Session>();
+  /** The filters that were last reported for each client, joined. */
+  readonly #reported = new Map<string, string>();
+  readonly #changed = new Set<string>();
+  /** By shard, then by client identifier. During a handoff, two shards report the same client. */
+  readonly #remote = new Map<number | "store", Map<string, readonly FullFilter[]>>();
+  readonly #filters = new FilterTrie<FullFilter>(
+    (filter, hash) => ({ filter, hash, next: null, sessions: 0 }),
+    ({ sessions }) => sessions === 0,
+  );
+  readonly #matches: FullFilter[] = [];
 
-  /** Records that a queue on this shard has become full (true) or has space again (false). */
-  noteOwn(isFull: boolean): void {
-    this.#own += isFull ? 1 : -1;
-    this.changes++;
-    this.#refresh();
+  /** Records the state of a session on this shard. */
+  note(session: Session, state: "full" | "open"): void {
+    const { clientId } = session;
+    if ((this.#own.get(clientId) === session) === (state === "full")) return;
+    if (state === "full") this.#own.set(clientId, session);
+    else this.#own.delete(clientId);
+    if (state === "full" || this.#reported.has(clientId)) this.#changed.add(clientId);
+    else this.#changed.delete(clientId);
+    this.any = this.#own.size + this.#remote.size > 0;
   }
 
-  /** Records another shard's report. @param filters the client's subscriptions; empty if the queue has space */
-  noteRemote(shard: number, clientId: string, filters: readonly TopicFilter[]): void {
-    if (filters.length === 0) this.#remote.delete(clientId);
-    else this.#remote.set(clientId, { shard, filters });
-    this.#refresh();
-  }
-
-  /** Forgets the queues of a shard that has left. */
-  forget(shard: number): void {
-    for (const [clientId, queue] of this.#remote) if (queue.shard === shard) this.#remote.delete(clientId);
-    this.#refresh();
-  }
-
-  /** True if messages of this topic would go to a full queue of another shard. */
-  isFullElsewhere(topic: TopicName): boolean {
-    for (let index = 0; index < this.#filters.length; index++) {
-      if (filterCovers(this.#filters[index] as TopicFilter, topic)) return true;
+  /** Checks some full sessions again: subscriptions and shared limits change without a change of the queue. */
+  onTick(): void {
+    let checks = Math.min(checksPerTick, this.#own.size);
+    for (const [clientId, session] of this.#own) {
+      if (checks <= 0) return;
+      checks -= Math.ceil((1 + session.subscriptions.size) / 8);
+      this.#own.delete(clientId);
+      this.#own.set(clientId, session);
+      this.#changed.add(clientId);
+      session.accountQueuedBytes();
     }
-    return false;
   }
 
-  #refresh(): void {
-    this.#filters = Array.from(this.#remote.values(), ({ filters }) => filters).flat();
-    this.any = this.#own > 0 || this.#filters.length > 0;
+  /** Makes the next report check these clients, and all clients that were reported. */
+  review(clientIds: Iterable<string>): void {
+    for (const clientId of [...clientIds, ...this.#reported.keys()]) this.#changed.add(clientId);
+  }
+
+  /** Makes the next report complete, for a shard that has joined. */
+  reportAll(): void {
+    for (const clientId of this.#reported.keys()) {
+      // No filter contains a null character, so this differs from every report.
+      this.#reported.set(clientId, "\0");
+      this.#changed.add(clientId);
+    }
+  }
+
+  /**
+   * Passes on the changes since the last call. A session that has room again has no filters.
+   * @param filtersOf returns undefined for a client that needs no further report
+   */
+  report(
+    send: (clientId: string, filters: readonly TopicFilter[]) => void,
+    filtersOf?: (clientId: string) => readonly TopicFilter[] | undefined,
+  ): void {
+    if (this.#changed.size === 0) return;
+    for (const clientId of this.#changed) {
+      const filters = filtersOf === undefined ? this.#own.get(clientId)?.queuedFilters : filtersOf(clientId);
+      const text = filters?.join("\0");
+      if (text !== this.#reported.get(clientId)) send(clientId, filters ?? []);
+      if (text === undefined) this.#reported.delete(clientId);
+      else this.#reported.set(clientId, text);
+    }
+    this.#changed.clear();
+  }
+
+  /** Records another shard's report. */
+  noteRemote(shard: number | "store", clientId: string, filters: readonly TopicFilter[]): void {
+    const sessions = this.#remote.get(shard) ?? new Map<string, readonly FullFilter[]>();
+    const nodes = filters.map((filter) => this.#filters.obtain(filter));
+    for (const node of nodes) node.sessions++;
+    for (const node of sessions.get(clientId) ?? []) {
+      node.sessions--;
+      this.#filters.release(node);
+    }
+    if (nodes.length === 0) sessions.delete(clientId);
+    else sessions.set(clientId, nodes);
+    if (sessions.size === 0) this.#remote.delete(shard);
+    else this.#remote.set(shard, sessions);
+    this.any = this.#own.size + this.#remote.size > 0;
+  }
+
+  /** Forgets the sessions of a shard that has left. Their next owner reports them again. */
+  forget(shard: number): void {
+    for (const clientId of this.#remote.get(shard)?.keys() ?? []) this.noteRemote(shard, clientId, []);
+  }
+
+  /** Returns true if a full session on another shard subscribes to the topic. */
+  isFullElsewhere(topic: TopicName): boolean {
+    if (this.#remote.size === 0) return false;
+    this.#matches.length = 0;
+    this.#filters.match(topic, this.#matches);
+    return this.#matches.length > 0;
   }
 }

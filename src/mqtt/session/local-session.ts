@@ -112,8 +112,8 @@ export class LocalSession extends Session {
     const isFull = this.refusesWhenFull && !this.#hasCapacityAfter(0);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
-    this.context.dispatcher.fullQueues.noteOwn(isFull);
-    if (isFull) this.queue.indexSoon();
+    this.context.dispatcher.fullFlows.note(this, isFull ? "full" : "open");
+    if (isFull) this.sweepAt(this.context.now());
   }
 
   /**
@@ -122,7 +122,7 @@ export class LocalSession extends Session {
    */
   refusesOthers(arriving: number): boolean {
     if (!this.refusesWhenFull) return false;
-    return !this.#hasCapacityAfter(arriving) || (this.durable === null && !super.hasMemoryFor(0));
+    return !this.#hasCapacityAfter(arriving) || (!this.persistent && !super.hasMemoryFor(0));
   }
 
   /**
@@ -189,7 +189,7 @@ export class LocalSession extends Session {
     const own = Math.max(this.load / this.#capacity(), this.queuedBytes / this.queueLimits.queuedBytesMax);
     const { settings, statistics } = this.context;
     const shared = (statistics.queuedBytes + statistics.otherShards.queuedBytes) / settings.queuedBytesOfAllMax;
-    return Math.min(1, this.durable === null ? Math.max(own, shared) : own);
+    return Math.min(1, this.persistent ? own : Math.max(own, shared));
   }
 
   /** The message that fills the queue is not rejected, so it must fit. */
@@ -208,13 +208,13 @@ export class LocalSession extends Session {
     if (this.#isFull) this.queue.reclaim();
     if (this.#exceedsQuota(publication)) return true;
     const isOverShare = this.#isFull && !this.#hasShare(this.shares.tenantOf(publication), 0);
-    const isFull = isOverShare || (this.durable === null && !super.hasMemoryFor(publication.keptBytes));
+    const isFull = isOverShare || (!this.persistent && !super.hasMemoryFor(publication.keptBytes));
     return isFull && !this.filtersOut(publication);
   }
 
   /** Without a store, other queues may use up the memory after the message was accepted. */
   override hasMemoryFor(bytes: number): boolean {
-    return (this.durable === null && this.queueLimits === noLimits) || super.hasMemoryFor(bytes);
+    return (!this.persistent && this.queueLimits === noLimits) || super.hasMemoryFor(bytes);
   }
 
   override keep(publication: Publication): Publication {

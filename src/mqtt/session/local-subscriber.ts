@@ -27,8 +27,6 @@ export class LocalSubscriber implements Receiver {
   readonly clientId = "";
   readonly online = true;
   readonly load = 0;
-  /** Never stored. */
-  readonly durable = null;
   routeMark = 0;
   routeIndex = 0;
   readonly #dependencies: LocalSubscriberDependencies;

@@ -4,7 +4,6 @@ export { DelayedMessages, type DelayGuard } from "./delayed-messages.ts";
 export { type Appender, Dispatcher, PublishOutcome } from "./dispatcher.ts";
 export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
 export { burst as queueBurst } from "./queue-admission.ts";
-export { FullQueues } from "./full-queues.ts";
 export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 export { admitted } from "./hooked-delivery.ts";
 export { LocalClient, type LocalClientOptions } from "./local-client.ts";
@@ -53,7 +52,7 @@ export {
 } from "./tenants.ts";
 export { type ArmedWill, bytesOf as willBytesOf } from "./will.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
-export { recordLeave, recordOpen } from "./session-records.ts";
+export { recordHandoff, recordLeave, recordOpen } from "./session-records.ts";
 export { releaseSession, sessionUser } from "./session-user.ts";
 export { AckTracker } from "./ack-tracker.ts";
 export type { UnstoredPeers } from "./store-admission.ts";

@@ -1,5 +1,5 @@
 import { assert } from "../../foundation/base/mod.ts";
-import { ProtocolError, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { Qos } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions } from "../router/mod.ts";
 import { durableHandle, type KeptMessage, messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
 import type { ClientWriter } from "./client-writer.ts";
@@ -300,24 +300,6 @@ export class Outbox {
     const distance = packetId >= oldest ? packetId - oldest : packetId + packetIdMax - oldest;
     const guess = this.#head + distance;
     return guess < this.#idEnd && this.packetId(guess) === packetId && this.state(guess) !== OutState.done ? guess : -1;
-  }
-
-  /**
-   * Position of the message that the client acknowledges, or -1 if there is none.
-   * @param first the lowest state in which this acknowledgement is valid
-   * @param last the highest such state
-   * @throws ProtocolError 0x82 if the acknowledgement type does not match the message [MQTT-4.8.0-1 of 3.1.1]
-   */
-  findAcknowledged(packetId: number, first: OutState, last: OutState = first): number {
-    const position = this.find(packetId);
-    if (position < 0) return -1;
-    const state = this.state(position);
-    if (state >= first && state <= last) return position;
-    throw new ProtocolError(
-      ReasonCode.protocolError,
-      "MQTT-4.13.1-1",
-      "unexpected acknowledgement type for this packet identifier",
-    );
   }
 
   /** Returns true if a message in flight has the packet identifier that follows from this message's sequence. */

@@ -1,5 +1,5 @@
 // Decides whether a session's queue takes a message.
-import { MemoryUse } from "../../foundation/base/mod.ts";
+import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Arrival } from "./newest-values.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
@@ -46,7 +46,7 @@ function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | nu
   if (!session.hasRoomFor(moreBytes - sentPartOf(session).bytes)) return "bytes";
   if (session.tenant !== null && !session.usage.fitsQuota(session.tenant, moreBytes)) return "quota";
   // A stored session keeps the message on disk instead.
-  if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
+  if (session.persistent || session.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
   return session.qosMin === 0 && session.usage.fitsMemoryShare(moreBytes) ? null : "memory";
 }
@@ -71,12 +71,11 @@ export function admit(session: Session, { publication, subscription }: Offer, ke
   if (limit === null) return "fits";
   // An in-process client has its own `when_full`.
   if (session.qosMin > 0) return limit;
-  const policy = context.overflow.of(publication);
   const couldFit = bytes <= session.queueLimits.queuedBytesMax;
   const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
   if (couldFit && isUndecided && isBelowCeiling(session, bytes, mayReplace ? burst : nothing)) return "provisional";
-  if (policy === "drop_newest" || !isBelowCeiling(session, bytes, burst)) return limit;
-  if (policy === "refuse") return "overdraft";
+  if (!isBelowCeiling(session, bytes, burst)) return limit;
+  if (!context.overflow.evicts(publication)) return context.overflow.refuses(publication) ? "overdraft" : limit;
   // At a shared limit, a queue can only make room with its own messages.
   const isShared = limit === "quota" || limit === "memory";
   return couldFit && (!isShared || session.queuedBytes >= bytes) ? "provisional" : limit;
@@ -110,10 +109,16 @@ function isBelowCeiling(session: Session, bytes: number, extra: typeof burst): b
   if (session.queued - sent.messages >= 2 * session.queuedMessagesMax + extra.messages) return false;
   if (session.queuedBytes - sent.bytes + more > 2 * session.queueLimits.queuedBytesMax) return false;
   const memoryBytes = statistics.queuedBytes + statistics.otherShards.queuedBytes;
-  if (session.durable === null && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
-  if (session.durable === null && !statistics.memory.hasRoom(MemoryUse.accepted)) return false;
+  if (!session.persistent && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
+  if (!session.persistent && !statistics.memory.hasRoom(MemoryUse.accepted)) return false;
   if (tenant === null) return true;
   return (
     tenant.queuedBytes + tenant.otherShards.queuedBytes + more <= 2 * quotasOf(settings, tenant.name).queuedBytesMax
   );
+}
+
+/** Returns the heap that one more QoS 1 or 2 message needs, because the message can be neither sent nor stored. */
+export function heapForMessage(session: Session): number {
+  if (session.persistent || session.isReady || session.room === 0) return 0;
+  return heapCost.message + (session.online || session.outbox !== null ? 0 : heapCost.queue + heapCost.outbox);
 }

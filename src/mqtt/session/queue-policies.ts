@@ -5,7 +5,7 @@ import type { Publication } from "../../storage/store/mod.ts";
 import type { Backlog, BacklogEntry, BacklogMessage, BacklogPage, BacklogRange } from "./backlog.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
 import { type Arrival, NewestValues } from "./newest-values.ts";
-import type { Overflow } from "./overflow-policy.ts";
+import { type Excess, joinExcess } from "./overflow-policy.ts";
 import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
 import { hasQueueRoom } from "./session-context.ts";
 import type { Session } from "./session.ts";
@@ -21,34 +21,6 @@ const pageMessages = 256;
 type Sweep = Generator<BacklogRange | "nextTick", void, BacklogPage>;
 
 const noPage: BacklogPage = { messages: [], end: 0 };
-
-/** The growth of a queue by provisional messages, whose sequence numbers follow `after`. */
-export interface Excess {
-  readonly after: number;
-  readonly messages: number;
-  bytes: number;
-  /** The policies of the messages. */
-  readonly dropsOldest: boolean;
-  readonly dropsNewest: boolean;
-}
-
-/** Returns the excess of one message; null under `refuse`, whose accepted messages are never dropped. */
-export function excessOf(policy: Overflow, after: number, messages: number, bytes: number): Excess | null {
-  const dropsOldest = policy === "drop_oldest";
-  return policy === "refuse" ? null : { after, messages, bytes, dropsOldest, dropsNewest: !dropsOldest };
-}
-
-/** Returns the sum of two excesses. */
-export function joinExcess(one: Excess | null, other: Excess | null): Excess | null {
-  if (one === null || other === null) return one ?? other;
-  return {
-    after: Math.min(one.after, other.after),
-    messages: one.messages + other.messages,
-    bytes: one.bytes + other.bytes,
-    dropsOldest: one.dropsOldest || other.dropsOldest,
-    dropsNewest: one.dropsNewest || other.dropsNewest,
-  };
-}
 
 /** The policies of one queue. A queue that needs none of them has no such object. */
 export class QueuePolicies implements Sweepable {
@@ -173,12 +145,6 @@ export class QueuePolicies implements Sweepable {
 
   get #needsSearch(): boolean {
     return this.#unindexedTo > 0 || this.#expiry.earliest <= this.#session.context.now();
-  }
-
-  /** Schedules a sweep if some messages are not indexed. */
-  indexSoon(): void {
-    if (this.#unindexedTo > 0 && this.#state === "idle")
-      this.#session.context.sweeps.deadlines.set(this, this.#session.context.now());
   }
 
   /** Starts a sweep, unless one is running. */
@@ -341,7 +307,7 @@ export class QueuePolicies implements Sweepable {
         if (limit === null) return;
         const isFirst = this.#evictedTo <= this.#goneTo;
         this.#evictedTo = message.sequence;
-        if (this.#session.context.overflow.of(message.publication) !== "drop_oldest") continue;
+        if (!this.#session.context.overflow.evicts(message.publication)) continue;
         if (isFirst) this.#goneTo = message.sequence;
         excess.bytes -= message.storedBytes;
         this.#overflow(message, limit);
@@ -363,7 +329,7 @@ export class QueuePolicies implements Sweepable {
       for (const message of page.messages.toReversed()) {
         const limit = this.#exceeded();
         if (limit === null) return;
-        if (this.#session.context.overflow.of(message.publication) !== "refuse") this.#overflow(message, limit);
+        if (!this.#session.context.overflow.refuses(message.publication)) this.#overflow(message, limit);
       }
       last = after;
       span = Math.min(pageMessages, 2 * span);

@@ -1,11 +1,9 @@
 import { assert, heapCost, MemoryUse, StripedMap, type StripedPage } from "../../foundation/base/mod.ts";
-import { decodeLastConnection, isDeleteOnly, lostFilterOf, lostUser } from "../../storage/store/mod.ts";
-import { clientFields, localName, type TopicFilter } from "../../foundation/protocol/mod.ts";
+import { clientFields } from "../../foundation/protocol/mod.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
 import { DurableQueue } from "./durable-queue.ts";
 import { BacklogQueue, isBacklogId } from "./groups/backlog-queue.ts";
-import { isReservation } from "./groups/reservation.ts";
 import { Backlogs } from "./groups/backlogs.ts";
 import { GroupDelivery } from "./groups/group-delivery.ts";
 import { MemberReturns } from "./groups/member-returns.ts";
@@ -15,8 +13,8 @@ import { ReadAhead } from "./read-ahead.ts";
 import { SendOrder } from "./send-order.ts";
 import { Session } from "./session.ts";
 import type { SessionContext, ShardServices } from "./session-context.ts";
-import { recordExpiry, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
-import { sessionUser } from "./session-user.ts";
+import { recordHandoff, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
+import { mayResume, sessionUser } from "./session-user.ts";
 import { neverExpires, type SessionSettings } from "./settings.ts";
 import { restoreSession } from "./move-session.ts";
 import type { SessionState } from "./session-state.ts";
@@ -26,8 +24,8 @@ import { type ArmedWill, bytesOf } from "./will.ts";
 import type { ClientWriter } from "./client-writer.ts";
 import type { LocalClientOptions } from "./local-client.ts";
 
-/** The pause between two searches for queues that can free disk space or memory. */
-const expiryPauseMilliseconds = 2000;
+/** The pause between two searches for queues that can free memory. */
+const searchPauseMilliseconds = 2000;
 
 /** Dependencies of {@link SessionRegistry}. */
 export interface RegistryDependencies extends ShardServices {
@@ -85,9 +83,9 @@ export class SessionRegistry {
   readonly #ending = new Map<string, number>();
   readonly groups: { readonly delivery: GroupDelivery; readonly backlogs: Backlogs; readonly returns: MemberReturns };
   /** When the queues are searched next. */
-  #expirySearchAt = 0;
+  #searchAt = 0;
   /** The queues that the current search has not visited yet. */
-  #expirySearch: Iterator<Session> | null = null;
+  #search: Iterator<Session> | null = null;
   /** Session timers that have fired since the last tick. */
   #firedTimers = 0;
 
@@ -318,25 +316,22 @@ export class SessionRegistry {
     this.#firedTimers = 0;
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
-    if (now >= this.#expirySearchAt) this.#searchQueues(now);
+    if (now >= this.#searchAt) this.#searchQueues(now);
     this.#context.sweeps.onTick();
     for (const waiting of this.#context.waitingQos0) waiting.dropStale(now);
   }
 
   #searchQueues(now: number): void {
-    const { journal, statistics } = this.#context;
-    const hasMemory = statistics.memory.hasRoom(MemoryUse.cache);
-    if (hasMemory && !isDeleteOnly(journal.state)) return;
-    const rest = (this.#expirySearch ??= this.queues());
+    if (this.#context.statistics.memory.hasRoom(MemoryUse.cache)) return;
+    const rest = (this.#search ??= this.queues());
     for (let count = 0; count < sessionsPerTick; count++) {
       const next = rest.next();
       if (next.done === true) {
-        this.#expirySearch = null;
-        this.#expirySearchAt = now + expiryPauseMilliseconds;
+        this.#search = null;
+        this.#searchAt = now + searchPauseMilliseconds;
         return;
       }
-      if (hasMemory) next.value.indexSoon();
-      else next.value.rest();
+      next.value.rest();
     }
   }
 
@@ -416,22 +411,6 @@ export class SessionRegistry {
     return standIn;
   }
 
-  /** Records the handoff of a stored session to the shard with this index, with all state that the shard needs. */
-  handOver(session: Session, shardIndex: number): void {
-    const { durable, expirySeconds, endsAt, lastConnection } = session;
-    if (durable === null) return;
-    recordExpiry(session);
-    const offline = endsAt === Infinity ? this.#context.loop.now() : endsAt - expirySeconds * 1000;
-    const offlineSince = durable.log.time.storedOf(offline);
-    // Flows need the exact arrival times, which only the stored messages have.
-    if (session instanceof LocalSession) session.evict(0);
-    const { session: number, unsureCount: quota } = durable;
-    // An in-process session never reuses a sequence number, even if its queue is empty.
-    const sentTo = session instanceof LocalSession ? durable.lastSequence : durable.sentTo;
-    durable.log.handedOver(number, { offlineSince, sentTo, quota, shardIndex, lastConnection });
-    if (session.will === null) recordNoWill(session);
-  }
-
   /** Adopts a session handed off by another shard. Its client is not connected yet. */
   adopt(state: SessionState): Session {
     const session = new (isReservedClientId(state.clientId) ? LocalSession : Session)(state.clientId, this.#context);
@@ -441,7 +420,7 @@ export class SessionRegistry {
     }
     this.#add(session);
     restoreSession(session, state, this.#context.router, this.#context.loop.now());
-    if (log !== null && log.shardIndex !== null) this.handOver(session, log.shardIndex);
+    if (log !== null && log.shardIndex !== null) recordHandoff(session, log.shardIndex);
     session.schedule();
     return session;
   }
@@ -604,28 +583,7 @@ export class SessionRegistry {
    * Returns true while a will published here would not reach offline subscribers. Another node may own the session by
    * now, and then publishes the will.
    */
-  #isPartitioned({ durable }: Session): boolean {
-    return durable !== null && this.#context.journal.state === "cut_off";
+  #isPartitioned({ persistent }: Session): boolean {
+    return persistent && this.#context.journal.state === "cut_off";
   }
-}
-
-/**
- * Returns false if the session is another user's, and has a subscription that the client may not make. `deny subscribe`
- * does not stop deliveries, so a client identifier would be enough to read the queue. Rights that need a lookup are
- * checked by their receive gate.
- */
-function mayResume(session: Session, { permissions, userName = null }: OpenRequest): boolean {
-  if (permissions === null) return true;
-  const last = decodeLastConnection(session.lastConnection);
-  // The user of an imported session is unknown. After a repair has lost the user, every client is checked.
-  if (last.releasedTo !== lostUser && (last.listener === null || last.userName === userName)) return true;
-  for (const { node, group } of session.subscriptions) {
-    // A lost subscription may have had any filter.
-    const filter = node.filter === lostFilterOf(session.clientId) ? ("#" as TopicFilter) : localName(node.filter);
-    // A stream's reader checks its filter, without the position, before each delivery.
-    if (filter.startsWith("$stream/") || isReservation(filter)) continue;
-    const decision = permissions.maySubscribe({ filter, shareName: group?.shareName ?? null });
-    if (!(decision instanceof Promise) && !decision.allowed && decision.isTemporary !== true) return false;
-  }
-  return true;
 }

@@ -2,6 +2,7 @@
 import type { Journal, Publication } from "../../storage/store/mod.ts";
 import type { GroupBacklog } from "./groups/group-backlog.ts";
 import type { Session } from "./session.ts";
+import type { Subscription } from "../router/mod.ts";
 
 /** The arrival number of the messages that a session brings from another shard. They precede all jobs. */
 export const handedOff: number = -(2 ** 51);
@@ -33,6 +34,11 @@ export class SendOrder {
   /** Returns a message's arrival number. The store numbers its bodies in this order, so no other number is stored. */
   numberOf(publication: Publication): number {
     return this.#journal.log?.numberOf(publication) ?? ++this.#last;
+  }
+
+  /** Returns the arrival number of the message that is being queued. A job keeps its number from the backlog. */
+  arrivalOf(publication: Publication, { group }: Subscription): number {
+    return group !== null && this.offered < Infinity ? this.offered : this.numberOf(publication);
   }
 
   /** Returns the backlogs of a session's groups. This runs for each acknowledgement, so it visits the shorter list. */
@@ -83,10 +89,10 @@ export class LastArrivals {
     return Math.max(this.unknownTo, this.isRead ? -1 : this.storedTo, this.byPublisher.get(publisherId) ?? -1);
   }
 
-  note(publisherId: string, arrival: number, { queue, queued }: Session): void {
+  note({ publisherId }: Publication, arrival: number, { queue, queued }: Session): void {
     const all = this.byPublisher;
     if (all.set(publisherId, Math.max(0, arrival, all.get(publisherId) ?? 0)).size < this.#prunedAtSize) return;
-    const { oldest } = queue;
+    const { oldest } = queue.order;
     for (const [id, last] of all) if (last < oldest) all.delete(id);
     // Policies also remove messages behind the oldest message.
     if (all.size > 2 * queued) {

@@ -1,25 +1,25 @@
 // The outgoing messages of one session, from their arrival to the client's acknowledgement.
-import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
-import { clientFields, isFailure, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { heapCost } from "../../foundation/base/mod.ts";
+import { clientFields, isFailure, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
-import { durableHandle, type Publication } from "../../storage/store/mod.ts";
+import type { Publication } from "../../storage/store/mod.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
 import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { HookMessage } from "../hooks/mod.ts";
-import { type Arrival, newestValueKey } from "./newest-values.ts";
+import { newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
-import { admitOrDrop, exceededLimit } from "./queue-admission.ts";
-import { excessOf, QueuePolicies } from "./queue-policies.ts";
-import { handedOff, LastArrivals } from "./send-order.ts";
+import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
+import { QueueOrder } from "./queue-order.ts";
+import { QueuePolicies } from "./queue-policies.ts";
+import { handedOff } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
 import { deliveryOptionsOf, StoredBacklog } from "./stored-backlog.ts";
-import { quotasOf } from "./tenants.ts";
-import { type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
-import { indexedPublishersMax, jobRunMin, pumpedMax } from "./window-sizes.ts";
+import type { WaitingQos0 } from "./waiting-qos0.ts";
+import { pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
@@ -28,17 +28,8 @@ export class SendQueue {
   #outbox: Outbox | null = null;
   #backlog: Backlog | null = null;
   #policies: QueuePolicies | null = null;
-  /** Null while no QoS 0 message waits. */
-  #waiting: WaitingQos0 | null = null;
-  #lastArrivals: LastArrivals | null = null;
-  /** The stored messages up to this sequence number may have been numbered by another shard, before `arrival`. */
-  #adopted: { readonly sequence: number; readonly arrival: number } | null = null;
-  /** The arrival number of the message that {@link shift} removed last. */
-  #shiftedTo = 0;
-  /** The jobs that were put before the queued messages since one of those messages was the oldest. */
-  #jobRun = 0;
-  /** The number of queued messages that may still pass older jobs. See {@link #preventOverflow}. */
-  #passes = 0;
+  /** Null until the queue competes with jobs or QoS 0 messages, or is read from the store. */
+  #order: QueueOrder | null = null;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
@@ -46,69 +37,7 @@ export class SendQueue {
     this.#session = session;
     this.#context = context;
     this.#isInherited = content === "inherited";
-    const { durable } = session;
-    if (durable?.messages) this.#adopted = { sequence: durable.lastSequence, arrival: context.order.last };
-  }
-
-  /** The arrival number of the next queued message; a lower bound while it is unread, and Infinity if there is none. */
-  get oldest(): number {
-    if (this.#session.queued === 0) return Infinity;
-    const next = this.#outbox?.next ?? -1;
-    return next < 0 ? this.#shiftedTo : (this.#outbox as Outbox).arrival(next);
-  }
-
-  /** Like {@link oldest}, including the QoS 0 messages that may be sent. */
-  get oldestOfAll(): number {
-    return Math.min(this.oldest, this.#waiting?.oldest ?? Infinity);
-  }
-
-  /** Returns the arrival number of the last message that the publisher may have in the queue, or -1. */
-  lastArrivalOf(publisherId: string): number {
-    if (this.#session.queued === 0) return -1;
-    const next = this.#outbox?.next ?? -1;
-    // The publishers of the messages to resend were not noted.
-    const isResending = next >= 0 && this.#outbox?.state(next) !== OutState.queued;
-    const last = Math.max(isResending ? 0 : -1, (this.#lastArrivals ?? this.#indexPublishers()).of(publisherId));
-    return last >= 0 && last >= this.oldest ? last : -1;
-  }
-
-  #indexPublishers(): LastArrivals {
-    const session = this.#session;
-    const { outbox, durable } = session;
-    const index = (this.#lastArrivals = new LastArrivals());
-    // A message leaves only after the messages before it, even if they have higher numbers.
-    let latest = 0;
-    const note = (message: Publication | null, arrival: number): void => {
-      latest = Math.max(latest, arrival);
-      if (message !== null) index.note(message.publisherId, latest, session);
-    };
-    for (let at = outbox?.next ?? -1; outbox !== null && at >= 0 && at <= outbox.last; at++)
-      note(outbox.publication(at), outbox.arrival(at));
-    if (durable === null || durable.messages === 0) return index;
-    const { loadedTo, lastSequence } = durable;
-    const { order, sweeps, waitingQos0 } = this.#context;
-    const read = async (): Promise<void> => {
-      for await (const message of durable.scan(loadedTo, lastSequence)) {
-        if (this.#lastArrivals !== index || index.byPublisher.size > indexedPublishersMax || sweeps.isStopped) return;
-        if (!this.#context.statistics.memory.hasRoom(MemoryUse.cache)) return;
-        note(message.publication, this.#storedArrival(message));
-      }
-      index.isRead = true;
-      // The queue of a backlog has no subscriptions, and delays the messages of its group's members.
-      for (const waiting of session.subscriptions.size === 0 ? waitingQos0 : [this.#waiting]) waiting?.reconsider();
-    };
-    index.storedTo = order.last;
-    // The queue's reader reports an unreadable store.
-    sweeps.read(async () => (this.#lastArrivals === index ? read().catch(() => {}) : undefined));
-    return index;
-  }
-
-  #storedArrival({ sequence, body }: LoadedMessage): number {
-    const adopted = this.#adopted;
-    return Math.min(
-      body,
-      adopted !== null && sequence <= adopted.sequence ? adopted.arrival : this.#context.order.last,
-    );
+    if (session.unloaded > 0) this.#order = new QueueOrder(session, context.order.last);
   }
 
   /** The memory of the QoS 0 messages that wait. */
@@ -123,7 +52,15 @@ export class SendQueue {
 
   /** Returns the outbox, which the first call creates. */
   openOutbox(): Outbox {
-    return (this.#outbox ??= new Outbox(this.#session.durable !== null));
+    return (this.#outbox ??= new Outbox(this.#session.persistent));
+  }
+
+  get order(): QueueOrder {
+    return (this.#order ??= new QueueOrder(this.#session, this.#context.order.last));
+  }
+
+  get #waiting(): WaitingQos0 | null {
+    return this.#order?.waiting ?? null;
   }
 
   get backlog(): Backlog {
@@ -166,149 +103,40 @@ export class SendQueue {
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
   }
 
-  /** Returns true if a QoS 0 message now waits or is dropped, and false if the caller sends it. */
-  postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const isFirst = this.#obstructionOf(publication, subscription, retain) === null;
-    if (isFirst && (!writer.congested || writer.admitQos0?.() === "burst")) return false;
-    this.wait(writer, { publication, subscription, retain });
-    return true;
+  /** Call when the connection has ended. */
+  disconnected(): void {
+    this.#order?.dropWaiting();
   }
 
-  /** Lets a QoS 0 message wait, or drops it for lack of memory. */
-  wait(writer: ClientWriter, { publication, subscription, retain }: Arrival): void {
-    const session = this.#session;
-    const admission = writer.admitQos0?.() ?? (writer.congested ? "slow" : "wait");
-    if (admission === "throttled") return session.drop(DropReason.rateLimited, publication);
-    if (writer.holdLive?.(publication, subscription, retain) === true) return;
-    const { memory } = this.#context.statistics;
-    const lacksMemory = this.waitingBytes > memory.allowanceBytes && !memory.hasRoom(MemoryUse.window);
-    if (admission === "slow" || lacksMemory) return session.drop(DropReason.slowConsumer, publication);
-    this.#waiting ??= new WaitingQos0(session);
-    const obstruction = this.#obstructionOf(publication, subscription, retain) ?? onlyOutput;
-    this.#waiting.add(publication, subscription, retain, obstruction);
-    return writer.pumpLater();
-  }
-
-  /** Returns the unsent messages that a QoS 0 message must not overtake, or null. */
-  #obstructionOf({ publisherId }: Publication, subscription: Subscription, retain: boolean): Obstruction | null {
-    const { order } = this.#context;
-    // A backlog offers a job only in its turn.
-    if (subscription.group !== null && order.offered < Infinity && order.offered <= this.oldestOfAll) return null;
-    const previous = this.#waiting?.obstructionOf(publisherId) ?? null;
-    let lastJob = previous?.behind === "jobs" ? previous.after : -1;
-    // A retained replay holds back all live messages, so it does not wait for jobs.
-    if (!retain || subscription.retainAsPublished)
-      for (const backlog of order.backlogsOf(this.#session))
-        lastJob = Math.max(lastJob, backlog.lastArrivalOf(publisherId));
-    const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
-    const index = this.#lastArrivals;
-    const isAgeless = lastJob < 0 && after <= Math.max(index?.unknownTo ?? -1, index?.storedTo ?? -1);
-    return after < 0 ? previous : { behind: lastJob < 0 ? "queue" : "jobs", after, isAgeless };
-  }
-
-  /** Drops the QoS 0 messages that wait, because their connection has ended. */
-  dropWaiting(): void {
-    this.#waiting?.dropStale(Infinity);
-    this.#lastArrivals = null;
-    this.#waiting = null;
+  /** See {@link Outbox.rewind}. */
+  rewind(): void {
+    this.#outbox?.rewind();
   }
 
   canSendNow({ group }: Subscription): boolean {
-    const { writer, durable } = this.#session;
+    const { writer, unloaded } = this.#session;
     const outbox = this.#outbox;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
-    if (writer === null || (durable !== null && durable.messages > 0)) return false;
+    if (writer === null || unloaded > 0) return false;
     if (outbox !== null && (outbox.queued > 0 || this.isWindowFull())) return false;
     if ((outbox === null ? writer.sendQuota : outbox.room(writer)) <= 0 || writer.congested) return false;
     if (this.#waiting !== null && this.#waiting.oldest < Infinity) return false;
-    return this.#context.order.backlogs.size === 0 || group !== null || !this.#yieldsToJob(Infinity);
-  }
-
-  /** Returns true if the client can take a job that is older than `arrival`. */
-  #yieldsToJob(arrival: number): boolean {
-    return this.#context.order.hasJobBefore(this.#session, arrival) && this.roomForJobs(arrival - 1) > 0;
-  }
-
-  /** Returns true if the client may not take a job in its turn, so that its other messages go first. */
-  passesJobs(arrival: number): boolean {
-    if ((this.#outbox?.shared ?? 0) >= this.#context.settings.sharedInflightMax) return true;
-    const { sendRoom, writer } = this.#session;
-    if (sendRoom === 0 || writer?.congested !== false || this.isWindowFull()) return false;
-    return this.oldest > arrival && this.roomForJobs(arrival) === 0;
-  }
-
-  /** Returns how many jobs with this arrival number the client can be sent now. */
-  roomForJobs(arrival: number): number {
-    const { writer, sendRoom, queued, durable } = this.#session;
-    // A retained replay waits for the queued messages, and so for the older jobs. The other jobs wait for the replay.
-    const isReplaying = (writer?.live ?? null) !== null;
-    if (sendRoom === 0 || (writer?.congested !== false && !isReplaying) || this.isWindowFull()) return 0;
-    const windowRoom = this.#context.settings.sharedInflightMax - (this.#outbox?.shared ?? 0);
-    const place = windowRoom > 0 ? this.#placeOfJob(arrival) : -1;
-    if (place >= 0) {
-      const ahead = place - (this.#outbox as Outbox).next;
-      return ahead > 0 && this.#isHalfFull() ? 0 : Math.min(windowRoom, sendRoom - ahead);
-    }
-    // At the end of the queue, an older job would follow younger messages, and be passed by the next job.
-    if (isReplaying || (arrival < Infinity && this.#mayEndAfter(arrival))) return 0;
-    // Messages that are only in the store may belong to a group too.
-    return Math.max(0, Math.min(windowRoom - (durable?.messages ?? 0), sendRoom - queued));
-  }
-
-  #mayEndAfter(arrival: number): boolean {
-    const outbox = this.#outbox;
-    if ((this.#session.durable?.messages ?? 0) > 0) return true;
-    if (outbox === null || outbox.queued === 0) return false;
-    return outbox.state(outbox.last) !== OutState.queued || outbox.arrival(outbox.last) > arrival;
-  }
-
-  /** Returns true if a job with this arrival number would be put before the queued messages. */
-  isPassedBy(arrival: number): boolean {
-    return this.#placeOfJob(arrival) >= 0;
-  }
-
-  /** Returns the position of the first younger message within the window; -1 if a job has to go to the end. */
-  #placeOfJob(arrival: number): number {
-    const outbox = this.#outbox;
-    const { qosMin, sendRoom } = this.#session;
-    if (arrival === Infinity || outbox === null || outbox.queued === 0 || qosMin > 0 || this.#passes > 0) return -1;
-    const { next, last } = outbox;
-    for (let position = next; position <= last && position < next + sendRoom; position++) {
-      if (outbox.state(position) !== OutState.queued || outbox.subscription(position).group !== null) continue;
-      if (outbox.arrival(position) <= arrival) continue;
-      return this.backlog.hasPlaceBefore(position) ? position : -1;
-    }
-    return -1;
+    return this.#context.order.backlogs.size === 0 || group !== null || !this.order.yieldsToJob(Infinity);
   }
 
   /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
   #insertJob(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const session = this.#session;
     const { offered } = this.#context.order;
-    const place = this.#placeOfJob(offered);
+    const place = this.order.placeOfJob(offered);
     if (place < 0) return false;
     this.backlog.insert(place, publication, subscription, retain);
-    this.#jobRun++;
-    this.#lastArrivals?.note(publication.publisherId, offered, session);
+    this.order.jobInserted(publication, offered);
     // A job that stayed in the queue would use up the room for the client's own messages.
     if (session.writer?.congested === false) this.#sendOldest(session.writer, this.openOutbox());
     this.account();
     session.writer?.pumpLater();
     return true;
-  }
-
-  #isHalfFull(): boolean {
-    return exceededLimit(this.#session, this.#session.queued, this.#session.queuedBytes) !== null;
-  }
-
-  /** Lets a half-full queue pass a long backlog until the queue is empty. The bound keeps jobs from starving. */
-  #preventOverflow(): void {
-    const { queued, writer } = this.#session;
-    const isLong = this.#jobRun >= Math.min(jobRunMin, Math.max(1, queued / 2));
-    if (queued > 0 && (!isLong || !this.#isHalfFull())) return;
-    this.#jobRun = 0;
-    this.#passes = 2 * queued;
-    writer?.pumpLater();
   }
 
   /** See `QueueAccount.isWindowFull`. An in-process client, which raises the QoS, has its own window. */
@@ -322,15 +150,15 @@ export class SendQueue {
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
     const session = this.#session;
     const key = this.newestKey(publication, subscription);
-    if (this.#jobRun + this.#passes > 0) this.#preventOverflow();
+    this.#order?.preventOverflow();
     const admission = admitOrDrop(session, { publication, subscription }, key);
     if (admission === "fits") this.put(publication, subscription, retain, key);
     if (admission !== "provisional") return;
     const { queued, queuedBytes } = session;
     const { last } = this.backlog;
     this.put(publication, subscription, retain, key);
-    const policy = this.#context.overflow.of(publication);
-    this.policies.trim(excessOf(policy, last, session.queued - queued, session.queuedBytes - queuedBytes));
+    const { overflow } = this.#context;
+    this.policies.trim(overflow.excessOf(publication, last, session.queued - queued, session.queuedBytes - queuedBytes));
   }
 
   /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */
@@ -342,14 +170,8 @@ export class SendQueue {
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return session.drop(DropReason.storeRefused, publication);
     session.usage.noteTopic(publication.topic.name);
-    this.#lastArrivals?.note(publication.publisherId, this.arrivalOf(publication, subscription), session);
+    this.#order?.queued(publication, subscription);
     return this.account();
-  }
-
-  /** Returns the arrival number of the message that is being queued. A job keeps its number from the backlog. */
-  arrivalOf(publication: Publication, { group }: Subscription): number {
-    const { order } = this.#context;
-    return group !== null && order.offered < Infinity ? order.offered : order.numberOf(publication);
   }
 
   /** See {@link QueuePolicies.reclaim}. */
@@ -357,21 +179,13 @@ export class SendQueue {
     return (this.#policies !== null || this.#isInherited) && this.policies.reclaim();
   }
 
-  /** Has inherited messages read in the background, so that they are removed when they expire. */
-  indexSoon(): void {
-    if (this.#isInherited) this.policies.indexSoon();
-  }
-
   /** Call after a restart or a handoff. Reads the queue only if that cannot wait for its next message. */
   restored(): void {
     const session = this.#session;
-    const { tenant } = session;
     this.account();
     // A queue beyond its limits may have no room for provisional messages.
     const isOverfull = session.queued > session.queuedMessagesMax || !session.hasRoomFor(0);
     if (this.#refusesAll() || isOverfull) this.reclaim();
-    const hasQuota = tenant !== null && quotasOf(this.#context.settings, tenant.name).queuedBytesMax < Infinity;
-    if (hasQuota || session.durable === null) this.indexSoon();
   }
 
   #refusesAll(): boolean {
@@ -384,7 +198,7 @@ export class SendQueue {
   shift(): void {
     const outbox = this.openOutbox();
     const { next } = outbox;
-    this.#shiftedTo = outbox.arrival(next);
+    this.order.shifted(outbox.arrival(next));
     this.#session.durable?.log.requireWrite();
     this.#session.removing(outbox, next);
     this.#policies?.dequeued(outbox.sequence(next));
@@ -409,7 +223,7 @@ export class SendQueue {
     if (subscription.qos > 0 && session.queued > 0) {
       const outbox = this.openOutbox();
       const passed = outbox.sequence(outbox.next);
-      session.durable?.numberSent(outbox, session.durable.freeSequence(outbox, outbox.next));
+      session.durable?.sendingAhead(outbox);
       outbox.enqueue(publication, subscription, 1, retain);
       outbox.moveLastBefore(passed);
       packetId = outbox.sendNext(this.#context.hooks.acknowledged !== null);
@@ -423,6 +237,14 @@ export class SendQueue {
     if (result === SendResult.sent) session.sent(result, publication);
     else if (packetId > 0) this.abandon(packetId);
     return result === SendResult.sent ? packetId : null;
+  }
+
+  /** The number of QoS 1 messages that {@link sendDirectly} can send now: one at a time beside a queue. */
+  get directRoom(): number {
+    const { queued, sendRoom, writer } = this.#session;
+    if (queued === 0) return sendRoom;
+    const hasTurn = writer?.consumers?.inflight === 0;
+    return hasTurn && this.backlog.hasPlaceBefore(this.#outbox?.next ?? -1) ? Math.min(1, sendRoom) : 0;
   }
 
   /** Frees a packet identifier from {@link sendDirectly}. */
@@ -443,7 +265,6 @@ export class SendQueue {
     let left = pumpedMax + 2 * (this.#waiting?.takeAdded() ?? 0);
     // Sending may close the connection.
     while (left > 0 && this.#session.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
-    if (this.#waiting?.bytes === 0) this.#waiting = null;
     if (durable !== null && durable.messages > 0 && this.#session.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
       const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.#waiting !== null) && !writer.congested;
@@ -458,8 +279,8 @@ export class SendQueue {
     const waiting = this.#waiting;
     if (waiting === null) return this.#sendQueued(writer, outbox);
     const { oldest } = waiting;
-    if (this.oldest <= oldest && this.#sendQueued(writer, outbox)) return true;
-    return oldest < Infinity && !this.#yieldsToJob(oldest) && waiting.sendOldest(writer);
+    if (this.order.oldest <= oldest && this.#sendQueued(writer, outbox)) return true;
+    return oldest < Infinity && !this.order.yieldsToJob(oldest) && waiting.sendOldest(writer);
   }
 
   #sendQueued(writer: ClientWriter, outbox: Outbox): boolean {
@@ -469,7 +290,7 @@ export class SendQueue {
     const isMember = this.#session.subscriptions.hasShared;
     if (isMember) {
       const arrival = outbox.arrival(position);
-      if (this.#placeOfJob(arrival - 1) === position && this.#yieldsToJob(arrival)) return false;
+      if (this.order.placeOfJob(arrival - 1) === position && this.order.yieldsToJob(arrival)) return false;
       // A queued QoS 0 message needs no room, but must not pass the jobs that wait for room.
       if (outbox.room(writer) <= 0 && this.#context.order.hasJobBefore(this.#session, arrival)) return false;
     }
@@ -517,20 +338,14 @@ export class SendQueue {
   #take(durable: DurableQueue, message: LoadedMessage): void {
     const outbox = this.openOutbox();
     const { publication, qos, retain } = message;
-    outbox.name.sequence = message.sequence;
-    outbox.name.handle = message.handle ?? durableHandle;
-    outbox.name.body = message.body;
-    const wasSent = durable.taken(message);
-    if (wasSent) this.#policies?.forget(message.sequence);
-    // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
-    // Receive Maximum does not limit how many of these messages were sent.
-    const isSpent = (wasSent || message.sequence <= durable.unsureTo) && qos === 0 && publication !== null;
-    if (isSpent) this.#session.drop(DropReason.slowConsumer, publication);
-    if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
+    const state = durable.take(message, outbox);
+    if (state !== "unsent") this.#policies?.forget(message.sequence);
+    if (state === "spent") this.#session.drop(DropReason.slowConsumer, publication);
+    if (state === "spent" || state === "lost") return;
     const options = deliveryOptionsOf(this.#session, message);
-    if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
+    if (state === "sent" || publication === null) return outbox.resume(publication, options, qos, retain);
     outbox.enqueue(publication, options, qos, retain);
-    const arrival = this.#storedArrival(message);
+    const arrival = this.order.storedArrival(message);
     // A newest value may be in the place of an older value.
     return outbox.arrived(this.newestKey(publication, options) === null ? arrival : Math.min(arrival, 0));
   }
@@ -547,9 +362,7 @@ export class SendQueue {
     const maySend = !expired && this.#session.maySend(writer, publication, 1);
     if (maySend === null) return false;
     this.#policies?.dequeued(outbox.sequence(position));
-    if (this.#passes > 0) this.#passes--;
-    const mayEndRun = this.#jobRun > 0 && subscription.group === null;
-    if (mayEndRun && !this.#context.order.hasJobBefore(session, outbox.arrival(position))) this.#jobRun = 0;
+    this.#order?.dequeued(subscription, outbox.arrival(position));
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend || outbox.qos(position) === 0) {
@@ -618,7 +431,7 @@ export class SendQueue {
   /** PUBACK from the client, with any reason code: a failure ends the exchange as well [MQTT-4.4.0-2]. */
   puback(packetId: number, reasonCode: number = ReasonCode.success): void {
     const outbox = this.#outbox;
-    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPuback) ?? -1;
+    const position = this.#findAcknowledged(packetId, OutState.awaitsPuback);
     if (outbox === null || position < 0) return;
     this.#acknowledged(outbox, position, 1, reasonCode);
     this.#session.durable?.awaitedAcks?.settle(outbox.sequence(position), "confirmed");
@@ -629,7 +442,7 @@ export class SendQueue {
   pubrec(packetId: number, reasonCode: number): ReasonCode | null {
     const failed = isFailure(reasonCode);
     const outbox = this.#outbox;
-    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPubrec, OutState.awaitsPubcomp) ?? -1;
+    const position = this.#findAcknowledged(packetId, OutState.awaitsPubrec, OutState.awaitsPubcomp);
     const state = outbox === null || position < 0 ? OutState.done : outbox.state(position);
     if (outbox !== null && state === OutState.awaitsPubrec) {
       this.#acknowledged(outbox, position, 2, reasonCode);
@@ -642,7 +455,7 @@ export class SendQueue {
       return ReasonCode.success;
     }
     // The identifier may belong to a message that is not loaded from the store yet.
-    if (failed || (this.#session.durable?.messages ?? 0) > 0) return null;
+    if (failed || this.#session.unloaded > 0) return null;
     // A duplicate PUBREC gets another PUBREL. An unknown identifier gets an error code (section 3.6.2.1).
     return state === OutState.awaitsPubcomp ? ReasonCode.success : ReasonCode.packetIdentifierNotFound;
   }
@@ -650,9 +463,21 @@ export class SendQueue {
   /** PUBCOMP from the client. */
   pubcomp(packetId: number): void {
     const outbox = this.#outbox;
-    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPubcomp) ?? -1;
+    const position = this.#findAcknowledged(packetId, OutState.awaitsPubcomp);
     if (outbox === null || position < 0) return;
     this.#finish(outbox, position);
+  }
+
+  /**
+   * Returns the position of the acknowledged message, whose state must be one of the two states; -1 if there is none.
+   * @throws ProtocolError 0x82 if the acknowledgement type does not match the message [MQTT-4.8.0-1 of 3.1.1]
+   */
+  #findAcknowledged(packetId: number, valid: OutState, alsoValid: OutState = valid): number {
+    const position = this.#outbox?.find(packetId) ?? -1;
+    const state = position < 0 ? valid : this.#outbox?.state(position);
+    if (state === valid || state === alsoValid) return position;
+    const reason = "unexpected acknowledgement type for this packet identifier";
+    throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.13.1-1", reason);
   }
 
   #acknowledged(outbox: Outbox, position: number, qos: 1 | 2, reasonCode: number): void {
@@ -711,11 +536,11 @@ export class SendQueue {
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
     session.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
     if (session.qosMin === 0) session.usage.updateSent(outbox?.sentBytes ?? 0);
-    if (this.#lastArrivals !== null && session.queued === 0) this.#lastArrivals = null;
+    if (session.queued === 0) this.#order?.emptied();
     if (this.#isInherited && session.queued === 0) this.#isInherited = false;
     const isLong = session.qosMin === 0 && this.#context.statistics.memory.stopsQueue(session.usage.memoryBytes);
-    const isFull = this.#refusesAll() || (isLong && session.heapForMessage > 0);
-    this.#context.dispatcher.fullQueues.sessions.note(session, isFull ? "full" : "open");
+    const isFull = this.#refusesAll() || (isLong && heapForMessage(session) > 0);
+    this.#context.dispatcher.fullSessions.note(session, isFull ? "full" : "open");
   }
 
   /** Gives up the indexes of an offline client's queue if it can, and returns when the next sweep is due. */
@@ -729,12 +554,12 @@ export class SendQueue {
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */
   adopt(outbox: Outbox | null): void {
-    this.dropWaiting();
+    this.disconnected();
     this.#outbox = outbox;
     this.#policies?.close();
     this.#policies = null;
     this.#isInherited = this.#session.queued > 0;
-    if (this.#isInherited) this.#adopted = { sequence: this.#session.durable?.lastSequence ?? 0, arrival: handedOff };
+    this.#order = this.#isInherited ? new QueueOrder(this.#session, handedOff) : null;
     this.restored();
   }
 }

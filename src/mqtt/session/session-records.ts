@@ -4,6 +4,7 @@ import { DurableQueue } from "./durable-queue.ts";
 import type { OpenRequest } from "./open-request.ts";
 import type { Session } from "./session.ts";
 import type { ArmedWill } from "./will.ts";
+import { LocalSession } from "./local-session.ts";
 
 /** Records an opened session. Returns true if CONNACK must wait: for a new session, a longer expiry or a will. */
 export function recordOpen(
@@ -85,4 +86,20 @@ export function recordNoWill({ durable }: Session): void {
   if (durable === null || !durable.hasWill) return;
   durable.hasWill = false;
   durable.log.willGone(durable.session);
+}
+
+/** Records the handoff of a stored session to the shard with this index, with all state that the shard needs. */
+export function recordHandoff(session: Session, shardIndex: number): void {
+  const { durable, expirySeconds, endsAt, lastConnection } = session;
+  if (durable === null) return;
+  recordExpiry(session);
+  const offline = endsAt === Infinity ? session.context.now() : endsAt - expirySeconds * 1000;
+  const offlineSince = durable.log.time.storedOf(offline);
+  // Flows need the exact arrival times, which only the stored messages have.
+  if (session instanceof LocalSession) session.evict(0);
+  const { session: number, unsureCount: quota } = durable;
+  // An in-process session never reuses a sequence number, even if its queue is empty.
+  const sentTo = session instanceof LocalSession ? durable.lastSequence : durable.sentTo;
+  durable.log.handedOver(number, { offlineSince, sentTo, quota, shardIndex, lastConnection });
+  if (session.will === null) recordNoWill(session);
 }

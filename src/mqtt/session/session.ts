@@ -1,20 +1,20 @@
 import type { Permissions } from "../../security/authentication/mod.ts";
-import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
+import { MemoryUse } from "../../foundation/base/mod.ts";
 import type { Qos, TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
 import { type Readiness, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
-import { DeferredSweep, mayBeDormant, prefersSendQueue } from "./dormant-queue.ts";
+import { admitsDormant, DeferredSweep, mayBeDormant, prefersSendQueue } from "./dormant-queue.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { countUnread, dropMessage } from "./drop-message.ts";
 import { memberReadiness } from "./groups/member-readiness.ts";
 import { admitted } from "./hooked-delivery.ts";
 import type { Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { type Arrival, newestValueKey } from "./newest-values.ts";
+import { newestValueKey } from "./newest-values.ts";
 import { QueueAccount } from "./queue-account.ts";
-import { admit, admitOrDrop, exceededLimit } from "./queue-admission.ts";
-import { excessOf, expiryTimeOf } from "./queue-policies.ts";
+import { admit, exceededLimit } from "./queue-admission.ts";
+import { expiryTimeOf } from "./queue-policies.ts";
 import type { Receiver } from "./receiver.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason } from "./statistics.ts";
@@ -175,7 +175,7 @@ export class Session implements Receiver {
   }
 
   get sharedRoom(): number {
-    return this.online ? this.queue.roomForJobs(this.context.order.offered) : 0;
+    return this.online ? this.queue.order.roomForJobs(this.context.order.offered) : 0;
   }
 
   readinessFor(publication: Publication, member: Subscription): Readiness {
@@ -192,9 +192,14 @@ export class Session implements Receiver {
     return this.#queue?.outbox?.inflight ?? 0;
   }
 
+  /** Number of queued messages that are only in the store. */
+  get unloaded(): number {
+    return this.durable?.messages ?? 0;
+  }
+
   /** Number of queued messages, in memory and in the store. */
   get queued(): number {
-    return (this.#queue?.outbox?.queued ?? 0) + (this.durable?.messages ?? 0);
+    return (this.#queue?.outbox?.queued ?? 0) + this.unloaded;
   }
 
   /**
@@ -207,7 +212,7 @@ export class Session implements Receiver {
 
   /** Returns a form of the message that stays valid until the client acknowledges it. */
   keep(publication: Publication): Publication {
-    return this.durable === null ? publication.keep() : publication.keepPooled();
+    return this.persistent ? publication.keepPooled() : publication.keep();
   }
 
   /** Like {@link keep}, for a message that is sent immediately. A network client needs it again only for a resend. */
@@ -222,7 +227,7 @@ export class Session implements Receiver {
 
   get queuedMessagesMax(): number {
     const { queuedMessagesMax, storedMessagesMax } = this.queueLimits;
-    return this.durable === null ? queuedMessagesMax : queuedMessagesMax + storedMessagesMax;
+    return this.persistent ? queuedMessagesMax + storedMessagesMax : queuedMessagesMax;
   }
 
   /** Total bytes of the queued messages. */
@@ -237,7 +242,7 @@ export class Session implements Receiver {
 
   /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
   hasMemoryFor(bytes: number): boolean {
-    const use = this.durable === null ? MemoryUse.accepted : MemoryUse.window;
+    const use = this.persistent ? MemoryUse.window : MemoryUse.accepted;
     return hasQueueRoom(this.context, bytes) && this.context.statistics.memory.hasRoom(use);
   }
 
@@ -300,9 +305,9 @@ export class Session implements Receiver {
     const key = newestValueKey(context.settings, publication, subscription);
     const fits = exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null;
     if (!fits || key !== null || !publication.durable || prefersSendQueue(this)) {
-      const evicts = !fits && key === null && context.overflow.of(publication) === "drop_oldest";
+      const evicts = !fits && key === null && context.overflow.evicts(publication);
       if (this.#mayWake && !(evicts && !prefersSendQueue(this) && context.sweeps.defersTrim())) return false;
-      if (!this.#admitsDormant(durable, { publication, subscription, retain }, key)) return true;
+      if (!admitsDormant(this, durable, { publication, subscription, retain }, key)) return true;
     }
     const isFirst = durable.messages === 0;
     const expires = publication.messageExpiryInterval >= 0;
@@ -314,28 +319,11 @@ export class Session implements Receiver {
     return true;
   }
 
-  /** Leaves replacement and overflow to a later sweep. Returns false if the message was dropped. */
-  #admitsDormant(durable: DurableQueue, arrival: Arrival, key: string | null): boolean {
-    const { publication, subscription } = arrival;
-    const context = this.context;
-    if (!publication.durable && this.context.journal.admit("buffer") !== "admitted") {
-      this.drop(DropReason.storeRefused, publication);
-      return false;
-    }
-    const admission = admitOrDrop(this, arrival, key);
-    if (admission === "dropped") return false;
-    const bytes = publication.queuedBytes(subscription.identifiers);
-    if ((key !== null && durable.messages > 0) || exceededLimit(this, 1, bytes) !== null) this.sweepAt(context.now());
-    const policy = context.overflow.of(publication);
-    const excess = admission === "provisional" ? excessOf(policy, durable.lastSequence, 1, bytes) : null;
-    this.#sweep?.add({ excess, mayReplace: key !== null && durable.messages > 0 });
-    return true;
-  }
-
   /** Has the messages that no index covers swept by this time, in monotonic milliseconds. */
-  sweepAt(time: number): void {
+  sweepAt(time: number): DeferredSweep | null {
     if (time < (this.#sweep?.deadline ?? Infinity))
       this.context.sweeps.deadlines.set((this.#sweep ??= new DeferredSweep(this)), time);
+    return this.#sweep;
   }
 
   /** See {@link SendQueue.reclaim}. A dormant queue waits for the turn of its sweep. */
@@ -364,11 +352,6 @@ export class Session implements Receiver {
     else this.queue.restored();
   }
 
-  /** See {@link SendQueue.indexSoon}. */
-  indexSoon(): void {
-    this.#queue?.indexSoon();
-  }
-
   /** The session's part of the limits that sessions share. */
   get usage(): QueueAccount {
     if (typeof this.#account === "string") this.#account = new QueueAccount(this, this.#account);
@@ -385,12 +368,6 @@ export class Session implements Receiver {
   /** Call after an acknowledgement, with the bytes that are still in flight. */
   releaseSent(sentBytes: number): void {
     if (typeof this.#account !== "string" && this.#account.excessSentBytes > 0) this.#account.updateSent(sentBytes);
-  }
-
-  /** The heap that one more QoS 1 or 2 message needs, because the message can be neither sent nor stored. */
-  get heapForMessage(): number {
-    if (this.durable !== null || this.isReady || this.room === 0) return 0;
-    return heapCost.message + (this.online || this.outbox !== null ? 0 : heapCost.queue + heapCost.outbox);
   }
 
   /** Returns whether a message may be sent, or null until the receive gate has decided and pumps the writer. */
@@ -411,7 +388,7 @@ export class Session implements Receiver {
     if (isAllowed !== null) return isAllowed;
     if (qos > 0) this.queue.enqueue(publication, subscription, retain);
     else if (!this.#queuesWithoutAck(publication, subscription, retain))
-      this.queue.wait(writer, { publication, subscription, retain });
+      this.queue.order.wait(writer, { publication, subscription, retain });
     return false;
   }
 
@@ -420,7 +397,7 @@ export class Session implements Receiver {
     const { writer } = this;
     if (writer === null) return;
     const mayWait =
-      writer.congested || this.#queue !== null || this.durable !== null || this.context.order.backlogs.size > 0;
+      writer.congested || this.#queue !== null || this.persistent || this.context.order.backlogs.size > 0;
     if (mayWait && this.#postpones(writer, publication, subscription, retain)) return;
     this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
   }
@@ -428,7 +405,7 @@ export class Session implements Receiver {
   /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
   #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
     if (!writer.congested && !this.hasUnsent && this.context.order.backlogsOf(this).length === 0) return false;
-    return this.queue.postpones(writer, publication, subscription, retain);
+    return this.queue.order.postpones(writer, publication, subscription, retain);
   }
 
   /** The memory of the QoS 0 messages that wait for the connection. */
@@ -444,35 +421,28 @@ export class Session implements Receiver {
   /** Detaches the connection. */
   disconnect(): void {
     this.writer = null;
-    this.#queue?.dropWaiting();
+    this.#queue?.disconnected();
     this.accountQueuedBytes();
   }
 
   /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */
   #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const { writer, durable } = this;
+    const { writer } = this;
     // A job in its turn precedes the queued messages.
     const { offered } = this.context.order;
     const isOffered = subscription.group !== null && offered < Infinity;
-    if (isOffered && writer?.congested === false && offered <= this.queue.oldest) return false;
+    if (isOffered && writer?.congested === false && offered <= this.queue.order.oldest) return false;
     // After a reconnect, new messages must not overtake the queued ones.
     const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
     if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
     if (writer?.holdLive?.(publication, subscription, retain) === true) return true;
-    if (durable !== null && this.context.journal.admit("add") !== "admitted")
+    if (this.persistent && this.context.journal.admit("add") !== "admitted")
       this.drop(DropReason.storeRefused, publication);
     else if (!this.#deliversDormant(publication, subscription, retain, 0))
       this.queue.enqueue(publication, subscription, retain);
     writer?.pumpLater();
     return true;
-  }
-
-  /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now: one at a time beside a queue. */
-  get directRoom(): number {
-    if (this.queued === 0) return this.sendRoom;
-    const hasTurn = this.writer?.consumers?.inflight === 0;
-    return hasTurn && this.queue.backlog.hasPlaceBefore(this.outbox?.next ?? -1) ? Math.min(1, this.sendRoom) : 0;
   }
 
   /** See {@link SendQueue.pump}. */
@@ -491,7 +461,7 @@ export class Session implements Receiver {
   }
 
   #openQueue(): SendQueue {
-    const isInherited = !this.#isDormantKnown && (this.durable?.messages ?? 0) > 0;
+    const isInherited = !this.#isDormantKnown && this.unloaded > 0;
     const queue = (this.#queue = new SendQueue(this, this.context, isInherited ? "inherited" : "known"));
     this.#isDormantKnown = false;
     if (this.queued > 0 || !this.online) queue.account();
@@ -506,14 +476,16 @@ export class Session implements Receiver {
   /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
   takeOn(outbox: Outbox | null, received: readonly number[]): void {
     for (const packetId of received) this.receivedBefore(packetId);
-    if (outbox === null && (this.durable?.messages ?? 0) === 0) this.#dropQueue();
+    if (outbox === null && this.unloaded === 0) this.#dropQueue();
     else this.queue.adopt(outbox);
-    if (this.queued > 0 && this.qosMin === 0) this.sweepAt(this.context.now() + handoffSweepMilliseconds);
+    // Expired messages must not use up a limit that other queues share.
+    const delay = !this.persistent || this.tenant !== null ? 0 : this.qosMin > 0 ? Infinity : handoffSweepMilliseconds;
+    if (this.queued > 0) this.sweepAt(this.context.now() + delay);
   }
 
   /** Marks all unacknowledged messages for resending after a reconnect. */
   rewind(): void {
-    this.#queue?.outbox?.rewind();
+    this.#queue?.rewind();
     this.#received?.current.clear();
   }
 

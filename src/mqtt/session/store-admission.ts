@@ -98,7 +98,7 @@ export class StoreAdmission {
     let stored = 0;
     for (let index = 0; index < direct.length; index += step) {
       const { subscriber, qos } = direct[index] as Subscription;
-      if (qos > 0 && (subscriber as Session).durable !== null) stored += step;
+      if (qos > 0 && subscriber.persistent === true) stored += step;
     }
     return stored * shards * entryAdmissionBytes;
   }
@@ -151,7 +151,7 @@ export class StoreAdmission {
     const route = this.#router.route(topic);
     const recorded = (entry: Subscription): boolean => {
       const qos = Math.min(publication.qos, entryFor(publication.publisherId, entry)?.qos ?? 0);
-      return (entry.subscriber as Session).durable !== null && (qos === 2 || (qos === 1 && publication.durable));
+      return entry.subscriber.persistent === true && (qos === 2 || (qos === 1 && publication.durable));
     };
     if (!publication.durable) return route.direct.some(recorded);
     const { remote } = route;

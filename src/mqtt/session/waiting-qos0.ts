@@ -83,7 +83,7 @@ export class WaitingQos0 {
   /** Call when a queue has learned its publishers. Releases the messages of all other publishers. */
   reconsider(): void {
     const session = this.#session;
-    const queues = [session.queue, ...this.#session.context.order.backlogsOf(session)];
+    const queues = [session.queue.order, ...this.#session.context.order.backlogsOf(session)];
     const all: Waiting[] = [];
     for (const { first } of this.#lanes)
       for (let each: Waiting | null = first; each; each = each.next ?? null) all.push(each);
@@ -130,11 +130,11 @@ export class WaitingQos0 {
 
   #isObstructed(waiting: Waiting): boolean {
     const { behind, after, subscription } = waiting;
-    const { queue } = this.#session;
+    const { order } = this.#session.queue;
     const previous = previousOf(waiting);
-    if (behind !== "output" && queue.oldest <= after) return true;
+    if (behind !== "output" && order.oldest <= after) return true;
     if (behind !== "jobs") return previous !== null;
-    if (subscription.group === null && queue.passesJobs(after)) return previous?.subscription.group === null;
+    if (subscription.group === null && order.passesJobs(after)) return previous?.subscription.group === null;
     return previous !== null || this.#session.context.order.hasJobBefore(this.#session, after + 1);
   }
 

@@ -89,7 +89,7 @@ export class ClientConsumers implements Consumers {
    * behind it leave it a packet identifier. Otherwise a replay would delay all jobs until it ends.
    */
   roomOf(consumer: Consumer): number {
-    let room = this.session.directRoom;
+    let room = this.session.queue.directRoom;
     if (room === 0 || this.all.size === 1) return room;
     for (const ahead of this.all.values()) {
       if (ahead === consumer) break;

@@ -215,7 +215,7 @@ export class Shard {
     const mesh = carrier === undefined || createMesh === undefined ? null : createMesh({ ...ofMesh, carrier, clock });
     const connectionOrder = new ConnectionOrder(loop, (report) => this.sharedLimits?.leftover(report));
     const ofClients = { admission, memory, connectionOrder, sessions, journal };
-    const ofLimits = { ...ofClients, statistics, fullQueues: dispatcher.fullQueues, dispatcher, router, loop };
+    const ofLimits = { ...ofClients, statistics, dispatcher, router, loop };
     this.sharedLimits = mesh === null ? null : new SharedLimits({ ...ofLimits, limitUpdates: mesh.limitUpdates });
 
     // Connections, and the API for hooks and the embedding application.

@@ -10,7 +10,6 @@ import type { ConnectionDependencies, LeftoverReport } from "../../mqtt/connecti
 import type { LimitReceiver, LimitUpdates } from "../../mqtt/mesh/mod.ts";
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
 import {
-  type FullQueues,
   isAtFlowQuota,
   isReservedClientId,
   type Session,
@@ -26,7 +25,6 @@ export interface SharedLimitsDependencies extends Pick<
   "statistics" | "sessions" | "dispatcher" | "journal" | "router" | "admission" | "memory" | "connectionOrder" | "loop"
 > {
   readonly limitUpdates: LimitUpdates;
-  readonly fullQueues: FullQueues;
 }
 
 /** Kinds of updates: shard gauges, listener connections, offences, active bans, rates and full queues. */
@@ -81,10 +79,10 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   /** The last values received from each other shard. */
   readonly #known = new Map<number, Map<string, number>>();
   readonly #sentGauges = new Map<Gauge, number>();
-  /** The last full-queue update sent for each in-process client, by client id. */
-  readonly #sentQueues = new Map<string, string>();
-  /** The value of `FullQueues.changes` at the last update. */
-  #queueChanges = 0;
+  /** The number of in-process clients at the end of the last turn. */
+  #flowCount = 0;
+  /** The tenants that had reached their quota for flows at the last tick. */
+  #atQuota: readonly Tenant[] = [];
   readonly #changedTenants = new Set<Tenant>();
 
   constructor(dependencies: SharedLimitsDependencies) {
@@ -169,24 +167,27 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
 
   endTurn(): void {
     this.#sendCounts();
-    const { fullQueues, sessions } = this.#dependencies;
+    const { dispatcher, sessions } = this.#dependencies;
     // A new queue is reported together with its subscriptions, so that its messages have their user names.
-    const hasNewQueue = sessions.local.size > this.#sentQueues.size;
-    if (hasNewQueue || fullQueues.changes !== this.#queueChanges) this.#sendQueues();
-    fullQueues.sessions.report(this.#sendFullSession);
+    if (sessions.local.size !== this.#flowCount) dispatcher.fullFlows.review(sessions.local.keys());
+    this.#flowCount = sessions.local.size;
+    dispatcher.fullFlows.report(this.#sendFullQueue, this.#refusedByFlow);
+    dispatcher.fullSessions.report(this.#sendFullQueue);
   }
 
-  readonly #sendFullSession = (clientId: string, filters: readonly TopicFilter[]): void => {
+  readonly #sendFullQueue = (clientId: string, filters: readonly TopicFilter[]): void => {
     this.#dependencies.limitUpdates.broadcast(Kind.fullQueue, [clientId, ...filters].join(separator), 0);
   };
 
   onTick(): void {
-    this.#dependencies.fullQueues.sessions.onTick();
+    const { admission, limitUpdates, dispatcher, sessions, statistics } = this.#dependencies;
+    const tenants = sessions.settings.tenants?.limitsFlows === true ? [...statistics.tenants.all.values()] : [];
+    this.#atQuota = tenants.filter((tenant) => isAtFlowQuota(sessions.settings, tenant));
+    dispatcher.fullSessions.onTick();
+    dispatcher.fullFlows.review(sessions.local.keys());
     this.endTurn();
-    this.#sendQueues();
     for (const gauge of bytes) this.#sendGauge(gauge);
     for (const tenant of this.#dependencies.statistics.tenants.all.values()) this.#sendTenant(tenant);
-    const { admission, limitUpdates } = this.#dependencies;
     admission.rates.reportUsage(
       (key, rate, amount) => limitUpdates.broadcast(Kind.ratesTaken, `${rate}${separator}${key}`, amount),
       (key, rate, clients) => limitUpdates.broadcast(Kind.ratesClients, `${rate},${clients}${separator}${key}`, 0),
@@ -216,35 +217,15 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     }
   }
 
-  /** Broadcasts the filters of clients with full queues, so that other shards reject matching messages. */
-  #sendQueues(): void {
-    const { sessions, fullQueues, journal, limitUpdates } = this.#dependencies;
-    this.#queueChanges = fullQueues.changes;
-    const arriving = Math.max(0, journal.arriving - arrivingUsually);
-    const { settings } = sessions;
-    const hasQuotas = settings.tenants?.limitsFlows === true && sessions.local.size > 0;
-    const tenants = hasQuotas ? [...this.#dependencies.statistics.tenants.all.values()] : [];
-    const atQuota = tenants.filter((tenant) => isAtFlowQuota(settings, tenant));
-    const broadcastQueue = (clientId: string, filters: readonly TopicFilter[]): void => {
-      const text = [clientId, ...filters].join(separator);
-      if (this.#sentQueues.get(clientId) === text) return;
-      this.#sentQueues.set(clientId, text);
-      limitUpdates.broadcast(Kind.fullQueue, text, 0);
-    };
-    for (const [clientId, session] of sessions.local) {
-      broadcastQueue(clientId, session.refusedFilters(arriving, atQuota));
-    }
-    for (const clientId of this.#sentQueues.keys()) {
-      if (sessions.local.has(clientId)) continue;
-      broadcastQueue(clientId, []);
-      this.#sentQueues.delete(clientId);
-    }
-  }
+  readonly #refusedByFlow = (clientId: string): TopicFilter[] | undefined => {
+    const { sessions, journal } = this.#dependencies;
+    return sessions.local.get(clientId)?.refusedFilters(Math.max(0, journal.arriving - arrivingUsually), this.#atQuota);
+  };
 
   joined(): void {
     this.#sentGauges.clear();
-    this.#sentQueues.clear();
-    this.#dependencies.fullQueues.sessions.reportAll();
+    this.#dependencies.dispatcher.fullFlows.reportAll();
+    this.#dependencies.dispatcher.fullSessions.reportAll();
     for (const { reported } of this.#dependencies.statistics.tenants.all.values()) {
       for (const gauge of tenantGauges) reported[gauge] = -1;
     }
@@ -262,7 +243,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   }
 
   received(from: number, kind: number, name: string, value: number): void {
-    const { admission, loop } = this.#dependencies;
+    const { admission, loop, dispatcher, journal } = this.#dependencies;
     const { now } = loop;
     switch (kind) {
       case Kind.failedLogin:
@@ -308,13 +289,12 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       case Kind.bannedFlapping:
         return admission.bannedOnOtherShards("flapping", banOf(name, value), now());
       case Kind.fullQueue: {
-        const [clientId = "", ...filters] = name.split(separator);
-        if (!isReservedClientId(clientId)) {
-          return this.#dependencies.fullQueues.sessions.noteRemote(from, clientId, filters as TopicFilter[]);
-        }
+        const [clientId, ...filters] = name.split(separator) as [string, ...TopicFilter[]];
+        if (!isReservedClientId(clientId)) return dispatcher.fullSessions.noteRemote(from, clientId, filters);
         // Every flow queue is reported at least once. This cluster node may lack the flows directory.
-        this.#dependencies.dispatcher.recordsUserNames = true;
-        return this.#dependencies.fullQueues.noteRemote(from, clientId, filters as TopicFilter[]);
+        dispatcher.recordsUserNames = true;
+        // A stored queue stays full when its shard ends, until its next owner reports otherwise.
+        return dispatcher.fullFlows.noteRemote(journal.log === null ? from : "store", clientId, filters);
       }
       default: {
         const known = this.#known.get(from) ?? new Map<string, number>();
@@ -334,9 +314,8 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       this.#apply(Number(key.slice(0, end)), key.slice(end + 1), -value);
     }
     this.#known.delete(shard);
-    this.#dependencies.fullQueues.sessions.forget(shard);
-    // With a store, the replacement shard restores the same queues and reports them itself.
-    if (this.#dependencies.journal.log === null) this.#dependencies.fullQueues.forget(shard);
+    this.#dependencies.dispatcher.fullSessions.forget(shard);
+    this.#dependencies.dispatcher.fullFlows.forget(shard);
   }
 
   #apply(kind: number, name: string, more: number): void {

@@ -101,7 +101,8 @@ export class Arrival implements Receiver {
   #holdsExcess(publication: Publication): boolean {
     const { overflow } = this.#mesh.dispatcher;
     const { settings } = this.#mesh.sessions;
-    if (overflow.of(publication) === "drop_newest" && settings.newestValueFilters === undefined) return false;
+    const isDropped = !overflow.evicts(publication) && !overflow.refuses(publication);
+    if (isDropped && settings.newestValueFilters === undefined) return false;
     this.#excessBytes += publication.keptBytes;
     return this.#excessBytes <= queueBurst.bytes;
   }

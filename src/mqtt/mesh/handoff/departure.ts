@@ -2,6 +2,7 @@ import { assert, type Timer } from "../../../foundation/base/mod.ts";
 import type { CrossShardGroup, Subscription } from "../../router/mod.ts";
 import {
   type Receiver,
+  recordHandoff,
   saveSession,
   saveSubscription,
   type Session,
@@ -186,11 +187,11 @@ export class Departure implements Receiver, ClaimName {
   /** Handles the request entry: records the new owner and the session's state in one commit. */
   transfer(): void {
     assert(this.#state === "released" && this.persistent, "a stored session is transferred once, after its release");
-    const { sessions, forwarding, peers, loop } = this.#mesh;
+    const { forwarding, peers, loop } = this.#mesh;
     const session = this.#session;
     const slot = peers.slotOf(this.to);
     if ((session.outbox?.memoryBytes ?? 0) > transferredBytesMax) session.evict(0);
-    sessions.handOver(session, slot);
+    recordHandoff(session, slot);
     const writer = beginEntry(this);
     writeState(writer, this.#takeState(), loop.now());
     forwarding?.control(ForwardedKind.transfer, [slot], writer);

@@ -63,7 +63,7 @@ export class BacklogQueue extends Session {
 
   /** The place of the first job in the order of sending; Infinity if the queue is empty. */
   get rank(): number {
-    return rankOffsets[this.kind] + this.queue.oldest;
+    return rankOffsets[this.kind] + this.queue.order.oldest;
   }
 
   override get queuedFilters(): TopicFilter[] {
@@ -98,7 +98,7 @@ export class BacklogQueue extends Session {
 
   /** Appends a message, subject to the limits. */
   push(publication: Publication): void {
-    if (publication.qos === 0 && this.durable !== null && this.context.journal.admit("add") !== "admitted")
+    if (publication.qos === 0 && this.persistent && this.context.journal.admit("add") !== "admitted")
       this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);
   }

@@ -106,10 +106,10 @@ export class GroupBacklog {
     return arrival >= 0 && this.awaitsOlder;
   }
 
-  /** See `SendQueue.lastArrivalOf`. */
+  /** See `QueueOrder.lastArrivalOf`. */
   lastArrivalOf(publisherId: string): number {
     let last = this.awaitsOlder ? 0 : -1;
-    for (const { queue } of this.queues) last = Math.max(last, queue.lastArrivalOf(publisherId));
+    for (const { queue } of this.queues) last = Math.max(last, queue.order.lastArrivalOf(publisherId));
     return last;
   }
 
@@ -218,7 +218,7 @@ export class GroupBacklog {
     this.#policy = { limits, isStored };
     for (const queue of this.queues) {
       queue.raiseLimits(limits);
-      if (isStored && queue.durable === null) this.#store(queue);
+      if (isStored && !queue.persistent) this.#store(queue);
     }
     return this.#policy;
   }

@@ -22,11 +22,11 @@ export function memberReadiness(session: Session, publication: Publication, memb
   if (qos === 0) {
     const admission = writer.congested ? writer.admitQos0?.() : null;
     if (admission === "throttled" || (admission === "slow" && !writer.live)) return Readiness.full;
-    const isBehind = hasTurn && session.hasUnsent && session.queue.oldestOfAll < order.offered;
+    const isBehind = hasTurn && session.hasUnsent && session.queue.order.oldestOfAll < order.offered;
     return isNext && !isBehind && !writer.congested ? Readiness.ready : Readiness.busy;
   }
   const isReady = isNext && session.sharedRoom > 0;
-  if (isReady && (session.queued === 0 || session.queue.isPassedBy(order.offered))) return Readiness.ready;
+  if (isReady && (session.queued === 0 || session.queue.order.placeOfJob(order.offered) >= 0)) return Readiness.ready;
   if (exceededLimit(session, 1, publication.queuedBytes(member.identifiers)) !== null) return Readiness.full;
   return isReady ? Readiness.ready : Readiness.busy;
 }

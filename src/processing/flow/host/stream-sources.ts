@@ -331,7 +331,7 @@ export class StreamSources {
     const { client, isPaused } = this.#options;
     const { session } = client;
     if (isPaused() || client.congested || session.context.journal.admit("buffer") === "backlog_full") return false;
-    return session.directRoom > 0 && session.filled < 0.5;
+    return session.queue.directRoom > 0 && session.filled < 0.5;
   }
 
   #report(source: Source, reason: string): void {
