@@ -39,12 +39,10 @@ function mayPass({ trace, sessions }: ReferenceBroker, session: Session, early: 
   }
   const isLarge = early.message.size === "large" || late.message.size === "large";
   if (isLarge && session.connections.some(({ options }) => options.smallPackets === true)) return true;
-  // Shards number their messages separately. Jobs that waited together while the client was offline move together.
+  // Shards number their messages separately. Messages that waited together for an offline client move together.
   const returns = session.connections.filter(({ acceptedAt }) => acceptedAt > period.from && acceptedAt < period.to);
   const moveTogether =
     returns.length === 1 &&
-    early.group !== null &&
-    late.group !== null &&
     !trace.had(["restart"], period.from, period.to) &&
     session.connections.every(
       ({ openedAt, leftAt }) => leftAt < period.from || openedAt > trace.settledAfter(early.message.sentAt),

@@ -3,7 +3,7 @@ import type { SubscriptionOptions } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Router, Subscription } from "../router/mod.ts";
 import { LocalSession } from "./local-session.ts";
 import { Outbox } from "./outbox.ts";
-import { handedOff } from "./send-order.ts";
+import { movedArrival } from "./send-order.ts";
 import type { Session } from "./session.ts";
 import type { SavedMessage, SavedSubscription, SavedDeliveryOptions, SessionState } from "./session-state.ts";
 
@@ -49,6 +49,7 @@ export function saveSession(session: Session, now: number): SessionState {
       publication: outbox.publication(position),
       options: deliveryOptionsOf(outbox.subscription(position)),
       sequence: session.persistent ? outbox.sequence(position) : 0,
+      arrival: outbox.arrival(position),
       body: outbox.body(position),
       isStored: outbox.handle(position) !== 0,
       handle: outbox.handle(position),
@@ -91,7 +92,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
   const outbox = new Outbox(state.stored !== null);
   for (const message of state.messages) {
     outbox.restore(message, options[message.options] as DeliveryOptions);
-    outbox.arrived(handedOff);
+    outbox.arrived(movedArrival(message.arrival ?? 0));
   }
   outbox.endRestore(state.nextPacketId);
   session.takeOn(outbox, state.received);

@@ -3,11 +3,10 @@ import { MemoryUse } from "../../foundation/base/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { ClientWriter } from "./client-writer.ts";
-import type { LoadedMessage } from "./durable-queue.ts";
 import type { Arrival } from "./newest-values.ts";
 import { type Outbox, OutState } from "./outbox.ts";
 import { exceededLimit } from "./queue-admission.ts";
-import { LastArrivals } from "./send-order.ts";
+import { LastArrivals, movedArrival } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
@@ -20,19 +19,20 @@ export class QueueOrder {
   readonly #context: SessionContext;
   #waiting: WaitingQos0 | null = null;
   #lastArrivals: LastArrivals | null = null;
-  /** The stored messages up to this sequence number may have been numbered by another shard, before `arrival`. */
-  readonly #adopted: { readonly sequence: number; readonly arrival: number };
-  /** The arrival number of the message that `SendQueue.shift` removed last. */
-  #shiftedTo = 0;
+  /** The stored messages up to this sequence number came by a handoff, or were numbered before `arrival`. */
+  readonly #adopted: { readonly sequence: number; readonly arrival: number | "moved" };
+  /** A lower bound of the arrival numbers, for messages that are unread or were sent before. */
+  #floor: number;
   /** The jobs that were put before the queued messages since one of those messages was the oldest. */
   #jobRun = 0;
   /** The number of queued messages that may still pass older jobs. See {@link preventOverflow}. */
   #passes = 0;
 
-  /** @param arrival no message that is in the store now has a higher arrival number */
-  constructor(session: Session, arrival: number) {
+  constructor(session: Session, origin: "local" | "moved") {
     this.#session = session;
     this.#context = session.context;
+    this.#floor = origin === "moved" ? movedArrival(0) : 0;
+    const arrival = origin === "moved" ? origin : session.context.order.last;
     this.#adopted = { sequence: session.durable?.lastSequence ?? 0, arrival };
   }
 
@@ -45,7 +45,7 @@ export class QueueOrder {
   get oldest(): number {
     if (this.#session.queued === 0) return Infinity;
     const next = this.#session.outbox?.next ?? -1;
-    return next < 0 ? this.#shiftedTo : (this.#session.outbox as Outbox).arrival(next);
+    return (next < 0 ? 0 : (this.#session.outbox as Outbox).arrival(next)) || this.#floor;
   }
 
   /** Like {@link oldest}, including the QoS 0 messages that may be sent. */
@@ -82,7 +82,7 @@ export class QueueOrder {
       for await (const message of durable.scan(loadedTo, lastSequence)) {
         if (this.#lastArrivals !== index || index.byPublisher.size > indexedPublishersMax || sweeps.isStopped) return;
         if (!this.#context.statistics.memory.hasRoom(MemoryUse.cache)) return;
-        note(message.publication, this.storedArrival(message));
+        note(message.publication, this.storedArrival(message.sequence, message.body));
       }
       index.isRead = true;
       // The queue of a backlog has no subscriptions, and delays the messages of its group's members.
@@ -94,12 +94,10 @@ export class QueueOrder {
     return index;
   }
 
-  storedArrival({ sequence, body }: LoadedMessage): number {
-    const adopted = this.#adopted;
-    return Math.min(
-      body,
-      sequence <= adopted.sequence ? adopted.arrival : this.#context.order.last,
-    );
+  /** Returns the arrival number of a message that was read from the store. */
+  storedArrival(sequence: number, body: number): number {
+    const bound = sequence <= this.#adopted.sequence ? this.#adopted.arrival : this.#context.order.last;
+    return bound === "moved" ? movedArrival(body) : Math.min(body, bound);
   }
 
   /** Returns true if a QoS 0 message now waits or is dropped, and false if the caller sends it. */
@@ -225,7 +223,7 @@ export class QueueOrder {
   }
 
   shifted(arrival: number): void {
-    this.#shiftedTo = arrival;
+    this.#floor = arrival;
   }
 
   emptied(): void {

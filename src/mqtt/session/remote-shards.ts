@@ -16,6 +16,8 @@ export interface GroupProgress {
   /** At QoS 0, the completed rounds over all shards. Otherwise the shards that had no connected member. */
   rounds: number;
   readonly from?: number;
+  /** The arrival number of a moved job without a {@link position}, on the shard {@link from}. */
+  readonly arrival?: number | undefined;
   /** True on the shard where the message is being published, before it is stored. */
   readonly isNew?: boolean;
 }

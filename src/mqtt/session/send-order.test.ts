@@ -63,6 +63,15 @@ for (const kind of kinds) {
       assert.deepEqual(await current.work(worker, texts.length), texts);
     });
 
+    for (const qos of [1, 2] as const)
+      it(`keeps the order of jobs and own messages for a worker that returns to another shard (QoS ${qos})`, async () => {
+        await using pool = await Pool.start(kind, paged);
+        await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "$share/app/paid/+", "own/+"]));
+        const texts = rounds(30, "alarm", "alarm", "own", "paid", "own");
+        await pool.publish(texts, { qos });
+        assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), texts.length), texts);
+      });
+
     it("keeps the jobs of the only worker after its UNSUBSCRIBE, and adds none", async () => {
       await using pool = await Pool.start(kind);
       const worker = await pool.connect("worker", 1, slow, [filter]);

@@ -4,8 +4,13 @@ import type { GroupBacklog } from "./groups/group-backlog.ts";
 import type { Session } from "./session.ts";
 import type { Subscription } from "../router/mod.ts";
 
-/** The arrival number of the messages that a session brings from another shard. They precede all jobs. */
-export const handedOff: number = -(2 ** 51);
+/** A message from another shard keeps its number, in a range below all numbers of this shard. */
+const movedRange = { start: -(2 ** 51), size: 2 ** 39 } as const;
+
+/** Returns the arrival number of a message that had the number `arrival` on another shard. */
+export function movedArrival(arrival: number): number {
+  return movedRange.start + (Math.max(0, arrival) % movedRange.size);
+}
 
 const noBacklogs: readonly GroupBacklog[] = [];
 

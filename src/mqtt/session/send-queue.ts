@@ -13,7 +13,6 @@ import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
 import { QueueOrder } from "./queue-order.ts";
 import { QueuePolicies } from "./queue-policies.ts";
-import { handedOff } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
 import { DropReason } from "./statistics.ts";
@@ -37,7 +36,7 @@ export class SendQueue {
     this.#session = session;
     this.#context = context;
     this.#isInherited = content === "inherited";
-    if (session.unloaded > 0) this.#order = new QueueOrder(session, context.order.last);
+    if (session.unloaded > 0) this.#order = new QueueOrder(session, "local");
   }
 
   /** The memory of the QoS 0 messages that wait. */
@@ -56,7 +55,7 @@ export class SendQueue {
   }
 
   get order(): QueueOrder {
-    return (this.#order ??= new QueueOrder(this.#session, this.#context.order.last));
+    return (this.#order ??= new QueueOrder(this.#session, "local"));
   }
 
   get #waiting(): WaitingQos0 | null {
@@ -345,9 +344,9 @@ export class SendQueue {
     const options = deliveryOptionsOf(this.#session, message);
     if (state === "sent" || publication === null) return outbox.resume(publication, options, qos, retain);
     outbox.enqueue(publication, options, qos, retain);
-    const arrival = this.order.storedArrival(message);
     // A newest value may be in the place of an older value.
-    return outbox.arrived(this.newestKey(publication, options) === null ? arrival : Math.min(arrival, 0));
+    const body = this.newestKey(publication, options) === null ? message.body : 0;
+    return outbox.arrived(this.order.storedArrival(message.sequence, body));
   }
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
@@ -559,7 +558,7 @@ export class SendQueue {
     this.#policies?.close();
     this.#policies = null;
     this.#isInherited = this.#session.queued > 0;
-    this.#order = this.#isInherited ? new QueueOrder(this.#session, handedOff) : null;
+    this.#order = this.#isInherited ? new QueueOrder(this.#session, "moved") : null;
     this.restored();
   }
 }

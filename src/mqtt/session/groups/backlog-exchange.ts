@@ -1,7 +1,7 @@
 // Lets the members on one shard drain the backlog of another shard; see "Shared groups" in docs/internals/delivery.md.
 import type { CrossShardGroup, GroupName, RemoteBacklog } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { RemoteShards } from "../remote-shards.ts";
+import type { GroupProgress, RemoteShards } from "../remote-shards.ts";
 import type { GroupBacklog } from "./group-backlog.ts";
 
 /** The state of a shard's backlog, as that shard reports it to one other shard. */
@@ -54,13 +54,13 @@ export class BacklogExchange {
   move(
     publication: Publication,
     { moved, crossShard }: GroupBacklog,
-    { shard, position }: { readonly shard: number; readonly position: number },
+    { shard, ...place }: { readonly shard: number } & Pick<GroupProgress, "position" | "arrival">,
     excluded: readonly number[],
   ): void {
     moved.set(shard, (moved.get(shard) ?? 0) + 1);
     this.shards.handOn(publication, shard, crossShard as CrossShardGroup, {
       kind: "moved",
-      position,
+      ...place,
       tried: [...excluded],
       rounds: 1,
       from: this.shards.shard,

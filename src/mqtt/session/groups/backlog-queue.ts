@@ -63,7 +63,14 @@ export class BacklogQueue extends Session {
 
   /** The place of the first job in the order of sending; Infinity if the queue is empty. */
   get rank(): number {
-    return rankOffsets[this.kind] + this.queue.order.oldest;
+    const { oldest } = this.queue.order;
+    return oldest < 0 ? oldest : rankOffsets[this.kind] + oldest;
+  }
+
+  /** True if a returned job has a new number, as it has after a read of the store. */
+  get hasRenumbered(): boolean {
+    const { kind, queued, unloaded, outbox } = this;
+    return kind === "returned" && queued > 0 && (unloaded > 0 || (outbox?.arrival(outbox.last) ?? 0) >= 0);
   }
 
   override get queuedFilters(): TopicFilter[] {

@@ -78,7 +78,7 @@ function give(
   { backlog, queue }: Head,
   publication: Publication,
   asked: readonly GroupBacklog[],
-  { dispatcher: { choice } }: SessionContext,
+  { dispatcher: { choice }, order }: SessionContext,
 ): boolean {
   const { local, crossShard, exchange } = backlog;
   // A single member blocks no other member's keys, so its jobs can wait here for their turn.
@@ -101,7 +101,8 @@ function give(
   queue.queue.shift();
   // The strategy would choose this shard again, and the job would circle between the two shards.
   const excluded = bound?.shard === exchange.shards.shard ? [...queue.excluded, bound.shard] : queue.excluded;
-  exchange.move(publication, backlog, { shard, position }, excluded);
+  const arrival = queue.kind === "waiting" && position < 0 ? order.offered : undefined;
+  exchange.move(publication, backlog, { shard, position, arrival }, excluded);
   return true;
 }
 

@@ -103,7 +103,8 @@ export class GroupBacklog {
       if (qos === 0 && writer.live) continue;
       if (writer.canSend?.(job, member, qos) !== false && session.maySend(writer, job, 1) !== false) return true;
     }
-    return arrival >= 0 && this.awaitsOlder;
+    // A message from a handoff waits until the next job from the other shard can be compared with it.
+    return (arrival >= 0 || (arrival !== this.#context.order.offered && !this.has("returned"))) && this.awaitsOlder;
   }
 
   /** See `QueueOrder.lastArrivalOf`. */

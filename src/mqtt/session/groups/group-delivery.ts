@@ -19,6 +19,7 @@ import { rankOffsets } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { deliverTo, type GroupView, mayBeTakenLater } from "./members.ts";
 import { isKept } from "./reservation.ts";
+import { movedArrival } from "../send-order.ts";
 
 /** How often a message follows members that have left their shard, before it waits for a request. */
 const detoursMax = 3;
@@ -104,18 +105,24 @@ export class GroupDelivery {
     this.#backlogs.obtain(name).add(publication, "returned");
   }
 
-  #takeMoved(group: CrossShardGroup, publication: Publication, { from = -1, position, tried }: GroupProgress): void {
+  #takeMoved(group: CrossShardGroup, publication: Publication, progress: GroupProgress): void {
+    const { from = -1, position, tried, arrival } = progress;
     const { local } = group;
     const backlog = this.#backlogs.obtain(group);
     this.#exchange().arrived(group, from);
     const isFirst = !backlog.has("returned") && !backlog.has("skipped");
     const { order } = this.#context;
-    order.offered = rankOffsets.returned + order.numberOf(publication);
+    // With its old number, the job would pass the renumbered jobs of its member's other groups.
+    const member = local?.find(publication, Readiness.full)?.subscriber;
+    const others = member instanceof Session ? order.backlogsOf(member) : [];
+    const keepsNumber = arrival !== undefined && !others.some(({ queues }) => queues.some((one) => one.hasRenumbered));
+    order.offered = keepsNumber ? movedArrival(arrival) : rankOffsets.returned + order.numberOf(publication);
     const isTaken = local !== null && isFirst && this.#deliver(local, publication, position);
+    if (!keepsNumber) order.offered = Infinity;
+    if (!isTaken && tried.length === 0) backlog.add(publication, "returned");
     order.offered = Infinity;
-    if (isTaken) return;
-    if (tried.length === 0) backlog.add(publication, "returned");
-    else backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
+    if (!isTaken && tried.length > 0)
+      backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
   }
 
   #exchange(): BacklogExchange {
