@@ -302,14 +302,14 @@ test("a job that its member cannot receive does not circle between two shards", 
 });
 
 for (const shards of [1, 2])
-test(`a crash does not restore a session that an acknowledged Clean Start has discarded (${shards} shards)`, async () => {
-  const clean = connect("a", { cleanStart: true, expirySeconds: 0 });
-  const steps: Step[] = [...subscriber("a", "t/0"), clean, subscribe("a", "t/1"), { do: "crash" }];
-  for (let schedule = 1; schedule <= 4; schedule++) {
-    const { connections } = await runHistory({ setup: { shards, durable: true, settings: {}, schedule }, steps });
-    assert.equal(connections.at(-1)?.sessionPresent, false);
-  }
-});
+  test(`a crash does not restore a session that an acknowledged Clean Start has discarded (${shards} shards)`, async () => {
+    const clean = connect("a", { cleanStart: true, expirySeconds: 0 });
+    const steps: Step[] = [...subscriber("a", "t/0"), clean, subscribe("a", "t/1"), { do: "crash" }];
+    for (let schedule = 1; schedule <= 4; schedule++) {
+      const { connections } = await runHistory({ setup: { shards, durable: true, settings: {}, schedule }, steps });
+      assert.equal(connections.at(-1)?.sessionPresent, false);
+    }
+  });
 
 test("the retained value of a broadcast does not pass a new subscriber's older live message", async () => {
   const retained = publish("t/0", { retain: true });

@@ -1,21 +1,13 @@
 import type { Subscription } from "../router/mod.ts";
-import { DropReason, type Session } from "../session/mod.ts";
+import { type Arrival, DropReason, type Session } from "../session/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { OutputReserve } from "./output-reserve.ts";
 
 /** Maximum number of buffered QoS 1 and 2 messages. */
 const acknowledgedMax = 10_000;
 
-/** Number of consumed entries at which the list is compacted. */
-const compactionThreshold = 4096;
-
-interface LiveMessage {
-  readonly publication: Publication;
-  readonly subscription: Subscription;
-  readonly retain: boolean;
-}
-
-interface BufferedMessage extends LiveMessage {
+interface BufferedMessage extends Arrival {
+  next: BufferedMessage | null;
   nextOfTopic: BufferedMessage | null;
 }
 
@@ -36,11 +28,9 @@ interface BufferedTopic {
  */
 export class LiveMessages {
   readonly #reserve: OutputReserve;
-  readonly #now: () => number;
-  /** Consumed entries are null until the list is compacted. */
-  readonly #waiting: (BufferedMessage | null)[] = [];
+  #first: BufferedMessage | null = null;
+  #last: BufferedMessage | null = null;
   #topics: Map<string, BufferedTopic> | null = null;
-  #next = 0;
   #acknowledged = 0;
   /** Total bytes of the buffered messages. */
   outputBytes = 0;
@@ -49,14 +39,12 @@ export class LiveMessages {
   /** True once the buffer has overflowed. Live messages are then sent before the replay is complete. */
   isFull = false;
 
-  /** @param now returns monotonic milliseconds */
-  constructor(reserve: OutputReserve, now: () => number) {
+  constructor(reserve: OutputReserve) {
     this.#reserve = reserve;
-    this.#now = now;
   }
 
   get isEmpty(): boolean {
-    return this.#next === this.#waiting.length;
+    return this.#first === null;
   }
 
   /** Buffers a message for `session`, or delivers it in order. Returns false if the caller must deliver it normally. */
@@ -70,8 +58,9 @@ export class LiveMessages {
       return acknowledged;
     }
     const kept = publication.keep();
-    const message = { publication: kept, subscription, retain, nextOfTopic: null };
-    this.#waiting.push(message);
+    const message = { publication: kept, subscription, retain, next: null, nextOfTopic: null };
+    if (this.#last === null) this.#first = this.#last = message;
+    else this.#last = this.#last.next = message;
     this.outputBytes += kept.keptBytes;
     if (acknowledged) this.#acknowledged++;
     const { name } = kept.topic;
@@ -84,7 +73,7 @@ export class LiveMessages {
   }
 
   /** Delivers all buffered messages now, followed by a message that must not overtake them. */
-  flush(session: Session, next: LiveMessage | null = null): void {
+  flush(session: Session, next: Arrival | null = null): void {
     if (this.state !== "holding") return;
     this.state = "passing";
     this.release(session, Infinity, () => true);
@@ -111,10 +100,10 @@ export class LiveMessages {
 
   /** Delivers up to `count` messages, as long as the client is `ready`. */
   release(session: Session, count: number, ready: () => boolean): void {
-    for (let left = count; left > 0 && !this.isEmpty && ready(); left--) {
-      const { publication, subscription, retain, nextOfTopic } = this.#waiting[this.#next] as BufferedMessage;
-      this.#waiting[this.#next] = null;
-      this.#next++;
+    for (let left = count; left > 0 && this.#first !== null && ready(); left--) {
+      const { publication, subscription, retain, next, nextOfTopic }: BufferedMessage = this.#first;
+      this.#first = next;
+      if (next === null) this.#last = null;
       this.outputBytes -= publication.keptBytes;
       const acknowledged = publication.qos > 0 && subscription.qos > 0;
       if (acknowledged) this.#acknowledged--;
@@ -124,14 +113,11 @@ export class LiveMessages {
       if (nextOfTopic === null) this.#topics?.delete(name);
       else topic.first = nextOfTopic;
       // [MQTT-3.3.2-5]
-      if (publication.secondsLeft(this.#now()) === 0) session.drop(DropReason.expired, publication);
+      if (publication.secondsLeft(session.context.now()) === 0) session.drop(DropReason.expired, publication);
       else if (!acknowledged && this.state === "over") session.drop(DropReason.slowConsumer, publication);
       else session.deliverAdmitted(publication, subscription, retain);
     }
     if (this.isEmpty) this.isFull = false;
-    else if (this.#next < compactionThreshold) return;
-    this.#waiting.splice(0, this.#next);
-    this.#next = 0;
   }
 
   /** Flushes the buffer to the session after the client has disconnected. */

@@ -106,10 +106,9 @@ export function addPendingRetained(connection: Connection, pending: PendingRetai
     cancelPendingRetained(connection, pending.subscription);
   }
   (connection.pendingRetained ??= []).push(pending);
-  const { reserve, turn } = connection.context;
   // The buffered messages are older than the retained messages of this subscription.
   if (connection.session !== null) connection.live?.flush(connection.session);
-  connection.live ??= new LiveMessages(reserve, () => turn.now);
+  connection.live ??= new LiveMessages(connection.context.reserve);
 }
 
 /** Cancels the retained message replays for a subscription. */

@@ -87,11 +87,7 @@ export function subscribe(
     : { ...entry, qos, retainAsPublished: entry.retainAsPublished && connection.version === 5 };
   const wanted = { target, options, identifier };
   // Repeating a subscription stores nothing, and most clients do that before they fetch their queue.
-  if (
-    session.persistent &&
-    dependencies.journal.admit("add") !== "admitted" &&
-    !hasSubscription(session, wanted)
-  ) {
+  if (session.persistent && dependencies.journal.admit("add") !== "admitted" && !hasSubscription(session, wanted)) {
     return "unstored";
   }
   const isNew = session.subscriptions.get(target) === null;

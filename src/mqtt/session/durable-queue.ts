@@ -38,7 +38,7 @@ type Named = Pick<Outbox, "name">;
 
 /**
  * The stored part of a session: its number in the store, and the tail of its queue, for which only totals are kept in
- * memory.
+ * memory. Other classes only read the cursors and totals.
  *
  *     sequence    |  in the outbox  |  in the store only  |
  *                                   ^ loadedTo            ^ lastSequence
@@ -107,6 +107,13 @@ export class DurableQueue {
     const queue = new DurableQueue(cursors.session, journal, log, cursors.expirySeconds);
     queue.#unsettled = isUnsettled;
     return Object.assign(queue, cursors);
+  }
+
+  /** @param quota the messages that may have been in flight; `reserved` if `usedTo` came from {@link reserve} */
+  restorePresence(usedTo: number, quota: number | "reserved"): void {
+    this.lastSequence = usedTo;
+    if (quota === "reserved") this.reservedTo = usedTo;
+    else [this.sentTo, this.unsureCount] = [usedTo, quota];
   }
 
   /** Takes the totals that the store has found at startup. */
@@ -210,9 +217,9 @@ export class DurableQueue {
     return { ...name, qos, retain, retainAsPublished, identifiers, shared, storedBytes, isLost: false, publication };
   }
 
-  /** Leaves sequence numbers free for {@link recordAt}. */
-  skip(count: number): void {
-    this.lastSequence += count;
+  /** Numbers the next message after `sequence`. Skipped numbers are free for {@link recordAt}. */
+  continueAfter(sequence: number): void {
+    this.lastSequence = sequence;
   }
 
   /** Returns the lowest unused sequence number that an unsent message at `position` can have. */

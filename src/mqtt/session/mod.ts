@@ -14,6 +14,7 @@ export { isReservedClientId, LocalSession, placementsClientId } from "./local-se
 export { LocalSubscriber } from "./local-subscriber.ts";
 export { saveSession, saveSubscription } from "./move-session.ts";
 export type { MessageTap } from "./message-tap.ts";
+export type { Arrival } from "./newest-values.ts";
 export { OutState } from "./outbox.ts";
 export { type ClientWriter, PublishFlag, SendResult, type Successor } from "./client-writer.ts";
 export { DurabilityLevels, type DurabilityRule } from "./durability-levels.ts";

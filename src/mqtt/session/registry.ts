@@ -235,7 +235,7 @@ export class SessionRegistry {
     session.writer = writer;
     session.queueLimits = queueLimits;
     recordOpen(session, known !== undefined);
-    if (known === undefined) session.durable?.skip(numberBase);
+    if (known === undefined) session.durable?.continueAfter(numberBase);
     session.durable?.reserve();
     session.rewind();
     session.refusesWhenFull = refusesWhenFull;

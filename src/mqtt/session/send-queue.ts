@@ -157,7 +157,9 @@ export class SendQueue {
     const { last } = this.backlog;
     this.put(publication, subscription, retain, key);
     const { overflow } = this.#context;
-    this.policies.trim(overflow.excessOf(publication, last, session.queued - queued, session.queuedBytes - queuedBytes));
+    this.policies.trim(
+      overflow.excessOf(publication, last, session.queued - queued, session.queuedBytes - queuedBytes),
+    );
   }
 
   /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */

@@ -116,12 +116,9 @@ export class SessionRestorer implements StoreVisitor {
     restored.disconnectedAt = offlineSince;
     restored.sentTo = sentTo;
     restored.quota = quota;
-    durable.lastSequence = sentTo;
     const isLocal = restored.session instanceof LocalSession;
-    if (isLocal) durable.reservedTo = sentTo;
-    else durable.sentTo = sentTo;
+    durable.restorePresence(sentTo, isLocal ? "reserved" : quota);
     if (offlineSince > 0) restored.offlineSince = this.#dependencies.monotonicOf(offlineSince);
-    durable.unsureCount = isLocal ? 0 : quota;
     // The disconnect time is unknown after a crash, and older formats have no record of the last connection.
     if (!isLocal && (offlineSince === 0 || restored.session.lastConnection === "")) {
       const last = decodeLastConnection(restored.session.lastConnection);
@@ -207,8 +204,8 @@ export class SessionRestorer implements StoreVisitor {
       if (durable === null || durable === undefined || arrival === undefined) continue;
       const { arrivesBehind } = arrival;
       const { lastSequence, beforeGap } = this.#queues.get(session) ?? { lastSequence: 0, beforeGap: 0 };
-      if (shardIndex === "new") durable.lastSequence = Math.max(durable.lastSequence, lastSequence, arrivesBehind);
-      else if (lastSequence > arrivesBehind) durable.lastSequence = Math.max(beforeGap, arrivesBehind - sequencesLeft);
+      if (shardIndex === "new") durable.continueAfter(Math.max(durable.lastSequence, lastSequence, arrivesBehind));
+      else if (lastSequence > arrivesBehind) durable.continueAfter(Math.max(beforeGap, arrivesBehind - sequencesLeft));
     }
   }
 

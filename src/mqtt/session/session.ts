@@ -396,8 +396,7 @@ export class Session implements Receiver {
     if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
     const { writer } = this;
     if (writer === null) return;
-    const mayWait =
-      writer.congested || this.#queue !== null || this.persistent || this.context.order.backlogs.size > 0;
+    const mayWait = writer.congested || this.#queue !== null || this.persistent || this.context.order.backlogs.size > 0;
     if (mayWait && this.#postpones(writer, publication, subscription, retain)) return;
     this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
   }

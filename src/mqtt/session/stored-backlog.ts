@@ -16,8 +16,8 @@ export class StoredBacklog extends Backlog {
   #changed: Map<number, BacklogEntry | null> | null = null;
   /** The last message that may have been sent before a crash; null until the first read. */
   #unsureEnd: number | null = null;
-  /** `SendOrder.jobs` when this queue last left places for jobs; null if it never did. */
-  #jobsSeen: number | null = null;
+  /** `SendOrder.jobs` when this queue last left places for jobs. */
+  #jobsSeen = -Infinity;
 
   constructor(session: Session, durable: DurableQueue) {
     super(session);
@@ -40,13 +40,14 @@ export class StoredBacklog extends Backlog {
     const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
     // A job that was read back from the store would have a new arrival number, and QoS 0 messages would pass it.
     const offered = subscription.group === null ? Infinity : session.context.order.offered;
-    const isDueJob = offered < Infinity && session.queued < Math.max(session.sendRoom, offered < 0 ? onlineMessagesMax : 0);
+    const isDueJob =
+      offered < Infinity && session.queued < Math.max(session.sendRoom, offered < 0 ? onlineMessagesMax : 0);
     const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && (isDueJob || session.queued < window)));
     // The message is not durable, so it may be dropped.
     if (!inMemory && !publication.durable && this.session.context.journal.admit("buffer") !== "admitted") return false;
     durable.describe(qos, retain, false);
     if (subscription.group === null && session.subscriptions.hasShared) this.#leavePlacesForJobs();
-    if (session.writer?.consumers) durable.skip(1);
+    if (session.writer?.consumers) durable.continueAfter(this.last + 1);
     const holder = inMemory ? this.outbox : this.session.context.storeOnly;
     durable.record(holder, publication, subscription, !inMemory);
     if (inMemory) return super.add(publication, subscription, retain);
@@ -65,7 +66,7 @@ export class StoredBacklog extends Backlog {
     }
     const { jobs } = this.session.context.order;
     // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
-    this.#durable.skip(this.#jobsSeen === null ? places : Math.min(places, jobs - this.#jobsSeen + 1));
+    this.#durable.continueAfter(this.last + Math.min(places, jobs - this.#jobsSeen + 1));
     this.#jobsSeen = jobs;
   }
 
