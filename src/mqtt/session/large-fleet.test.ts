@@ -149,3 +149,22 @@ test("full offline queues drop their oldest messages without a commit for each r
   assert.equal([...sessions.clients()].filter(({ queued }) => queued === 2).length, 1000);
   assert.ok(settled.mock.callCount() < 200, `${settled.mock.callCount()} reads have waited for a commit`);
 });
+
+test("a full offline queue that was trimmed before reads only the message that it drops", async () => {
+  using folder = testFolder();
+  const limits = { max_in_mem_pending_messages: 4, max_in_db_pending_messages: 0 };
+  await using broker = await DurableBroker.start(folder.path, 0, { ...limits, when_queue_full: "drop_oldest" });
+  addDevices(broker, 1);
+  const broadcast = async (): Promise<void> => {
+    await broker.actions.publish({ topic: "all", payload: "update", qos: 1 });
+    while (broker.shard.sessions.isSweeping) await broker.settled();
+  };
+  for (let count = 0; count < 5; count++) await broadcast();
+  assert.equal(broker.shard.sessions.get("device-0")?.rest(), "released");
+  const reads = mock.method(broker.journal, "readQueue");
+  await broadcast();
+  assert.deepEqual(
+    reads.mock.calls.map(({ arguments: [request] }) => request.messagesMax),
+    [1],
+  );
+});

@@ -57,6 +57,11 @@ export class QueuePolicies implements Sweepable {
     return heapCost.policies + (this.#newest === null ? 0 : heapCost.index) + (this.isIdle ? 0 : heapCost.sweep);
   }
 
+  /** True if no unsent message expires or can be replaced. */
+  get needsNoIndex(): boolean {
+    return this.#unindexedTo === 0 && this.#newest === null && this.#expiry.earliest === Infinity;
+  }
+
   get isIdle(): boolean {
     return this.#state === "idle";
   }

@@ -545,12 +545,12 @@ export class SendQueue {
   }
 
   /** Gives up the indexes of an offline client's queue if it can, and returns when the next sweep is due. */
-  release(): { readonly sweepAt: number } | "busy" | "needed" {
+  release(): { readonly sweepAt: number; readonly needsNoIndex: boolean } | "busy" | "needed" {
     if ((this.#outbox?.queued ?? 0) > 0 || this.#refusesAll()) return "needed";
     if (this.#policies?.isIdle === false || this.#session.durable?.loading === true) return "busy";
     const sweepAt = this.#policies?.deadline ?? Infinity;
     this.#policies?.close();
-    return { sweepAt };
+    return { sweepAt, needsNoIndex: this.#policies?.needsNoIndex === true };
   }
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */

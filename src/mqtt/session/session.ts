@@ -53,7 +53,7 @@ export class Session implements Receiver {
   /** `offline`: a dormant queue without a tenant, which counts in `Statistics.queues` and needs no account yet. */
   #account: QueueAccount | "offline" | "empty" = "empty";
   #sweep: DeferredSweep | null = null;
-  /** True if all messages of the dormant queue were added by this object, and none expires or can be replaced. */
+  /** True if it is known that no message of the dormant queue expires or can be replaced. */
   #isDormantKnown = false;
   /** The stored part of the session; null if the session is not stored. */
   durable: DurableQueue | null = null;
@@ -340,6 +340,7 @@ export class Session implements Receiver {
     const result = isWanted ? "needed" : this.#queue.release();
     if (typeof result === "string") return result;
     this.sweepAt(result.sweepAt);
+    this.#isDormantKnown = result.needsNoIndex;
     this.#queue = null;
     this.usage.update();
     return "released";

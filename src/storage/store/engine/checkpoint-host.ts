@@ -102,6 +102,8 @@ export class CheckpointHost implements Checkpoint {
    * otherwise wake the thread for every page. Replaced whenever the checkpoint may change.
    */
   #emptyRanges = new Map<string, Buffer>();
+  /** The queues of a fleet ask for the same bodies in turn. Valid while `ranges` is {@link #emptyRanges}. */
+  #lastLookup: { readonly ranges: object; readonly keys: Buffer; readonly values: Buffer } | null = null;
 
   /** @throws AkasaError `store_damaged` */
   constructor(folder: string, onCorrupt: OnCorrupt, policy: DamagePolicy = neverRecovers) {
@@ -137,7 +139,13 @@ export class CheckpointHost implements Checkpoint {
   }
 
   async getMany(keys: readonly Buffer[], snapshot = 0): Promise<(Buffer | null)[]> {
-    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encodeKeys(keys) })));
+    const [ranges, last, encoded] = [this.#emptyRanges, this.#lastLookup, encodeKeys(keys)];
+    const mayShare = snapshot === 0 && this.#location.kind === "thread";
+    if (mayShare && last?.ranges === ranges && last.keys.equals(encoded)) return decodeValues(Buffer.from(last.values));
+    const values = asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encoded }));
+    if (mayShare && values.length <= copiedBytesMax)
+      this.#lastLookup = { ranges, keys: encoded, values: Buffer.from(values) };
+    return decodeValues(values);
   }
 
   async readTotals(keys: Buffer | null, snapshot = 0): Promise<Buffer | null> {
