@@ -4,7 +4,6 @@ import type { AuthenticationResult } from "../../security/authentication/mod.ts"
 import { isTenantName } from "../../foundation/base/mod.ts";
 import { qualified, ReasonCode, topicBytesMax } from "../../foundation/protocol/mod.ts";
 import { type ArmedWill, quotasOf } from "../session/mod.ts";
-import { Publication } from "../../storage/store/mod.ts";
 import { ConnectRefused } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { ListenerContext } from "./listener-context.ts";
@@ -71,15 +70,11 @@ export function qualifiedTerms({ namespace }: Connection, terms: ConnectParamete
 }
 
 function qualifiedWill(will: ArmedWill, tenant: string, publisherId: string): ArmedWill {
-  const { topic, payload, qos, retain, messageExpiryInterval, receivedAt, userName } = will.publication;
-  const name = qualified(tenant, topic.name);
-  const bytes = Buffer.from(name);
+  const name = qualified(tenant, will.publication.topic.name);
+  // A pooled buffer would keep its whole slab in memory.
+  const bytes = Buffer.alloc(Buffer.byteLength(name), name);
   if (bytes.length > topicBytesMax) throw new ConnectRefused(ReasonCode.topicNameInvalid, "the will topic is too long");
-  const { propertiesStart, propertiesEnd } = will.publication;
-  const properties = will.publication.bytes.subarray(propertiesStart, propertiesEnd);
-  const head = { qos, retain, messageExpiryInterval, receivedAt, publisherId, userName };
-  const publication = new Publication({ ...head, topic: { name, bytes }, payload, properties });
-  publication.author = will.publication.author;
+  const publication = Object.assign(will.publication.copy(), { topic: { name, bytes }, publisherId });
   return { ...will, publication };
 }
 

@@ -9,7 +9,7 @@ export function pump(connection: Connection): void {
   const { session, live, phase } = connection;
   if (session === null || phase !== "open" || connection.connackWaits || connection.leftover !== null) return;
   // The replay must not send the retained value of a broadcast before the older messages in the buffer.
-  if (live?.isEmpty === false) connection.context.dependencies.dispatcher.broadcasts.finishRetained();
+  if (live?.isEmpty === false) connection.context.dependencies.dispatcher.broadcasts.finish("retained");
   if (live !== null) live.state = "passing";
   let unfinished = session.pump();
   if (connection.pendingRetained !== null && session.queued === 0 && !connection.subackWaits)

@@ -73,14 +73,9 @@ export class Broadcasts {
     }
   }
 
-  /** Completes the broadcasts of retained messages. */
-  finishRetained(): void {
-    for (const broadcast of this.#running) if (broadcast.publication.retain) this.#deliver(broadcast, Infinity);
-  }
-
-  /** Completes all broadcasts, before a shutdown. */
-  finishAll(): void {
-    for (const broadcast of this.#running) this.#deliver(broadcast, Infinity);
+  /** Completes broadcasts in this turn. */
+  finish(which: "all" | "retained"): void {
+    for (const each of this.#running) if (which === "all" || each.publication.retain) this.#deliver(each, Infinity);
   }
 
   #continueLater(broadcast: Broadcast): void {

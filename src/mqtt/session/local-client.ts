@@ -214,9 +214,7 @@ export class LocalClient implements ClientWriter {
   async oldestArrival(): Promise<number | null> {
     const { outbox, durable } = this.session;
     if (outbox !== null && outbox.next >= 0) return outbox.publication(outbox.next)?.receivedAt ?? null;
-    if (durable === null) return null;
-    const request = { session: durable.session, after: durable.loadedTo, messagesMax: 1, bytesMax: 1 };
-    const [oldest] = await this.#dependencies.journal.readQueue(request);
+    const [oldest] = (await durable?.readMessages(durable.loadedTo, 1, 1, 0)) ?? [];
     return oldest?.publication?.receivedAt ?? null;
   }
 

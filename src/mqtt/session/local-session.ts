@@ -259,17 +259,19 @@ export class LocalSession extends Session {
 
   override deliverAdmitted(publication: Publication, subscription: Subscription, retain: boolean): void {
     const { load } = this;
+    this.durable?.reserve();
     super.deliverAdmitted(publication, subscription, retain);
     if (this.load > load) this.shares.added(publication);
   }
 
   override removing(outbox: Outbox, position: number): void {
-    if (this.shares.isCounting) this.shares.removing(outbox.publication(position), outbox.sequence(position));
+    if (this.shares.isCounting)
+      this.shares.removed(outbox.publication(position), outbox.sequence(position), this.load - 1);
     super.removing(outbox, position);
   }
 
   override discarded(publication: Publication | null, sequence: number): void {
-    if (this.shares.isCounting) this.shares.discarded(publication, sequence);
+    if (this.shares.isCounting) this.shares.removed(publication, sequence, this.load);
     this.noteRoom();
   }
 
@@ -285,7 +287,6 @@ export class LocalSession extends Session {
    */
   takeOver(publication: Publication, subscription: Subscription): void {
     const { queueLimits } = this;
-    this.durable?.reserve();
     this.queueLimits = noLimits;
     this.deliverAdmitted(publication, subscription, false);
     this.queueLimits = queueLimits;
@@ -299,7 +300,6 @@ export class LocalSession extends Session {
 
   #deliver(publication: Publication, subscription: Subscription, limits: QueueLimits, retain: boolean): void {
     const { queueLimits } = this;
-    this.durable?.reserve();
     this.queueLimits = limits;
     super.deliver(publication, subscription, retain);
     this.queueLimits = queueLimits;

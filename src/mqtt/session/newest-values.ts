@@ -3,7 +3,7 @@ import { localName, topicMatches } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { BacklogEntry } from "./backlog.ts";
-import type { SessionSettings } from "./settings.ts";
+import type { Session } from "./session.ts";
 
 /** A message as it reaches a queue. */
 export interface Arrival {
@@ -27,11 +27,13 @@ const entryBytes = 200;
  * a shared subscription move between members, so their order in one queue does not tell which is the newest.
  */
 export function newestValueKey(
-  { newestValueFilters }: SessionSettings,
+  session: Session,
   { topic }: Publication,
   { group, identifiers }: Pick<DeliveryOptions, "group" | "identifiers">,
 ): string | null {
-  if (group !== null || newestValueFilters === undefined) return null;
+  const { newestValueFilters } = session.context.settings;
+  // An in-process client, which raises the QoS, must get every message.
+  if (group !== null || newestValueFilters === undefined || session.qosMin > 0) return null;
   const name = localName(topic.name);
   // Each subscription may get its own copy of a message.
   for (const filter of newestValueFilters)

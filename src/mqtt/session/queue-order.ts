@@ -206,13 +206,10 @@ export class QueueOrder {
     writer?.pumpLater();
   }
 
-  queued(publication: Publication, subscription: Subscription): void {
+  /** Call for each message that enters the queue: at its end, or as a job `ahead` of younger messages. */
+  queued(publication: Publication, subscription: Subscription, place: "last" | "ahead"): void {
+    if (place === "ahead") this.#jobRun++;
     this.#lastArrivals?.note(publication, this.#context.order.arrivalOf(publication, subscription), this.#session);
-  }
-
-  jobInserted(job: Publication, arrival: number): void {
-    this.#jobRun++;
-    this.#lastArrivals?.note(job, arrival, this.#session);
   }
 
   /** Call when the first unsent message is sent or dropped. */

@@ -4,7 +4,7 @@ import type { Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Backlog, BacklogEntry, BacklogMessage, BacklogPage, BacklogRange } from "./backlog.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
-import { type Arrival, NewestValues } from "./newest-values.ts";
+import { type Arrival, newestValueKey, NewestValues } from "./newest-values.ts";
 import { type Excess, joinExcess } from "./overflow-policy.ts";
 import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
 import { hasQueueRoom } from "./session-context.ts";
@@ -274,7 +274,7 @@ export class QueuePolicies implements Sweepable {
   #indexInherited(message: BacklogMessage): void {
     const { publication, options, isShared } = message;
     if (publication === null || isShared) return;
-    const key = this.#session.queue.newestKey(publication, options);
+    const key = newestValueKey(this.#session, publication, options);
     if (key === null) return;
     const newest = (this.#newest ??= new NewestValues());
     const older = newest.getInherited(key);

@@ -90,22 +90,13 @@ export class QueueShares {
     else if (isQualified(publication.topic.name)) this.start();
   }
 
-  /** Call before a message leaves the queue, while {@link isCounting}. */
-  removing(publication: Publication | null, sequence: number): void {
-    const unread = this.#unread;
-    if (unread !== null && sequence > unread.after && sequence <= unread.last) {
-      // Messages leave in order, so the earlier messages are gone too.
-      unread.after = sequence;
-    } else this.#change(publication, -1);
-    // A corrupt message leaves the queue without a known tenant.
-    if (this.#queue.load === 1) this.#zero();
-  }
-
-  /** Call after a message was removed from anywhere in the queue, while {@link isCounting}. */
-  discarded(publication: Publication | null, sequence: number): void {
+  /** Call when a message leaves the queue, while {@link isCounting}. @param left the number of other messages */
+  removed(publication: Publication | null, sequence: number, left: number): void {
     const unread = this.#unread;
     if (unread !== null && sequence > unread.after && sequence <= unread.last) unread.discarded.add(sequence);
     else this.#change(publication, -1);
+    // A corrupt message leaves the queue without a known tenant.
+    if (left === 0) this.#zero();
   }
 
   /** Removes the shares from the tenants' gauges. The next use counts the queue again. */

@@ -39,11 +39,6 @@ export class SendQueue {
     if (session.unloaded > 0) this.#order = new QueueOrder(session, "local");
   }
 
-  /** The memory of the QoS 0 messages that wait. */
-  get waitingBytes(): number {
-    return this.#waiting?.bytes ?? 0;
-  }
-
   /** The messages that are in memory; null until first needed. */
   get outbox(): Outbox | null {
     return this.#outbox;
@@ -58,7 +53,7 @@ export class SendQueue {
     return (this.#order ??= new QueueOrder(this.#session, "local"));
   }
 
-  get #waiting(): WaitingQos0 | null {
+  get waiting(): WaitingQos0 | null {
     return this.#order?.waiting ?? null;
   }
 
@@ -87,7 +82,7 @@ export class SendQueue {
       if (subscription.group !== null && this.#insertJob(publication, subscription, retain)) return;
       if (writer?.holdLive?.(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
-      if (writer?.congested === true || this.#waiting !== null) writer?.pumpLater();
+      if (writer?.congested === true || this.waiting !== null) writer?.pumpLater();
       else if (held && writer !== null) this.#context.pumpWhenCommitted(session);
       return;
     }
@@ -119,7 +114,7 @@ export class SendQueue {
     if (writer === null || unloaded > 0) return false;
     if (outbox !== null && (outbox.queued > 0 || this.isWindowFull())) return false;
     if ((outbox === null ? writer.sendQuota : outbox.room(writer)) <= 0 || writer.congested) return false;
-    if (this.#waiting !== null && this.#waiting.oldest < Infinity) return false;
+    if (this.waiting !== null && this.waiting.oldest < Infinity) return false;
     return this.#context.order.backlogs.size === 0 || group !== null || !this.order.yieldsToJob(Infinity);
   }
 
@@ -130,7 +125,7 @@ export class SendQueue {
     const place = this.order.placeOfJob(offered);
     if (place < 0) return false;
     this.backlog.insert(place, publication, subscription, retain);
-    this.order.jobInserted(publication, offered);
+    this.order.queued(publication, subscription, "ahead");
     // A job that stayed in the queue would use up the room for the client's own messages.
     if (session.writer?.congested === false) this.#sendOldest(session.writer, this.openOutbox());
     this.account();
@@ -148,7 +143,7 @@ export class SendQueue {
   /** Queues a message if the admission policy lets it in, and drops the message otherwise. */
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
     const session = this.#session;
-    const key = this.newestKey(publication, subscription);
+    const key = newestValueKey(this.#session, publication, subscription);
     this.#order?.preventOverflow();
     const admission = admitOrDrop(session, { publication, subscription }, key);
     if (admission === "fits") this.put(publication, subscription, retain, key);
@@ -162,7 +157,7 @@ export class SendQueue {
     );
   }
 
-  /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */
+  /** Queues a message regardless of all limits. @param key the result of {@link newestValueKey} */
   put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null = null): void {
     const session = this.#session;
     const isAdded =
@@ -171,7 +166,7 @@ export class SendQueue {
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return session.drop(DropReason.storeRefused, publication);
     session.usage.noteTopic(publication.topic.name);
-    this.#order?.queued(publication, subscription);
+    this.#order?.queued(publication, subscription, "last");
     return this.account();
   }
 
@@ -205,11 +200,6 @@ export class SendQueue {
     this.#policies?.dequeued(outbox.sequence(next));
     outbox.remove(next);
     this.account();
-  }
-
-  /** An in-process client, which raises the QoS, must get every message. */
-  newestKey(publication: Publication, options: Pick<DeliveryOptions, "group" | "identifiers">): string | null {
-    return this.#session.qosMin > 0 ? null : newestValueKey(this.#context.settings, publication, options);
   }
 
   /**
@@ -260,24 +250,24 @@ export class SendQueue {
    */
   pump(): boolean {
     const { writer, durable, queued } = this.#session;
-    if (writer === null || (this.#outbox === null && this.#waiting === null && queued === 0)) return false;
+    if (writer === null || (this.#outbox === null && this.waiting === null && queued === 0)) return false;
     const outbox = this.openOutbox();
     // New QoS 0 messages join the waiting messages, so a fixed budget would never catch up with a fast publisher.
-    let left = pumpedMax + 2 * (this.#waiting?.takeAdded() ?? 0);
+    let left = pumpedMax + 2 * (this.waiting?.takeAdded() ?? 0);
     // Sending may close the connection.
     while (left > 0 && this.#session.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
     if (durable !== null && durable.messages > 0 && this.#session.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
-      const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.#waiting !== null) && !writer.congested;
+      const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.waiting !== null) && !writer.congested;
       if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this.#session);
     }
     this.account();
-    return left === 0 && (outbox.queued > 0 || this.#waiting !== null);
+    return left === 0 && (outbox.queued > 0 || this.waiting !== null);
   }
 
   /** Sends the oldest message that the client may be sent. Returns false if there is none, or if it is a job. */
   #sendOldest(writer: ClientWriter, outbox: Outbox): boolean {
-    const waiting = this.#waiting;
+    const waiting = this.waiting;
     if (waiting === null) return this.#sendQueued(writer, outbox);
     const { oldest } = waiting;
     if (this.order.oldest <= oldest && this.#sendQueued(writer, outbox)) return true;
@@ -347,7 +337,7 @@ export class SendQueue {
     if (state === "sent" || publication === null) return outbox.resume(publication, options, qos, retain);
     outbox.enqueue(publication, options, qos, retain);
     // A newest value may be in the place of an older value.
-    const body = this.newestKey(publication, options) === null ? message.body : 0;
+    const body = newestValueKey(this.#session, publication, options) === null ? message.body : 0;
     return outbox.arrived(this.order.storedArrival(message.sequence, body));
   }
 
@@ -509,7 +499,7 @@ export class SendQueue {
       if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
       if (which === "unsent" && outbox.state(position) !== OutState.queued) return false;
       this.#session.durable?.log.requireWrite();
-      this.#session.durable?.finished(outbox, position);
+      this.#session.removing(outbox, position);
       return true;
     });
     this.account();

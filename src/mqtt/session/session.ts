@@ -302,7 +302,7 @@ export class Session implements Receiver {
     const { durable } = this;
     if (durable === null || !this.isDormant) return false;
     const context = this.context;
-    const key = newestValueKey(context.settings, publication, subscription);
+    const key = newestValueKey(this, publication, subscription);
     const fits = exceededLimit(this, 1, publication.queuedBytes(subscription.identifiers)) === null;
     if (!fits || key !== null || !publication.durable || prefersSendQueue(this)) {
       const evicts = !fits && key === null && context.overflow.evicts(publication);
@@ -410,7 +410,7 @@ export class Session implements Receiver {
 
   /** The memory of the QoS 0 messages that wait for the connection. */
   get waitingBytes(): number {
-    return this.#queue?.waitingBytes ?? 0;
+    return this.#queue?.waiting?.bytes ?? 0;
   }
 
   /** True if messages of any QoS wait in this session. */
@@ -435,7 +435,7 @@ export class Session implements Receiver {
     // After a reconnect, new messages must not overtake the queued ones.
     const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
-    if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
+    if (!isKept && (!isBehind || newestValueKey(this, publication, subscription) === null)) return false;
     if (writer?.holdLive?.(publication, subscription, retain) === true) return true;
     if (this.persistent && this.context.journal.admit("add") !== "admitted")
       this.drop(DropReason.storeRefused, publication);
@@ -560,7 +560,7 @@ export class Session implements Receiver {
     const wanted = isOwn ? withoutNoLocal(subscription) : subscription;
     if (wanted === null || wanted.qos === 0) return false;
     if ((!this.isDormant || this.#mayWake) && this.queue.canSendNow(wanted)) return false;
-    const key = newestValueKey(this.context.settings, publication, wanted);
+    const key = newestValueKey(this, publication, wanted);
     const admission = admit(this, { publication, subscription: wanted }, key);
     return admission !== "fits" && admission !== "provisional" && this.mayReceive(publication.accessTopic);
   }

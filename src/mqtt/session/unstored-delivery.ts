@@ -6,6 +6,7 @@ import type { DurableQueue } from "./durable-queue.ts";
 import { LocalSession } from "./local-session.ts";
 import { type AckTracker, AwaitedAcks } from "./ack-tracker.ts";
 import { Session } from "./session.ts";
+import { newestValueKey } from "./newest-values.ts";
 
 /** Limits for the unacknowledged messages of one session. A larger message is accepted while no other waits. */
 const sessionLimits = { messages: 65_536, bytes: 16 * 1024 * 1024 } as const;
@@ -116,7 +117,7 @@ function hasSharedRoom({ subscriber }: Subscription): boolean {
 /** A crash would lose both an acknowledged newest value and the unstored value that has replaced it. */
 function mayReplaceStored(session: Session, publication: Publication, entry: Subscription): boolean {
   const hasOthers = session.queued > 0 && session.load > (session.durable?.awaitedAcks?.messages ?? 0);
-  return hasOthers && session.queue.newestKey(publication, entry) !== null;
+  return hasOthers && newestValueKey(session, publication, entry) !== null;
 }
 
 /** Returns true if a connected network client can get the message from memory, behind its earlier messages. */

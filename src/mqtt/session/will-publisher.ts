@@ -10,7 +10,7 @@ import type { Session } from "./session.ts";
 import { DeniedAction } from "./statistics.ts";
 import { WillGate } from "./will-gate.ts";
 import type { DueWill, WillPeers } from "./will-peers.ts";
-import { type ArmedWill, asTransient } from "./will.ts";
+import type { ArmedWill } from "./will.ts";
 import type { ShardServices } from "./session-context.ts";
 
 /** Returns true if a user has been removed. Never rejects. `listener` is null if it is unknown. */
@@ -317,7 +317,7 @@ export class WillPublisher {
     this.#current = will;
     // The will cannot be stored or resent, so deliver it at QoS 0 to the clients that are online.
     if (dispatcher.publish(publication, topic, "take") === PublishOutcome.storeRefused) {
-      dispatcher.publish(asTransient(publication), topic, "take");
+      dispatcher.publish(Object.assign(publication.copy(), { qos: 0, retain: false } as const), topic, "take");
     }
     this.#current = null;
     this.#peers?.endsPublishing(will.clientId);

@@ -1,5 +1,5 @@
 import { heapCost } from "../../foundation/base/mod.ts";
-import { messageMemoryBytes, Publication } from "../../storage/store/mod.ts";
+import { messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
 
 /** A will that is published when its connection ends and its delay has elapsed. */
 export interface ArmedWill {
@@ -24,21 +24,4 @@ export function bytesOf(will: ArmedWill | null): number {
 /** Returns the part of {@link bytesOf} that is in the heap. */
 export function heapBytesOf(will: ArmedWill | null): number {
   return will === null ? 0 : heapCost.message + will.publication.topic.name.length;
-}
-
-/** Returns a copy of the message at QoS 0 and without RETAIN, which does not need the store. */
-export function asTransient(publication: Publication): Publication {
-  const { topic, bytes, propertiesStart, propertiesEnd, payloadEnd } = publication;
-  const { messageExpiryInterval, receivedAt, publisherId, userName } = publication;
-  const ranges = { payload: null, bytes, propertiesStart, propertiesEnd, payloadEnd } as const;
-  return new Publication({
-    ...ranges,
-    topic,
-    qos: 0,
-    retain: false,
-    messageExpiryInterval,
-    receivedAt,
-    publisherId,
-    userName,
-  });
 }

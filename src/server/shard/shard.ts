@@ -380,7 +380,7 @@ export class Shard {
   #disconnectAll(): void {
     this.#accepting = false;
     this.journal.hurry?.();
-    this.dispatcher.broadcasts.finishAll();
+    this.dispatcher.broadcasts.finish("all");
     this.sessions.stop();
     for (const connection of this.context.connections) {
       closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
