@@ -302,7 +302,7 @@ test("a job that its member cannot receive does not circle between two shards", 
 });
 
 for (const shards of [1, 2])
-  test(`a crash does not restore a session that an acknowledged Clean Start has discarded (${shards} shards)`, async () => {
+  test(`a crash does not restore a session after an acknowledged Clean Start (${shards} shards)`, async () => {
     const clean = connect("a", { cleanStart: true, expirySeconds: 0 });
     const steps: Step[] = [...subscriber("a", "t/0"), clean, subscribe("a", "t/1"), { do: "crash" }];
     for (let schedule = 1; schedule <= 4; schedule++) {

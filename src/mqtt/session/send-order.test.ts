@@ -64,7 +64,7 @@ for (const kind of kinds) {
     });
 
     for (const qos of [1, 2] as const)
-      it(`keeps the order of jobs and own messages for a worker that returns to another shard (QoS ${qos})`, async () => {
+      it(`keeps the order of jobs and own messages after a handoff (QoS ${qos})`, async () => {
         await using pool = await Pool.start(kind, paged);
         await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "$share/app/paid/+", "own/+"]));
         const texts = rounds(30, "alarm", "alarm", "own", "paid", "own");
