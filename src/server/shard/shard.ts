@@ -440,7 +440,8 @@ export class Shard {
       const { session, keepAliveTimeoutMilliseconds } = connection;
       // A CONNECT that waits would get no response once the address has moved.
       if (!isIsolated && (session === null || session.durable === null)) continue;
-      if (isIsolated && session !== null) this.sessions.awaited.hold(session, keepAliveTimeoutMilliseconds || willGraceMilliseconds(0));
+      if (isIsolated && session !== null)
+        this.sessions.awaited.hold(session, keepAliveTimeoutMilliseconds || willGraceMilliseconds(0));
       closeConnection(connection, ReasonCode.useAnotherServer, "this node has lost contact with its cluster");
     }
   }
