@@ -153,3 +153,25 @@ it("startBroker and applyConfig treat a null limit as its default", async () => 
   await broker.applyConfig(config);
   using _after = await RawClient.connected(target, 5);
 });
+
+it("a limit that needs a restart does not extend the memory budget in a reload", async (context) => {
+  // With little memory, the budget is smaller than the heap.
+  context.mock.method(process, "constrainedMemory", () => 128 * 1024 * 1024);
+  await using broker = await started();
+  await broker.publish({ topic: "a", payload: Buffer.alloc(100_000), retain: true });
+  const usage = async (): Promise<number> => (await broker.stats()).shards[0]?.budgetUsage ?? 0;
+  const before = await usage();
+  assert.ok(before > 0);
+  await apply(broker, { ...anyPort, max_queued_bytes: 2 ** 40 });
+  assert.ok((await usage()) > before / 2);
+});
+
+it("a listener that a reload opens follows the running authentication, which changes only in a restart", async () => {
+  await using broker = await started();
+  const listeners = { mqtt: { addr: "127.0.0.1:0", use_user_name_as_client_id: true } };
+  await apply(broker, { listeners, auth: { enable: true, password_file: "passwords" } });
+  const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${targetOf(broker).port}`, { username: "ann" }, false);
+  const { clients } = (await broker.stats()).statistics;
+  await client.endAsync();
+  assert.equal(clients, 1);
+});

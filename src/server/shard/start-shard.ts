@@ -325,10 +325,10 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const sources = { shard, counters, listeners: listenerSet.open, transport, clock };
   const applyConfig = async (next: Config): Promise<void> => {
     applied = renewedConfig(config, next);
-    renewSettings(settings, next, descriptors);
+    renewSettings(settings, applied, descriptors);
     certificates?.apply(next);
     await streams.declare(next);
-    await listenerSet.apply(next);
+    await listenerSet.apply(applied);
   };
   const reloadFiles = async (): Promise<unknown> => {
     await hookSet.scanRules();
