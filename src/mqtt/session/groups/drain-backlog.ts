@@ -101,7 +101,7 @@ function give(
   queue.queue.shift();
   // The strategy would choose this shard again, and the job would circle between the two shards.
   const excluded = bound?.shard === exchange.shards.shard ? [...queue.excluded, bound.shard] : queue.excluded;
-  const arrival = queue.kind === "waiting" && position < 0 ? order.offered : undefined;
+  const arrival = queue.kind === "waiting" && position < 0 ? Math.max(0, order.offered) : undefined;
   exchange.move(publication, backlog, { shard, position, arrival }, excluded);
   return true;
 }
