@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ManualClock, silentLogger } from "../../../foundation/base/mod.ts";
 import { createConfig } from "../../../foundation/config/mod.ts";
+import type { LinkStatus } from "../../shard/mod.ts";
 import { clientAddresses } from "./client-addresses.ts";
 import { ClusterDrain, type DrainableShard } from "./cluster-drain.ts";
 
@@ -10,6 +11,7 @@ import { ClusterDrain, type DrainableShard } from "./cluster-drain.ts";
 function nodeWith(...clients: number[]) {
   const clock = new ManualClock();
   const targets = [{}];
+  const links: LinkStatus[] = [];
   const shardOf = (shard: number): DrainableShard => {
     return (step) => {
       const before = clients[shard] ?? 0;
@@ -29,6 +31,7 @@ function nodeWith(...clients: number[]) {
     settings,
     shards: () => new Map(clients.map((_, shard) => [shard, shardOf(shard)])),
     targets: () => targets,
+    links: () => links,
     onChanged: () => {},
     clock,
     logger: silentLogger,
@@ -46,7 +49,7 @@ function nodeWith(...clients: number[]) {
     void drain.change({ kind: "shutdown" }).then(() => (result.hasEnded = true));
     return result;
   };
-  return { settings, drain, clients, targets, advance, shutDown };
+  return { settings, drain, clients, targets, links, advance, shutDown };
 }
 
 test("the rate of a drain applies to all shards together", async () => {
@@ -117,6 +120,24 @@ test("a node without clients shuts down immediately", async () => {
   await advance(0);
   assert.equal(shutdown.hasEnded, true);
 });
+
+for (const [end, change, milliseconds] of [
+  ["the message has arrived", { pendingBytes: 100 }, 100],
+  ["the link stalls", { state: "stalled" }, 100],
+  ["the timeout", {}, 15_000],
+] as const) {
+  test(`a shutdown waits for a large message on a slow link until ${end}`, async () => {
+    const { links, advance, shutDown } = nodeWith(0);
+    const slow = { state: "slow", delaySeconds: 2, pendingBytes: 12_000_000 } as const;
+    links.push(slow);
+    const shutdown = shutDown();
+    await advance(5000);
+    assert.equal(shutdown.hasEnded, false);
+    links[0] = { ...slow, ...change };
+    await advance(milliseconds);
+    assert.equal(shutdown.hasEnded, true);
+  });
+}
 
 test("a shutdown stops draining when the other nodes are stopping too", async () => {
   const { targets, advance, shutDown } = nodeWith(100);

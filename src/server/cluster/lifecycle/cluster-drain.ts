@@ -1,7 +1,7 @@
 // Closes the listeners of this node, waits for load balancers to notice, and moves the clients at a limited rate.
 import { AkasaError, type Clock, type Logger, pause } from "../../../foundation/base/mod.ts";
 import type { ClusterConfig } from "../../../foundation/config/mod.ts";
-import type { DrainChange, DrainProgress, DrainStatus, DrainStep } from "../../shard/mod.ts";
+import type { DrainChange, DrainProgress, DrainStatus, DrainStep, LinkStatus } from "../../shard/mod.ts";
 import type { ClusterState, NodeEntry } from "../node/membership.ts";
 import { timeouts } from "../../../mqtt/mesh/mod.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
@@ -19,6 +19,8 @@ export interface ClusterDrainOptions {
   readonly shards: () => ReadonlyMap<number, DrainableShard>;
   /** Returns the nodes to which clients can move now. */
   readonly targets: () => readonly Pick<NodeEntry, "clientAddresses">[];
+  /** Returns the state of the link to each node; null where there is no link. Default: no links. */
+  readonly links?: () => readonly (LinkStatus | null)[];
   /** Rejects if the cluster needs this node for its quorum. Default: no check. */
   readonly checkMayStop?: () => Promise<void> | undefined;
   /** Called when {@link ClusterDrain.isDraining} has changed, or a drain has been refused. */
@@ -41,6 +43,9 @@ type DrainState =
  * failover, and the slot's new owner holds their wills.
  */
 const lingerMilliseconds = 2000;
+
+/** A stopping node waits while a working link has more in transit: a large message may already have its PUBACK. */
+const pendingBytesMax = 512 * 1024;
 
 /** The other nodes that can take clients. */
 export function drainTargets(
@@ -162,9 +167,11 @@ export class ClusterDrain {
   }
 
   #mayStop(deadline: number): boolean {
-    const { targets, clock } = this.#options;
+    const { targets, links = () => [], clock } = this.#options;
     // When all nodes are stopping, clients have nowhere to go.
     if (this.#steppedAt >= deadline || targets().length === 0) return true;
+    for (const link of links())
+      if (link !== null && link.state !== "stalled" && link.pendingBytes > pendingBytesMax) return false;
     const isAwaiting = this.#total("heldWills") > 0 && clock.now() - this.#movedAt < lingerMilliseconds;
     return this.#total("remaining") === 0 && !isAwaiting;
   }

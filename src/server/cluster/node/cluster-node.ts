@@ -133,6 +133,7 @@ export class ClusterNode implements ClusterPeers {
       shards,
       targets: () =>
         this.#latest === null ? [] : drainTargets(this.#latest, this.#current?.run.relay.connected ?? []),
+      links: () => this.#latest?.list.map((_, node) => this.#current?.run.relay.linkTo(node) ?? null) ?? [],
       checkMayStop: () => etcd?.checkMayStop(this.#current?.run.membership),
       onChanged: () => this.#reconcileNow(),
     });
