@@ -419,11 +419,11 @@ export class Connection implements ChannelOwner, ClientWriter {
   }
 
   /** Sends the acknowledgements whose records are committed. Returns true if none are left. */
-  releaseAcks(): boolean {
+  releaseAcks(first: "committed" | "now"): boolean {
     const acks = this.#acks;
     if (acks === null) return true;
     const { committed } = this.context.dependencies.journal;
-    for (let ack = acks.take(committed); ack !== null; ack = acks.take(committed)) {
+    for (let ack = acks.take(first === "now" ? Infinity : committed); ack !== null; ack = acks.take(committed)) {
       acks.progressAt = this.context.turn.now;
       if (this.#phase === "open") this.#write(ack);
     }

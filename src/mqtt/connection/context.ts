@@ -303,10 +303,10 @@ export class ConnectionContext {
     for (const connection of this.waitingForCommit) this.releaseAcksOf(connection);
   }
 
-  /** Like {@link releaseAcks}, for one connection. */
-  releaseAcksOf(connection: Connection): void {
+  /** Like {@link releaseAcks}, for one connection. With `now`, its first response does not wait for the commit. */
+  releaseAcksOf(connection: Connection, first: "committed" | "now" = "committed"): void {
     try {
-      if (connection.releaseAcks()) this.waitingForCommit.delete(connection);
+      if (connection.releaseAcks(first)) this.waitingForCommit.delete(connection);
     } catch (error) {
       closeOnError(connection, error);
     }

@@ -260,6 +260,18 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(first.words(), ["connack present", "disconnect 0x8e"]);
   });
 
+  it("a clean session is accepted if the end of its stored session is the first write that fails", async () => {
+    await using faulty = await FaultyBroker.start();
+    await faulty.away();
+    faulty.store.broken = new Error("IO error: 000005.log: No space left on device");
+    const [clean, stored] = [faulty.broker.stream(), faulty.broker.stream()];
+    clean.connect("away");
+    stored.connect("new", persistent);
+    await faulty.until(() => faulty.journal.admit("add") !== "admitted");
+    await faulty.broker.advance(1);
+    assert.deepEqual([clean.words(), stored.words()], [["connack"], []]);
+  });
+
   it("everything recovers automatically when the disk works again, and both events are logged once", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();

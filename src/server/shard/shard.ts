@@ -416,6 +416,7 @@ export class Shard {
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
     if (this.journal.admit("replace") !== "admitted" || this.journal.isIdle) this.context.resumePausedForStore();
+    this.#acceptCleanSessions();
     this.#disconnectCutOffClients();
     this.context.denials.flush();
     this.#followRepairs();
@@ -423,6 +424,14 @@ export class Shard {
     this.#enforceTenantLocks();
     if (this.mesh !== null) this.mesh.onTick();
     if (this.sharedLimits !== null) this.sharedLimits.onTick();
+  }
+
+  /** A clean session needs no disk, even if the disk fails while CONNACK waits for the end of a stored session. */
+  #acceptCleanSessions(): void {
+    if (!isFailing(this.journal.state) || this.journal.isReplicated === true) return;
+    for (const connection of this.context.waitingForCommit)
+      if (connection.connackWaits && connection.session?.persistent === false)
+        this.context.releaseAcksOf(connection, "now");
   }
 
   /** A shard that was unreachable when a tenant was suspended learns of it from the retained messages. */
