@@ -39,8 +39,7 @@ export async function changeCredentials<Result>(
     const result = editLocally(path, edit);
     process.stderr.write(
       `akasa: warning: ${path} belongs to a cluster node that is not running or cannot be reached, so only this file ` +
-        "was changed, and the node undoes that for a managed file when it starts; " +
-        "to change all nodes, run the command on a running node, as root or as the broker's user\n",
+        "was changed; to change all nodes, run the command on a running node, as root or as the broker's user\n",
     );
     return { result, wasRemovedElsewhere: false };
   }

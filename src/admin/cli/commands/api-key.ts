@@ -147,7 +147,8 @@ async function removeFromFile(name: string, path: string): Promise<void> {
     const lines = old.split("\n");
     const kept = lines.filter((line) => !line.trim().startsWith(`${name}:`));
     removed = lines.length - kept.length;
-    return removed === 0 ? null : kept.join("\n");
+    // A cluster node takes a file without any text for a lost file, and would load the key again.
+    return removed === 0 ? null : kept.join("\n") || "\n";
   };
   const edit = (file: string): void => changeUserFile({ path: file, mode: "change", missing }, withoutKeys);
   const { wasRemovedElsewhere } = await changeCredentials(path, edit, name);

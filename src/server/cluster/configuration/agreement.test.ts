@@ -24,6 +24,14 @@ function planned(files: Files = initial): Cluster {
   return cluster.format("a", files).format("b").format("c");
 }
 
+/** Like {@link planned}, with a flow. A node accepts a script only if it already has the same flow. */
+function withFlow(flow: string | null): Cluster {
+  const cluster = planned(flow === null ? initial : { ...initial, flow });
+  const refusalOf = (next: Buffer): string | null => (next.includes("script") ? "has a script" : null);
+  cluster.files = [...managedFiles, { id: "flow", path: "flow", isManaged: true, isRemovable: true, refusalOf }];
+  return cluster;
+}
+
 async function started(cluster: Cluster, order = nodes): Promise<Cluster> {
   for (const node of order) assert.equal(await cluster.start(node), null);
   await cluster.timeline.run(5000);
@@ -82,12 +90,45 @@ test("a node with an old copy does not bring a removed user back", async () => {
   assert.deepEqual(await replaced(cluster, initial), { users: "bob:1\n", access: "new" });
 });
 
-test("a start undoes an edit on a stopped node", async () => {
+test("an edit on a stopped node stays as drift, and gets the changes that the node has missed", async () => {
   const cluster = await started(planned());
   cluster.stop("c");
-  cluster.disk("c").files.set("users", own.users).set("access", "");
-  await cluster.start("c");
-  assert.deepEqual(filesOf(cluster, "c"), initial);
+  cluster.disk("c").files.set("users", own.users);
+  await cluster.change("a", usersFile, user("eve", "1"));
+  await started(cluster, ["c", "c"]);
+  assert.equal(cluster.disk("c").files.get("users"), "own:1\neve:1\n");
+  assert.deepEqual(await cluster.drift(), ["c users"]);
+});
+
+test("the same edit on all stopped nodes enters etcd", async () => {
+  const cluster = await started(planned());
+  for (const node of nodes) cluster.stop(node);
+  for (const { files } of cluster.disks.values()) files.set("users", "\n").set("access", "stricter");
+  assert.deepEqual(await replaced(await started(cluster)), { users: "\n", access: "stricter" });
+});
+
+test("a flow that is deleted on all stopped nodes stays deleted", async () => {
+  const cluster = await started(withFlow("copy"));
+  for (const node of nodes) cluster.stop(node);
+  for (const { files } of cluster.disks.values()) assert.ok(files.delete("flow"));
+  await replaced(await started(cluster));
+  assert.deepEqual(cluster.contents("flow"), [undefined, undefined, undefined]);
+});
+
+test("a start loads the files that were emptied or lost", async () => {
+  const cluster = await started(planned());
+  cluster.stop("c");
+  cluster.disk("c").files.set("users", "").delete("access");
+  assert.deepEqual(filesOf(await started(cluster, ["c"]), "c"), initial);
+});
+
+test("a start replaces a copy from before an import", async () => {
+  const cluster = await started(planned());
+  cluster.disk("a").files.set("users", own.users).set("access", own.access);
+  await choose(cluster, "a");
+  cluster.stop("c");
+  cluster.disk("c").files.set("users", initial.users).set("access", initial.access);
+  assert.deepEqual(filesOf(await started(cluster, ["c"]), "c"), own);
 });
 
 test("an edit on a running node is drift until all nodes have it", async () => {

@@ -14,12 +14,13 @@ import {
 } from "./document.ts";
 import { type DocumentDisk, isReadOnlyError, privateDigestOf } from "./document-disk.ts";
 import { type DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
-import { changesBetween, digestOfLines, withEntries } from "./entries.ts";
+import { changesBetween, differenceOf, digestOfLines, withEntries } from "./entries.ts";
 
 /** Dependencies of a {@link LocalDocument}. */
 export interface LocalDocumentOptions extends Pick<DocumentStoreOptions, "finish"> {
   readonly store: DocumentStore;
   readonly catalog: DocumentCatalog;
+  readonly hasNewFiles: boolean;
   /** What this node last reported about the same disk, if it ran 0.4.0 then. */
   readonly reportBeforeUpgrade: () => NodeReport | null;
   readonly disk: DocumentDisk;
@@ -250,19 +251,23 @@ export class LocalDocument {
   }
 
   /**
-   * Decides on a file that has changed while the node was stopped. etcd replaces a managed file. A deployed file stays,
-   * unless it is an old copy with content that the cluster has replaced before. Version 0 applies all versions again.
+   * Decides on a file that has changed while the node was stopped. It stays, unless it is new, lost, or an old
+   * copy with content that the cluster has replaced before. Version 0 applies all versions again.
    */
   async #stateAtStartup(head: Head | undefined, content: Buffer | null, digest: string): Promise<FileState> {
     let state = parseState(await this.#options.disk.readState(this.file));
     if (head !== undefined && this.isHeld) {
       const old = this.#options.reportBeforeUpgrade();
+      const { id, isRemovable, lines } = this.file;
       // 0.4.0 adds an import to its own lines, instead of replacing them.
       if (content !== null && state.digest === digest && (old === null || state.isEdited)) return state;
-      const isUnreported = old !== null && old[this.file.id]?.digest !== digest && (content?.length ?? 0) > 0;
-      if (!isUnreported) return { ...state, version: 0 };
+      // A start creates an empty file in place of a lost one.
+      const isEdit = content === null ? isRemovable === true && state.version > 0 : content.length > 0;
+      if (!isEdit || this.#options.hasNewFiles || lines?.onlyGrows === true || old?.[id]?.digest === digest)
+        return { ...state, version: 0 };
       // An upgrade never replaces content that had no vote on the import.
-      state = { ...state, epoch: head.epoch, version: Math.max(state.version, this.#importedVersion) };
+      if (old !== null)
+        state = { ...state, epoch: head.epoch, version: Math.max(state.version, this.#importedVersion) };
     }
     if (head === undefined || state.version === 0 || state.digest === digest) return state;
     const known = new Set(state.superseded);
@@ -280,7 +285,9 @@ export class LocalDocument {
     const digest = await this.#digestOf(content);
     const hasMore =
       content !== stored && (await this.#options.finish(changesBetween(stored, content, lines))).length > 0;
-    return { ...noUpdate, content: digest === this.report.digest ? null : content, hasMore };
+    if (digest === this.report.digest) return { ...noUpdate, hasMore };
+    const { removed } = await this.#options.finish(differenceOf(before, content));
+    return { ...noUpdate, content, hasMore, superseded: removed.slice(-supersededMax).map(digestOf) };
   }
 
   /** The file that results from applying all entries to `base`. */
