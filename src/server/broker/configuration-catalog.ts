@@ -209,7 +209,7 @@ function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
 }
 
 function flowFile(id: string, path: string): DocumentFile {
-  return { id, path, keepsPrevious: true, isRemovable: true, refusalOf: foreignFlowProblem };
+  return { id, path, keepsPrevious: true, isRemovable: true, isFlow: true, refusalOf: foreignFlowProblem };
 }
 
 function directoryRule(id: string, path: string): DocumentFile {

@@ -28,7 +28,8 @@ function planned(files: Files = initial): Cluster {
 function withFlow(flow: string | null): Cluster {
   const cluster = planned(flow === null ? initial : { ...initial, flow });
   const refusalOf = (next: Buffer): string | null => (next.includes("script") ? "has a script" : null);
-  cluster.files = [...managedFiles, { id: "flow", path: "flow", isManaged: true, isRemovable: true, refusalOf }];
+  const file = { id: "flow", path: "flow", isManaged: true, isRemovable: true, isFlow: true, refusalOf };
+  cluster.files = [...managedFiles, file];
   return cluster;
 }
 
@@ -140,6 +141,23 @@ test("an edit on a running node is drift until all nodes have it", async () => {
   assert.deepEqual(await cluster.drift(), []);
   assert.deepEqual(await replaced(cluster), { ...initial, users: own.users });
 });
+
+for (const node of ["b", "c"]) {
+  test(`a flow that only node b has does not hold up the replacement of node ${node}`, async () => {
+    const cluster = await started(withFlow(null));
+    cluster.disk("b").files.set("flow", "copy");
+    assert.deepEqual(await cluster.drift(), ["b flow"]);
+    assert.deepEqual(await replaced(cluster, {}, node), initial);
+  });
+}
+
+for (const flow of ["script", "invalid"]) {
+  test(`a new node needs a copy of a flow that etcd cannot give it, whose paths may differ: ${flow}`, async () => {
+    const cluster = await started(withFlow(flow), ["a"]);
+    assert.match(String(await cluster.start("c")), /(?:cannot load|does not hold) flow/);
+    assert.deepEqual(await replaced(cluster, { flow: `../${flow}` }), initial);
+  });
+}
 
 test("a node that cannot write its new files does not start", async () => {
   const cluster = (await started(planned())).format("c");

@@ -1,5 +1,6 @@
 // Compares the nodes' reports on one file, to decide whether it may enter etcd and whether a new node may use its own.
 import type { DocumentFile, FileReport, NodeReport } from "./document.ts";
+import type { LocalDocument } from "./local-document.ts";
 
 /** True for a node of a new cluster that has no content of its own in some file. */
 export function abstains(report: NodeReport): boolean {
@@ -20,8 +21,11 @@ export function votesOn(
 }
 
 /** True if a new node's file can stand in for a document that etcd does not hold. */
-export function isVouchedFor(digest: string, votes: readonly FileReport[], { isBlank }: { isBlank: boolean }): boolean {
-  const equal = votes.filter((vote) => vote.digest === digest).length;
+export function isVouchedFor({ file, report, isBlank }: LocalDocument, reports: readonly NodeReport[]): boolean {
+  const votes = votesOn(file.isFlow === true ? file : { id: file.id }, reports);
+  const equal = votes.filter((vote) => vote.digest === report.digest).length;
+  // A join adapts the paths in a flow, so its copy can differ from all votes.
+  if (file.isFlow === true) return !isBlank || 2 * equal >= votes.length;
   // One blank peer proves nothing: 0.4.0 lets a replaced node join without its files.
   return equal === votes.length || (equal > 0 && !isBlank);
 }

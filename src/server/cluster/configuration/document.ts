@@ -30,6 +30,8 @@ export interface DocumentFile {
   readonly isManaged?: boolean;
   /** True if a node may serve clients without the cluster's version of the managed file. */
   readonly isOptional?: boolean;
+  /** True for a flow. It restricts no client, but stops in the whole cluster if the coordinating node lacks it. */
+  readonly isFlow?: boolean;
   /** The text with which the broker creates the file. Default: empty. */
   readonly initialText?: string;
   /** True for a WebAssembly module. */

@@ -112,16 +112,15 @@ export class ReplicatedConfiguration {
     const reports = this.#reportsOf(members);
     const required = this.#listDocuments(reports.flatMap(Object.keys)).filter(({ file }) => isRequired(file));
     for (const { file, report, isBlank } of required) {
-      const isTolerated = (report.isReadOnly === true && !isBlank) || (disk === "used" && file.isRemovable === true);
+      const hasUsableCopy = !isBlank && (report.isReadOnly === true || file.isFlow === true);
+      const isTolerated = hasUsableCopy || (disk === "used" && file.isRemovable === true);
       if (report.problem !== undefined && !isTolerated) return `it cannot load ${file.id}: ${report.problem}`;
     }
     if (disk === "used" || required.length === 0) return null;
     const founder = members.find(({ name, isFounder }) => isFounder === true && name !== this.#options.node);
     if (founder !== undefined && !this.#store.reports.has(founder.name))
       return `${founder.name} has the configuration; start that node`;
-    const lacking = required.filter(
-      (local) => !local.isHeld && !isVouchedFor(local.report.digest, votesOn({ id: local.file.id }, reports), local),
-    );
+    const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports));
     if (lacking.length === 0) return null;
     const advice = "run akasa cluster import-config on the node that has the correct files, or copy them to this node";
     return `etcd does not hold ${lacking.map(({ file }) => file.id).join(", ")} yet; ${advice}`;
