@@ -67,14 +67,20 @@ test("a replaced or added node loads all files from etcd while its peers are dow
 });
 
 test("empty nodes that start first do not overwrite the node that has the files", async () => {
-  const cluster = await started(await started(planned(), ["b", "c", "b"]), ["a"]);
+  const cluster = await started(await started(planned({}).format("c", initial), ["a", "b", "a"]), ["c"]);
   for (const node of nodes) assert.deepEqual(filesOf(cluster, node), initial);
 });
 
-test("a node that was initialized on its own waits for the node whose data created the cluster", async () => {
+test("the first node in the list waits for the node whose data created the cluster", async () => {
+  const cluster = planned(own).format("b", initial);
+  cluster.founder = "b";
+  assert.match(String(await cluster.start("a")), /b has the configuration/);
+  assert.deepEqual(filesOf(await started(cluster, ["b", "a"]), "a"), initial);
+});
+
+test("the empty and the newly initialized nodes of a new cluster wait for the first node in the list", async () => {
   const cluster = planned().format("b", own);
-  cluster.founder = "a";
-  assert.match(String(await cluster.start("b")), /a has the configuration/);
+  for (const node of ["b", "c"]) assert.match(String(await cluster.start(node)), /a has the configuration/);
   assert.deepEqual(filesOf(await started(cluster), "b"), initial);
   assert.equal(cluster.disk("b").files.get("users.kept"), own.users);
 });
@@ -166,11 +172,11 @@ test("a node that cannot write its new files does not start", async () => {
 });
 
 test("invalid access rules stay out of etcd, and an empty node gets no users until they are corrected", async () => {
-  const cluster = await started(planned({ ...initial, access: "invalid" }), ["b", "a"]);
-  assert.deepEqual(filesOf(cluster, "b"), { users: "", access: "" });
-  cluster.stop("a");
-  cluster.disk("a").files.set("access", initial.access);
-  assert.deepEqual(filesOf(await started(cluster, ["a"]), "b"), initial);
+  const cluster = await started(planned({}).format("b", { ...initial, access: "invalid" }), ["a", "b"]);
+  assert.deepEqual(filesOf(cluster, "a"), { users: "", access: "" });
+  cluster.stop("b");
+  cluster.disk("b").files.set("access", initial.access);
+  assert.deepEqual(filesOf(await started(cluster, ["b"]), "a"), initial);
 });
 
 test("a file that is too large for etcd still takes changes, and a new node waits for a copy", async () => {

@@ -117,8 +117,10 @@ export class ReplicatedConfiguration {
       if (report.problem !== undefined && !isTolerated) return `it cannot load ${file.id}: ${report.problem}`;
     }
     if (disk === "used" || required.length === 0) return null;
-    const founder = members.find(({ name, isFounder }) => isFounder === true && name !== this.#options.node);
-    if (founder !== undefined && !this.#store.reports.has(founder.name))
+    // The order in which new nodes start must not decide whose files the cluster gets.
+    const isUndecided = this.#options.hasNewFiles && reports.length === 0 && this.#store.heads.size === 0;
+    const founder = members.find(({ isFounder }) => isFounder === true) ?? (isUndecided ? members[0] : undefined);
+    if (founder !== undefined && founder.name !== this.#options.node && !this.#store.reports.has(founder.name))
       return `${founder.name} has the configuration; start that node`;
     const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports));
     if (lacking.length === 0) return null;
