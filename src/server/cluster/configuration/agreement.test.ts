@@ -111,7 +111,7 @@ test("the same edit on all stopped nodes enters etcd", async () => {
   const cluster = await started(planned());
   for (const node of nodes) cluster.stop(node);
   for (const { files } of cluster.disks.values()) files.set("users", "\n").set("access", "stricter");
-  assert.deepEqual(await replaced(await started(cluster)), { users: "\n", access: "stricter" });
+  assert.deepEqual(await replaced(await started(cluster)), { users: "", access: "stricter" });
 });
 
 test("a flow that is deleted on all stopped nodes stays deleted", async () => {

@@ -380,7 +380,7 @@ export class ReplicatedConfiguration {
       (local) => local.refusedDigest !== local.report.digest,
     );
     const mayHaveDrift = this.#driftLog.size > 0 || this.driftAmong([...reports.keys()]).length > 0;
-    if (pending.length === 0 && !mayHaveDrift) return;
+    if (pending.length === 0 && !mayHaveDrift && this.#phase !== "forming") return;
     const members = await this.#options.members();
     this.#logDrift(members.flatMap(({ name, isRunning }) => (isRunning ? [name] : [])));
     if (
