@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, globSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect, createServer } from "node:tls";
 import type { ApiSchemas } from "../../src/admin/http/mod.ts";
@@ -97,6 +97,7 @@ test("cluster init refuses a running broker", slow, async () => {
     await device.client.subscribeAsync("orders", { qos: 1 });
   }
   await using publisher = await pump(first, "publisher", "localhost");
+  await first.akasa("bans", "add", "client", "intruder");
   await first.refuses(/stop it first/, "cluster", "init", "--node", first.name);
   await publisher.client.publishAsync("orders", "from the standalone broker", { qos: 1 });
 });
@@ -112,6 +113,7 @@ test(
     mkdirSync(first.at("akasa-data/cluster-init"));
     for (const name of ["FORMAT", "store"])
       renameSync(first.at(`akasa-data/${name}`), first.at(`akasa-data/cluster-init/${name}`));
+    await first.refuses(/cluster init was interrupted/, "start", "-c", "akasa.yaml");
     await first.akasa(...init);
     await first.run();
     await expectQueued(first, "one");
@@ -158,6 +160,23 @@ test("each node has private keys of its own", () => {
   for (const file of ["cluster-ca/node.key", "tls/server.key", "tls/server-rsa.key"])
     assert.notEqual(first.read(`${managed}/${file}`), second.read(`${managed}/${file}`), file);
 });
+
+test("only the owner can read the keys", () => {
+  for (const machine of [first, second, witness])
+    for (const file of globSync("**/*.key", { cwd: machine.path }))
+      assert.equal(statSync(machine.at(file)).mode & 0o077, 0, file);
+});
+
+test("a joined node can lift a ban of the standalone broker for all nodes", slow, async () => {
+  assert.match(await first.akasa("bans"), /intruder/);
+  await second.akasa("bans", "remove", "client", "intruder");
+  await using device = await pump(first, "intruder");
+  assert.ok(device.client.connected);
+});
+
+test("cluster resize refuses the first node's outdated list", slow, () =>
+  first.refuses(/does not track/, "cluster", "resize", "-c", "akasa.yaml"),
+);
 
 test("a witness has no key of a CA", () => {
   assert.deepEqual(globSync("**/*.key", { cwd: witness.at(managed) }), ["cluster-ca/node.key"]);
@@ -211,13 +230,27 @@ test("ca update on a stopped node warns that it changes one node", slow, async (
   assert.match(errors, /only its own certificate changes/);
 });
 
-test("the same command replaces a machine at its old address", slow, async () => {
+test("a machine is replaced at its old address while the server CA's key is offline", slow, async () => {
   const join = successor.joining(spare, await spare.token());
   await second.kill();
   await spare.sees(1);
-  await successor.akasa(...join);
+  renameSync(spare.at(`${managed}/tls/ca.key`), successor.at("offline.key"));
+  await successor.refuses(/--ca-key FILE/, ...join);
+  await successor.akasa(...join, "--ca-key", "offline.key");
+  assert.ok(!existsSync(successor.at(`${managed}/tls/ca.key`)));
   await successor.run();
   await successor.sees(2);
   await expectQueued(successor, "four");
   assert.match(await successor.akasa("logins"), /admin/);
+});
+
+test("a first node that has only its certificates never bootstraps a second cluster", slow, async () => {
+  await Promise.all(machines.map((machine) => machine.kill()));
+  renameSync(first.at("akasa-data"), first.at("lost"));
+  mkdirSync(first.at("akasa-data"));
+  renameSync(first.at("lost/managed"), first.at(managed));
+  // A backup lacks the remembered peers.
+  rmSync(first.at(`${managed}/cluster-ca/.nodes`));
+  first.program = first.spawn(["start", "-c", "akasa.yaml"]);
+  assert.match(await first.program.line(/bootstrapping|waiting for a storage node/), /waiting/);
 });

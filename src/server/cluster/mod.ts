@@ -13,6 +13,7 @@ export {
 } from "./lifecycle/protocol.ts";
 export { admit, type ClusterVersions, raise } from "./lifecycle/version-negotiation.ts";
 export { ClusterDrain } from "./lifecycle/cluster-drain.ts";
+export { sharedBanBytesMax } from "./node/cluster-bans.ts";
 export { ClusterNode } from "./node/cluster-node.ts";
 export { connectNode } from "./node/node-startup.ts";
 export type { ClusterNodeConfig } from "./node/incarnation.ts";

@@ -1,4 +1,5 @@
 import { systemClock } from "../../../foundation/base/mod.ts";
+import { usesClusterCa } from "../../../foundation/config/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { CommandError } from "../report-error.ts";
@@ -15,8 +16,13 @@ const stepSeconds = 60;
 
 /** `akasa cluster resize`: adds and removes nodes until the cluster matches `cluster.nodes`. */
 export async function resizeTo({ config: file, ifRunning = false }: ResizeCommandOptions): Promise<void> {
-  const { cluster } = loadConfigFile(file).config;
+  const { config } = loadConfigFile(file);
+  const { cluster } = config;
   if (cluster === null) throw new CommandError(ExitCode.config, `${file}: has no cluster section`);
+  if (usesClusterCa(config)) {
+    const problem = "cluster.nodes does not track the machines that join with tokens";
+    throw new CommandError(ExitCode.usage, `${file}: ${problem}; use akasa cluster join and akasa cluster leave`);
+  }
   const { resizeCluster } = await import("../../../server/cluster/mod.ts");
   const print = (line: string): void => void process.stdout.write(`${safeText(line)}\n`);
   const result = await resizeCluster(cluster, {

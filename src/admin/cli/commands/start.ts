@@ -35,6 +35,7 @@ import {
 } from "../../daemon/mod.ts";
 import { BrokerReader } from "../../problems/mod.ts";
 import { ExitCode } from "../exit-code.ts";
+import { isInitUnfinished } from "../join/unfinished-init.ts";
 import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
 import { orNoFolder } from "../or-no-folder.ts";
 import { CommandError } from "../report-error.ts";
@@ -78,6 +79,8 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const { stop } = signals;
   const loaded = loadConfigAsOwner(options.config, { ...options, isStart: true });
   const { config, warnings } = loaded;
+  if (isInitUnfinished(config))
+    throw new CommandError(ExitCode.config, "akasa cluster init was interrupted; the data is intact, so repeat it");
   const log = await openLog(config);
   const logger = new LogFeed(log.logger);
   const loggedByBroker = securityWarnings(config);

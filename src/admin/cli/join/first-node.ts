@@ -20,13 +20,14 @@ import {
   withPathsRelativeTo,
 } from "../../../foundation/config/mod.ts";
 import {
+  authorityFiles,
   currentServerFolder,
   loadSigning,
   localServerOf,
   readAuthority,
   serverNamesOf,
 } from "../../../network/ca/mod.ts";
-import { restoreCluster } from "../../../server/cluster/mod.ts";
+import { restoreCluster, sharedBanBytesMax } from "../../../server/cluster/mod.ts";
 import { importLines, isDataFolder, makeFolder, prepareDataFolder, viewFolder } from "../../../storage/archive/mod.ts";
 import { createLineLogger, hasRunningBroker } from "../../daemon/mod.ts";
 import { joinAddressOf } from "../../http/mod.ts";
@@ -38,6 +39,7 @@ import { Progress } from "../output/progress.ts";
 import { reportMissing } from "../output/report-missing.ts";
 import { withSettings } from "../with-settings.ts";
 import { checkNodePorts, saveFile, startCommand } from "./node-setup.ts";
+import { isInitUnfinished, stagedFolder } from "./unfinished-init.ts";
 
 /** The flags of `akasa cluster init`. */
 export interface FirstNodeOptions {
@@ -48,7 +50,7 @@ export interface FirstNodeOptions {
 }
 
 /** Subdirectories of the data directory: the new store, and the old store while it moves and afterwards. */
-const folders = { staged: "cluster-init", moving: "standalone-unfinished", kept: "standalone" } as const;
+const folders = { staged: stagedFolder, moving: "standalone-unfinished", kept: "standalone" } as const;
 
 /** No broker starts without this file, so it leaves first and arrives last. */
 const formatFile = "FORMAT";
@@ -64,7 +66,7 @@ export async function createFirstNode(options: FirstNodeOptions): Promise<void> 
   if (file === installed.file) process.chdir(dirname(file));
   const { config } = loadConfigFile(file);
   const directory = resolve(config.data_dir);
-  if (config.cluster !== null && !existsSync(join(directory, folders.staged)))
+  if (config.cluster !== null && !isInitUnfinished(config))
     throw usage(`${file} already has a cluster section; akasa cluster token adds a machine`);
   if (await hasRunningBroker(directory)) throw usage(`${directory}: a broker is using this directory; stop it first`);
   if (config.cluster === null) await convert(file, config, options);
@@ -133,6 +135,8 @@ async function addServerNames(directory: string, added: readonly string[]): Prom
   const folder = currentServerFolder(directory);
   if (folder === null) throw usage("--host needs the local CA of akasa init; add the name to your own certificate");
   if (added.every((name) => serverNamesOf(folder).includes(name))) return;
+  if (!existsSync(authorityFiles(folder).keyFile))
+    throw usage(`the CA's key is offline; first run akasa ca update --add-name ${added.join(" ")} --ca-key FILE`);
   const { renewServer } = await loadSigning();
   const change = (names: readonly string[]): string[] => [...names, ...added];
   await renewServer(folder, readAuthority(folder), { now: systemClock.wallTime(), change });
@@ -152,6 +156,8 @@ async function stageStore(directory: string, { cluster, ...config }: Config): Pr
   const bansFile = join(directory, managedBans);
   const bans =
     resolve(config.bans_file ?? "") === bansFile && existsSync(bansFile) ? readTextFile(bansFile, { bytesMax }) : "";
+  if (Buffer.byteLength(bans) > sharedBanBytesMax)
+    throw usage(`${bansFile} is too large for cluster-wide bans; move it, and set bans_file to its new path`);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId: config.node_id });
   const node = { ...config, cluster, data_dir: staged };
   const { result } = await restoreCluster(node, { clock: systemClock, logger, fill, bans });

@@ -60,6 +60,8 @@ export async function serveJoins(options: JoinServerOptions): Promise<Disposable
     });
   });
   server.maxConnections = limits.connections;
+  // Each pipelined request would read from etcd.
+  server.maxRequestsPerSocket = 1;
   // The server does not track sockets during the TLS handshake.
   const sockets = new Set<Socket>();
   server.on("connection", (socket: Socket) => sockets.add(socket.on("close", () => sockets.delete(socket))));

@@ -23,7 +23,7 @@ import type { EtcdClient } from "./etcd-client.ts";
 import { foreignData } from "../log/replicated-writer.ts";
 import type { NodeTls } from "../peer/relay.ts";
 import { readClusterState } from "../node/membership.ts";
-import { etcdUrls, memberOf, nodeName } from "../../../foundation/config/mod.ts";
+import { etcdUrls, memberOf, nodeName, usesClusterCa } from "../../../foundation/config/mod.ts";
 import { isDamage, isDataFolder, markCorrupt, openReplica } from "../../../storage/store/mod.ts";
 import { listedAs } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
@@ -84,7 +84,9 @@ export async function planMemberStartup(options: MemberOptions): Promise<MemberS
   const founders = config.cluster.nodes.map(nodeName).slice(0, config.cluster.storage_nodes);
   // A node with data belongs to an existing cluster and never bootstraps.
   const site = log === null && founders.includes(name) ? await siteOf(options) : null;
-  const peers = site === null ? [] : founders.map((founder) => memberOf(config.cluster, founder).peer);
+  // `akasa cluster init` has already created the cluster, whose other nodes may be missing from the list.
+  const mayBootstrap = site !== null && !usesClusterCa(config);
+  const peers = mayBootstrap ? founders.map((founder) => memberOf(config.cluster, founder).peer) : [];
   const programs = site === null ? [] : await findEtcdPrograms();
   const { step, versions } = await awaitOthers(options, site, peers, programs);
   if (step.kind === "found" && site !== null) {
@@ -201,7 +203,7 @@ async function awaitOthers(
     if (version.kind !== "silent") versions.set(founder, version);
   };
   await using _ = site === null ? null : await serveEmptyStatus({ ...responder, host: site.address });
-  using _step = options.onWait?.({ cause: "noPeers", message: waitingMessage(site) });
+  using _step = options.onWait?.({ cause: "noPeers", message: waitingMessage(founders) });
   const since = clock.now();
   for (let polls = 0, wasFound = false; ; polls++) {
     const asking = Promise.all(Array.from(callers, (caller) => probePeer(caller, { tls, clock })));
@@ -214,24 +216,24 @@ async function awaitOthers(
     // Require the same result twice: a restarting member briefly reports that no member has ever run.
     if (step.kind === "join" || (step.kind === "found" && wasFound)) return { step, versions: [...versions.values()] };
     wasFound = step.kind === "found" && clock.now() - since >= listenMilliseconds;
-    if (polls % pollsPerWarning === pollsBeforeWarning && step.kind === "wait") logWaiting(options, answers, site);
+    if (polls % pollsPerWarning === pollsBeforeWarning && step.kind === "wait") logWaiting(options, answers, founders);
     await pause(clock, pollMilliseconds.normal);
   }
 }
 
-function logWaiting(options: MemberOptions, answers: readonly ProbeResult[], site: MemberConfig | null): void {
+function logWaiting(options: MemberOptions, answers: readonly ProbeResult[], founders: readonly string[]): void {
   const names = otherNodes(options);
   const others = answers.map((answer, at) => {
     if (answer.kind === "silent") return `${names[at]}: ${answer.reason.trim()}`;
     const members = answer.kind === "empty" ? answer.founders : answer.members.map(peerUrlOf);
     return `${names[at]}: empty, waiting for ${members.join(" ")}`;
   });
-  options.logger.warn(waitingMessage(site), { others: others.join("; ") });
+  options.logger.warn(waitingMessage(founders), { others: others.join("; ") });
 }
 
-/** @param site null unless this node may bootstrap a cluster */
-function waitingMessage(site: MemberConfig | null): string {
-  return site === null
+/** @param founders empty unless this node may bootstrap a cluster */
+function waitingMessage(founders: readonly string[]): string {
+  return founders.length === 0
     ? "waiting for a storage node; if all storage nodes are permanently lost, use akasa cluster recover"
     : "waiting for peers: bootstrap needs all storage nodes (see cluster.bootstrap), with the same cluster.nodes";
 }

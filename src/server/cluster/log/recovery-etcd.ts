@@ -17,6 +17,7 @@ import {
   prepareMemberConfig,
 } from "../etcd/member-config.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
+import { withKnownNodes } from "../node/known-nodes.ts";
 
 /** Startup timeout of a member, which reads all its data before it responds. */
 const startMilliseconds = 120_000;
@@ -38,7 +39,7 @@ export class RecoveryEtcd {
   /** @throws AkasaError `usage` if the other nodes have a quorum; `address_in_use`, `config_invalid` and others */
   static async open(options: MemberOptions): Promise<RecoveryEtcd> {
     const { config, name, clock } = options;
-    await checkAlone(options, config.cluster.nodes);
+    await checkAlone(options, (await withKnownNodes(config)).cluster.nodes);
     const program = programForFounder(await findEtcdPrograms(), []);
     return new RecoveryEtcd(options, await prepareMemberConfig(config, name, clock), program);
   }

@@ -1,5 +1,5 @@
 // A join with a token changes no configuration file of the other nodes. Each node remembers its peers, so that
-// it finds them after it has lost its etcd member, instead of waiting or bootstrapping a second cluster.
+// it finds them after it has lost its etcd member.
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errorDetail, replaceFileAsync } from "../../../foundation/base/mod.ts";
