@@ -38,7 +38,7 @@ export function publishAndAcknowledge(
   publication: Publication,
   topic: Topic,
 ): PublishOutcome {
-  const { dispatcher, journal } = connection.context.dependencies;
+  const { dispatcher, journal, claims } = connection.context.dependencies;
   journal.begin();
   if (cannotRecordId(journal, session, origin) && !dispatcher.storeAdmission.freesFullStore(publication)) {
     refuseForNow(connection, origin, storeRefusal(connection));
@@ -57,19 +57,22 @@ export function publishAndAcknowledge(
     log.allowedDelayMilliseconds = 0;
     if (log.ticket !== 0) log.delayMilliseconds = Math.min(log.delayMilliseconds, connection.allowedCommitDelay());
   }
+  const { broadcasts } = dispatcher;
+  const broadcast = broadcasts.count > 0 && origin.qos === 1 ? broadcasts.pendingOf(publication.publisherId) : null;
+  const wait =
+    broadcast ?? (origin.qos > 0 && outcome === PublishOutcome.matched ? claims?.crossed(publication) : null);
   if (!isAccepted(outcome)) refuse(connection, origin, outcome);
-  else if (dispatcher.broadcasts.count === 0 || !awaitsBroadcast(connection, origin, publication))
-    acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
+  else if (wait instanceof Promise) acknowledgeAfter(connection, origin, wait);
+  else acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
   return outcome;
 }
 
-/** Returns true if the message has become a broadcast. Its PUBACK then follows the commit of the last delivery. */
-function awaitsBroadcast(connection: Connection, { qos, packetId }: PublishOrigin, message: Publication): boolean {
-  const delivered = connection.context.dependencies.dispatcher.broadcasts.pendingOf(message.publisherId);
-  if (delivered === null || qos !== 1) return false;
+/** Acknowledges a broadcast, or a large message for another node, after its last delivery and the commit. */
+function acknowledgeAfter(connection: Connection, origin: PublishOrigin, delivered: Promise<void>): void {
+  if (origin.qos === 2 && connection.leftover === null) connection.session?.receive(origin.packetId);
   connection.input.armGates();
   let ticket = Infinity;
-  acknowledgeWhen(connection, packetId, () => ticket, null);
+  acknowledgeWhen(connection, origin, () => ticket, null);
   void delivered.then(
     () => {
       ticket = connection.context.dependencies.journal.pending;
@@ -77,7 +80,6 @@ function awaitsBroadcast(connection: Connection, { qos, packetId }: PublishOrigi
     },
     (error: unknown) => closeOnError(connection, error),
   );
-  return true;
 }
 
 /** Dispatches a QoS 1 message that the store does not admit. Its PUBACK waits for the persistent subscribers. */
@@ -111,16 +113,16 @@ function awaitSubscribers(connection: Connection, packetId: number, reasonCode: 
   // A 3.x publisher must resend the later messages too, or the refused message would arrive after them.
   const ticketOf = (): number =>
     tracker.state === "open" || (tracker.state === "failed" && connection.version !== 5) ? Infinity : ticket;
-  acknowledgeWhen(connection, packetId, ticketOf, () => {
+  acknowledgeWhen(connection, { qos: 1, packetId }, ticketOf, () => {
     if (tracker.state === "failed") dropUnhandled(dependencies, connection.clientId, 1, DropReason.storeRefused);
     connection.writeAck(PacketType.puback, packetId, tracker.state === "failed" ? refusal : reasonCode);
   });
 }
 
-/** Adds a PUBACK whose ticket is infinite until its message has been delivered. */
+/** Adds a PUBACK or PUBREC whose ticket is infinite until its message has been delivered. */
 function acknowledgeWhen(
   connection: Connection,
-  packetId: number,
+  { qos, packetId }: PublishOrigin,
   ticketOf: () => number,
   write: PendingAck["write"],
 ): void {
@@ -129,7 +131,7 @@ function acknowledgeWhen(
     get ticket() {
       return ticketOf();
     },
-    type: PacketType.puback,
+    type: qos === 1 ? PacketType.puback : PacketType.pubrec,
     packetId,
     reasonCode: ReasonCode.success,
     write,

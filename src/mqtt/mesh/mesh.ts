@@ -192,6 +192,8 @@ export class Mesh implements SessionClaims {
 
   readonly pace: SessionClaims["pace"] = (...given) => this.pacing.pace(...given);
 
+  readonly crossed: SessionClaims["crossed"] = (publication) => this.pacing.crossed(publication);
+
   propagated(): Promise<void> | null {
     return this.announcements.propagated();
   }

@@ -57,6 +57,8 @@ export interface SessionClaims {
    * @param mayWait ends the wait by returning false. Without it, the wait includes that of {@link reachable}.
    */
   pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void>;
+  /** Resolves when a large message that was just routed has crossed the links that it overfills; null without any. */
+  crossed(publication: Publication): Promise<void> | null;
   /**
    * Resolves when every other shard's backlog is below its limit, or has made no progress for one second. Returns null
    * if no backlog is over the limit. A client waits for this after each PUBLISH (backpressure).

@@ -254,6 +254,23 @@ async function behindLargeFrame({ cluster, state, elapse }: Awaited<ReturnType<t
   }
 }
 
+for (const [qos, type] of [
+  [1, "puback"],
+  [2, "pubrec"],
+] as const) {
+  test(`a large QoS ${qos} message is acknowledged only after it has crossed a slow link`, async () => {
+    await using site = await slowLink();
+    await behindLargeFrame(site, () => {
+      site.publisher.publish("a", large, { qos });
+      site.bystander.publish("b", "", { qos });
+    });
+    const early = [site.publisher.take(), site.bystander.take()[0]?.type];
+    site.cluster.network.carrier(remote).release(1);
+    await site.elapse(2);
+    assert.deepEqual([...early, site.publisher.take()[0]?.type, sizesAt(site)], [[], type, type, [large.length]]);
+  });
+}
+
 test("a SUBACK waits behind a large frame, and times out only when the frame stops moving", async () => {
   await using site = await slowLink();
   await behindLargeFrame(site, () => site.bystander.subscribe("b", { qos: 0 }));

@@ -89,6 +89,14 @@ export class Pacing {
     if (publication.qos > 0 && mayWait === undefined) await reachability.reachable(topic);
   }
 
+  /** See `SessionClaims.crossed`. */
+  crossed({ payloadStart, payloadEnd }: Publication): Promise<void> | null {
+    if (payloadEnd - payloadStart <= smallBytesMax) return null;
+    const full: Link[] = [];
+    for (const link of this.#links) if (this.#room(link) < 0 && this.#isMoving(link, 0)) full.push(link);
+    return full.length === 0 ? null : this.#mesh.receipts.ofShards(full);
+  }
+
   /** Call before the batches of a turn are sent, and after a large batch was sent within a turn. */
   update(): void {
     this.#hasFullLink = false;

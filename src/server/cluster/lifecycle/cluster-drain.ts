@@ -44,7 +44,7 @@ type DrainState =
  */
 const lingerMilliseconds = 2000;
 
-/** A stopping node waits while a working link has more in transit: a large message may already have its PUBACK. */
+/** A stopping node waits while a working link has more in transit, because closing the link would lose it. */
 const pendingBytesMax = 512 * 1024;
 
 /** The other nodes that can take clients. */
