@@ -60,7 +60,7 @@ export function publishAndAcknowledge(
   const { broadcasts } = dispatcher;
   const broadcast = broadcasts.count > 0 && origin.qos === 1 ? broadcasts.pendingOf(publication.publisherId) : null;
   const wait =
-    broadcast ?? (origin.qos > 0 && outcome === PublishOutcome.matched ? claims?.crossed(publication) : null);
+    broadcast ?? (origin.qos > 0 && outcome === PublishOutcome.matched ? claims?.pacing.crossed(publication) : null);
   if (!isAccepted(outcome)) refuse(connection, origin, outcome);
   else if (wait instanceof Promise) acknowledgeAfter(connection, origin, wait);
   else acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));

@@ -78,7 +78,7 @@ export function* handleSubscribe(connection: Connection, session: Session, recei
   }
   // Messages published on any shard after the SUBACK must reach the subscriber.
   const needsProof = session.persistent && reasonCodes.some((code) => code !== ReasonCode.success && !isFailure(code));
-  const propagated = (needsProof ? claims?.confirmed() : claims?.propagated()) ?? null;
+  const propagated = (needsProof ? claims?.announcements.confirmed() : claims?.announcements.propagated()) ?? null;
   if (propagated !== null) yield propagated;
   const ofReason = reason === null ? noProperties : { reasonString: reason };
   const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };

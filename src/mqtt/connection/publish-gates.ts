@@ -15,7 +15,7 @@ import { type Gate, type GateResult, type Passage } from "./passage.ts";
 /** The subscriptions that other nodes accepted during a pause, and the wills of the client's earlier connections. */
 const earlierEvents: Gate = ({ context, session }) => {
   const { claims, sessions } = context.dependencies;
-  const wait = claims?.caughtUp() ?? (session === null ? null : sessions.wills.beforePublish(session));
+  const wait = claims?.pauses.caughtUp() ?? (session === null ? null : sessions.wills.beforePublish(session));
   // Only another shard can announce an earlier will after the connection's first message.
   return wait?.then(() => earlierEvents) ?? (claims === null ? "disarm" : "pass");
 };
@@ -49,9 +49,9 @@ const links: Gate = (connection, { qos, publication, topic, message, delay }) =>
   const size = message?.payloadBytes ?? publication.payloadEnd - publication.payloadStart;
   let wait: Promise<void> | null = null;
   // A delayed message is paced when it is due.
-  if (delay === null && claims.mustPace(message ?? publication, size, topic)) {
+  if (delay === null && claims.pacing.mustPace(message ?? publication, size, topic)) {
     message?.keep();
-    wait = claims.pace(message?.result() ?? publication.keep(), topic);
+    wait = claims.pacing.pace(message?.result() ?? publication.keep(), topic);
   } else if (qos > 0) wait = claims.reachable(topic);
   if (wait !== null) connection.input.keepAliveWhileWaiting();
   return wait ?? "pass";

@@ -60,7 +60,7 @@ function pauseConnect(connection: Connection, refusal: ConnectRefused): Promise<
   const { context } = connection;
   const { claims, loop } = context.dependencies;
   if (!context.arrivals.has(connection)) {
-    const timestamps = Array.from({ length: attemptsMax }, () => claims?.timestamp());
+    const timestamps = Array.from({ length: attemptsMax }, () => claims?.claimClock.tick());
     context.arrivals.set(connection, { at: Math.floor(loop.wallTime()), timestamps });
   }
   context.waitingConnects++;

@@ -176,27 +176,7 @@ export class Mesh implements SessionClaims {
 
   readonly deliverLeft: typeof deliverLeft = deliverLeft;
 
-  caughtUp(): Promise<void> | null {
-    return this.pauses.caughtUp();
-  }
-
-  confirmed(): Promise<void> | null {
-    return this.announcements.confirmed();
-  }
-
-  readonly timestamp: SessionClaims["timestamp"] = () => this.claimClock.tick();
-
   readonly reachable: SessionClaims["reachable"] = (topic) => this.reachability.reachable(topic);
-
-  readonly mustPace: SessionClaims["mustPace"] = (message, size, topic) => this.pacing.mustPace(message, size, topic);
-
-  readonly pace: SessionClaims["pace"] = (...given) => this.pacing.pace(...given);
-
-  readonly crossed: SessionClaims["crossed"] = (publication) => this.pacing.crossed(publication);
-
-  propagated(): Promise<void> | null {
-    return this.announcements.propagated();
-  }
 
   drained(clientId: string): Promise<void> | null {
     return this.#forwarder.drained(clientId) ?? this.backPressure.drained();

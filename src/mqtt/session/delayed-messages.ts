@@ -15,7 +15,7 @@ import type { ShardServices } from "./session-context.ts";
 export interface DelayedDependencies extends ShardServices {
   readonly levels: DurabilityLevels;
   /** Returns null in a broker with one shard. */
-  readonly pacing: () => Pick<SessionClaims, "mustPace" | "pace"> | null;
+  readonly pacing: () => SessionClaims["pacing"] | null;
 }
 
 /** Limits on delayed messages. Tenants share them as `shareLeft` describes. */

@@ -37,7 +37,8 @@ export async function subscribe(shard: OperationShard, args: SubscribeArgs): Pro
   const { claims, sessions } = shard.context.dependencies;
   const code = await shard.act(null, () => subscribeClient(shard.context, clientId, entry));
   // As after a SUBACK, every message that any shard acknowledges from now on must reach a persistent session.
-  if ((code === 1 || code === 2) && sessions.get(clientId)?.persistent === true) await claims?.confirmed();
+  if ((code === 1 || code === 2) && sessions.get(clientId)?.persistent === true)
+    await claims?.announcements.confirmed();
   return code;
 }
 

@@ -60,7 +60,8 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
   // Refuse instead of throwing: the caller may have the topic from a client and need not know the topic limits.
   if (limitOf(router, topic) !== null && !isDeletion) return Promise.resolve(refused);
   const isSystem = message.topic.startsWith("$SYS/");
-  const mustPace = message.paced === true && claims?.mustPace(publication, publication.payload.length, topic) === true;
+  const mustPace =
+    message.paced === true && claims?.pacing.mustPace(publication, publication.payload.length, topic) === true;
   const run = (): Promise<PublishReport> =>
     shard.act(refused, async () => {
       if (isBeingDeleted(shard, message)) return refused;
@@ -80,7 +81,7 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
     });
   const route = (): Promise<PublishReport> =>
     publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
-  return mustPace ? claims.pace(publication, topic).then(route) : route();
+  return mustPace ? claims.pacing.pace(publication, topic).then(route) : route();
 }
 
 /** A message that must not make the messages of other tenants wait. */
@@ -145,7 +146,7 @@ export async function publishInOrder<Message extends OutgoingMessage>(
     if (waiting === undefined) return committed;
     if (waiting === null || claims === null) return taken;
     pacedIndex = taken;
-    await claims.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
+    await claims.pacing.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
   }
 }
 
@@ -180,7 +181,7 @@ function offer(
   if (isBeingDeleted(shard, message)) throw new TypeError("the tenant is being deleted");
   const publication = publicationOf(message, topic, turn.now, dispatcher);
   if (publication.qos > 0 && whenFull === "refuse" && (claims?.reachable(topic) ?? null) !== null) return false;
-  if (mayWait && claims?.mustPace(publication, publication.payload.length, topic) === true) return publication;
+  if (mayWait && claims?.pacing.mustPace(publication, publication.payload.length, topic) === true) return publication;
   const outcome = dispatcher.publish(publication, topic, whenFull);
   if (reports.has(outcome)) return true;
   const { onTenantLimit } = message;
@@ -204,7 +205,7 @@ async function whenShardsReady<Result>(
   topic?: Topic,
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
-  const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
+  const ready = claims?.pendingShards() ?? claims?.pauses.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
   return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
 }
 

@@ -137,7 +137,7 @@ export class BrokerActions extends ClientMethods implements HookBroker {
       });
     };
     const subscription: LocalSubscription = { filter, unsubscribe, [Symbol.dispose]: unsubscribe };
-    const propagated = this.#shard.mesh?.propagated() ?? null;
+    const propagated = this.#shard.mesh?.announcements.propagated() ?? null;
     return propagated === null ? Promise.resolve(subscription) : propagated.then(() => subscription);
   }
 

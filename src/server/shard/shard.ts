@@ -176,7 +176,7 @@ export class Shard {
       journal,
       loop,
       settings: settings.session,
-      pacing: () => this.mesh,
+      pacing: () => this.mesh?.pacing ?? null,
       ...reports,
     });
 

@@ -31,7 +31,7 @@ export class PauseGuard {
     this.#deadline = this.#dependencies.loop.now() + timeouts.pause;
   }
 
-  /** See `SessionClaims.caughtUp`. */
+  /** See `SessionClaims.pauses.caughtUp`. */
   caughtUp(): Promise<void> | null {
     if (this.#deadline !== Infinity && this.#dependencies.loop.now() > this.#deadline) this.#catchUp();
     return this.#catchingUp;

@@ -62,14 +62,14 @@ export class Pacing {
       for (const waiter of waiters) waiter.links = waiter.links.filter(remains);
   }
 
-  /** See `SessionClaims.mustPace`. */
+  /** See `SessionClaims.pacing.mustPace`. */
   mustPace(message: PacedMessage, size: number, topic: Topic): boolean {
     if (!this.#hasFullLink && size <= smallBytesMax) return false;
     for (const link of this.#links) if (this.#lacksRoom(link, size) && this.#carries(link, message, topic)) return true;
     return false;
   }
 
-  /** See `SessionClaims.pace`. */
+  /** See `SessionClaims.pacing.pace`. */
   async pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void> {
     const { carrier, reachability, loop } = this.#mesh;
     const size = publication.payloadEnd - publication.payloadStart;
@@ -89,7 +89,7 @@ export class Pacing {
     if (publication.qos > 0 && mayWait === undefined) await reachability.reachable(topic);
   }
 
-  /** See `SessionClaims.crossed`. */
+  /** See `SessionClaims.pacing.crossed`. */
   crossed({ payloadStart, payloadEnd }: Publication): Promise<void> | null {
     if (payloadEnd - payloadStart <= smallBytesMax) return null;
     const full: Link[] = [];
