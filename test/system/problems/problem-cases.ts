@@ -9,7 +9,7 @@ import type { ClusterStatus, NodeStatus } from "../../../src/server/broker/mod.t
 import type { ProblemName } from "../../../src/admin/problems/mod.ts";
 import { startHttpServer } from "../../kit/http-server.ts";
 import { type ConfigOverrides, Pebble, RawClient, TestAuthority } from "../../kit/mod.ts";
-import { oneMachine, startEtcd } from "../cluster-processes.ts";
+import { eventually, oneMachine, startEtcd } from "../cluster-processes.ts";
 import type { ProblemSite } from "./problem-site.ts";
 
 /** Starts the site and causes problems. Calls `see` with their names, then removes the cause. */
@@ -175,8 +175,9 @@ const rejectedMessage: ProblemCase = async (site, see) => {
   await site.broker.publish({ topic: "bystander", payload: "good", qos: 1 });
   await see("queueFailing", "groupFailing", "flowFailing");
   reasonCode = 0;
-  for (const path of ["/queues/jobs/retry", "/streams/history/groups/all/retry", "/flows/copy/skip"])
-    await site.request("POST", path);
+  for (const path of ["/queues/jobs/retry", "/streams/history/groups/all/retry"]) await site.request("POST", path);
+  // A flow refuses to skip a message while it is retrying that message.
+  await eventually(async () => assert.ok((await site.request("POST", "/flows/copy/skip")).ok));
   await see("flowDeadLetters");
   await site.request("DELETE", "/flows/copy/dead-letters");
 };
