@@ -557,11 +557,12 @@ test("the will of the old connection neither publishes nor deletes the stored wi
   await using cluster = await start(folder.path);
   connect(cluster, 1, { ...persistent, will: willOf(1), keepAlive: 1 });
   const [watcher] = await watch(cluster, [2]);
-  reconnect(cluster, 0, { ...persistent, will: willOf(1, { payload: Buffer.from("offline again") }) });
+  reconnect(cluster, 0, { ...persistent, will: willOf(1, { payload: Buffer.from("offline again") }), keepAlive: 2 });
   await elapse(cluster, 2000);
   assertOnline(cluster);
   cluster.crash(0);
   await cluster.replace();
-  await elapse(cluster, 500, [0]);
+  // The will waits for one and a half times the Keep Alive.
+  await elapse(cluster, 3500, [0]);
   assert.deepEqual(payloads(watcher ?? assert.fail()), ["offline", "online", "offline again"]);
 });
