@@ -57,7 +57,9 @@ function enterNamespaces(): void {
   const folder = temporaryFolder("failover");
   // The shell reaps the orphans of killed processes.
   const argv = ["unshare", ...flags, "sh", "-c", '"$@"; exit $?', "sh", ...process.argv, "--inside", folder];
-  return process.execve?.("/usr/bin/unshare", argv, process.env);
+  // The machines have only the settings of the quick start, without the test runner's.
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("AKASA_")));
+  return process.execve?.("/usr/bin/unshare", argv, env);
 }
 
 /** Resumes a persistent session at the floating address, and stores a message. */
