@@ -132,7 +132,8 @@ export class RunningShard extends StartedBroker implements Broker {
   }
 
   /** Like {@link read}, but reports zero queue totals, which would require visiting every session. */
-  readonly readCounters = (): Promise<BrokerStats> => Promise.resolve(readShard(this.#dependencies, noneQueued));
+  readonly readCounters = (): Promise<BrokerStats> =>
+    Promise.resolve(withDeprecatedAliases(readShard(this.#dependencies, noneQueued)));
 
   readonly on: Broker["on"] = (point, listener) => ({
     [Symbol.dispose]: this.#dependencies.shard.hooks.listen(point, (event) => listener(eventData(point, event))),
