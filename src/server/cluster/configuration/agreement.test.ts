@@ -149,7 +149,7 @@ test("an edit on a running node is drift until all nodes have it", async () => {
 });
 
 for (const node of ["b", "c"]) {
-  test(`a flow that only node b has does not hold up the replacement of node ${node}`, async () => {
+  test(`a flow that only node b has does not block the replacement of node ${node}`, async () => {
     const cluster = await started(withFlow(null));
     cluster.disk("b").files.set("flow", "copy");
     assert.deepEqual(await cluster.drift(), ["b flow"]);
