@@ -183,7 +183,8 @@ for (const [what, filterOf] of [
     const client = new TestSubscriber("s");
     collectGarbage();
     const before = process.memoryUsage().heapUsed;
-    const all = Array.from({ length: 1000 }, (_, index) =>
+    // The total must be far larger than what V8's compiler allocates meanwhile.
+    const all = Array.from({ length: filterOf(0).length < 100 ? 16_000 : 1000 }, (_, index) =>
       subscribe(router, client, Buffer.from(filterOf(index)).toString()),
     );
     collectGarbage();
