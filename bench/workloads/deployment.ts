@@ -49,19 +49,19 @@ const persistentWorkloads: readonly Workload[] = [
   }),
 ];
 
-/** Devices that each publish their retained state every 400 ms. */
-function retainedStates(rate: number): Workload {
-  const pairs = rate * 0.4;
+/** Devices that each publish their retained state at a fixed interval. */
+function retainedStates(name: string, rate: number, pairs: number): Workload {
   const title = `${pairs} pairs, ${rate} retained messages per second, QoS 1, persistent subscribers, 30 ms acks`;
   const options = { publishers: pairs, subscribers: pairs, rate, qos: 1, retain: 1, clean: 0, ...roundTrip };
-  return flow(`retained-${rate}`, title, options);
+  return flow(name, title, options);
 }
 
 /** Loads that are typical of deployments: persistent sessions, moderate rates, fleets of devices, and no traffic. */
 export const deploymentWorkloads: readonly Workload[] = [
   ...persistentWorkloads.flatMap((workload) => [workload, withRoundTrip(workload)]),
-  retainedStates(5000),
-  retainedStates(500),
+  retainedStates("retained-5000", 5000, 2000),
+  retainedStates("retained-500", 500, 200),
+  retainedStates("retained-gateways", 5000, 50),
   flow("retained-alone", "1 pair, one retained message under way, QoS 1", { qos: 1, retain: 1 }),
   {
     name: "mixed-fleet",

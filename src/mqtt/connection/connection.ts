@@ -428,6 +428,7 @@ export class Connection implements ChannelOwner, ClientWriter {
       if (this.#phase === "open") this.#write(ack);
     }
     if ((this.input.held & Hold.output) !== 0) this.pumpLater();
+    if (this.#pace !== null) this.#pace.acknowledgedAt = acks.progressAt;
     if (acks.size === 0) this.#acks = null;
     return this.#acks === null;
   }

@@ -89,6 +89,7 @@ class Publisher {
     while ((this.#unacknowledged[0]?.ticket ?? Infinity) <= journal.committed) {
       this.latencies.push(clock.now() - (this.#unacknowledged.shift()?.at ?? 0));
       this.progressAt = Math.floor(clock.now());
+      this.#pace.acknowledgedAt = this.progressAt;
       this.#onAcknowledged();
     }
     if (this.size === 0) waiting.delete(this);
@@ -103,6 +104,8 @@ for (const flush of [0.1, 2, 20]) {
   for (const [window, roundTrip] of [
     [1, 0.1],
     [1, 3],
+    [1, 9],
+    [1, 15],
     [1, 50],
     [4, 0.1],
     [4, 2],
@@ -129,6 +132,8 @@ for (const flush of [0.1, 2, 20]) {
 for (const [perSecond, devices, commitsMax] of [
   [500, 200, 110],
   [5000, 2000, 260],
+  [500, 5, 260],
+  [5000, 50, 260],
 ] as const) {
   test(`${perSecond} messages per second from ${devices} devices share at most ${commitsMax} commits`, () => {
     const site = new Site(0.1);
@@ -171,6 +176,26 @@ test("a backend that has streamed and now waits for each PUBACK is delayed at mo
   let now = 100;
   for (let count = 0; count < 1000; count++) now += pace.published(now, null);
   assert.equal(now, 120);
+});
+
+/** Returns the pace of a client that has sent a message every 10 ms, up to 1000, however late its PUBACKs were. */
+function periodicPace(): PublisherPace {
+  const pace = new PublisherPace(0);
+  for (let now = 10; now <= 1000; now += 10) pace.acknowledgedAt = now + Math.min(now % 3, pace.published(now, null));
+  return pace;
+}
+
+test("a periodic client still allows half its interval after a pause of the broker", () => {
+  const pace = periodicPace();
+  pace.acknowledgedAt = 1050 + pace.published(1050, null);
+  assert.equal(pace.published(1060, null), 5);
+});
+
+test("a periodic client that starts to send after each PUBACK is no longer delayed", () => {
+  const pace = periodicPace();
+  let now = pace.acknowledgedAt;
+  for (let count = 0; count < 1000; count++) pace.acknowledgedAt = now += pace.published(now, null);
+  assert.equal(now, 1001);
 });
 
 test("isolated messages do not wait", () => {

@@ -2,7 +2,7 @@
 import { commitDelayMillisecondsMax } from "../../storage/store/mod.ts";
 import type { PendingAcks } from "./pending-acks.ts";
 
-/** A client that waits for its PUBACKs loses at most one part in this many of its rate. */
+/** A client that waits for its PUBACKs loses about one part in this many of its rate. */
 const intervalDivisor = 20;
 
 /**
@@ -11,12 +11,24 @@ const intervalDivisor = 20;
  */
 const streaming = { messages: 16, milliseconds: 2 } as const;
 
+/**
+ * A client is *periodic* if its intervals vary less than the times from a PUBACK to its next message. It sends by a
+ * timer, so it can wait for half an interval. Its score sums these differences, in steps too small for one pause of the
+ * broker to decide it. A negative score recovers with time, because only a delay shows the difference.
+ */
+const periodic = { millisecondsMin: 8, scoreMax: 16, stepMax: 3, recoveryMilliseconds: 100 } as const;
+
 /** With this many unacknowledged messages, a client's window may be full. Common clients allow 10 or more. */
 const unacknowledgedMax = 8;
 
 /** The rhythm of one connection's QoS 1 messages. */
 export class PublisherPace {
+  /** The turn's time at which a PUBACK was last released. Set by the owner. */
+  acknowledgedAt: number;
   #publishedAt: number;
+  #interval = 0;
+  #idle = 0;
+  #score = 0;
   #delayMilliseconds = 0;
   /** The messages of the current run, up to twice `streaming.messages`. */
   #runMessages = 0;
@@ -25,6 +37,7 @@ export class PublisherPace {
   /** @param now the turn's time of the first message, which does not wait */
   constructor(now: number) {
     this.#publishedAt = now;
+    this.acknowledgedAt = now;
   }
 
   /** Notes a message. Returns the milliseconds by which its commit may be delayed. */
@@ -43,7 +56,23 @@ export class PublisherPace {
     if (acks !== null && acks.size + 1 >= unacknowledgedMax) return 0;
     if (this.#hasRunAhead && this.#runMessages >= streaming.messages) return commitDelayMillisecondsMax;
     // The messages of a burst share the delay of the first message.
-    if (acks === null || interval > 0) this.#delayMilliseconds = Math.floor(interval / intervalDivisor);
+    if (acks === null || interval > 0) this.#delayMilliseconds = this.#delayAfter(interval, now - this.acknowledgedAt);
     return this.#delayMilliseconds;
   }
+
+  /** @param idle milliseconds since the last PUBACK */
+  #delayAfter(interval: number, idle: number): number {
+    const period = Math.min(interval, this.#interval);
+    const difference = idle > interval ? 0 : Math.abs(idle - this.#idle) - Math.abs(interval - this.#interval);
+    if (this.#score <= 0) this.#score = Math.min(1, this.#score + interval / periodic.recoveryMilliseconds);
+    this.#score = within(periodic.scoreMax, this.#score + within(periodic.stepMax, difference));
+    this.#interval = interval;
+    this.#idle = Math.min(idle, interval);
+    const isPeriodic = this.#score > 0 && period >= periodic.millisecondsMin;
+    return Math.floor(Math.max(interval / intervalDivisor, isPeriodic ? period / 2 : 0));
+  }
+}
+
+function within(limit: number, value: number): number {
+  return Math.min(Math.max(value, -limit), limit);
 }
