@@ -1,7 +1,8 @@
-// Measures how long large messages on slow links delay other clients, and fails if a message or a client is lost.
+// Measures how long large messages on slow links delay other clients, and fails if a message, a client or the
+// quorum is lost.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -94,6 +95,12 @@ async function measure(folder: string): Promise<void> {
     assert.ok((await arrived).every((payload) => payload.equals(large)));
     process.stdout.write(`${JSON.stringify({ kind, seconds: (await transfer) / count, ...delays })}\n`);
   }
+  const logs = readdirSync(folder).filter((name) => name.endsWith(".log"));
+  const lines = logs.flatMap((name) => readFileSync(join(folder, name), "utf8").split("\n"));
+  assert.deepEqual(
+    lines.filter((line) => /quorum lost|evicted|cannot reach etcd/.test(line)),
+    [],
+  );
 }
 
 if (values.help) {

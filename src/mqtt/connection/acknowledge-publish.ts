@@ -4,7 +4,7 @@ import type { Topic } from "../router/mod.ts";
 import { AckTracker, DropReason, dropUnhandled, PublishOutcome, type Session } from "../session/mod.ts";
 import { commitDelayMillisecondsMax, type Journal, type Publication } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
-import { closeOnError } from "./close.ts";
+import { closeConnection, closeOnError } from "./close.ts";
 import { sendPacket } from "./send-packet.ts";
 import { pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
 import type { PendingAck } from "./pending-acks.ts";
@@ -68,15 +68,16 @@ export function publishAndAcknowledge(
 }
 
 /** Acknowledges a broadcast, or a large message for another node, after its last delivery and the commit. */
-function acknowledgeAfter(connection: Connection, origin: PublishOrigin, delivered: Promise<void>): void {
+function acknowledgeAfter(connection: Connection, origin: PublishOrigin, delivered: Promise<unknown>): void {
   if (origin.qos === 2 && connection.leftover === null) connection.session?.receive(origin.packetId);
   connection.input.armGates();
   let ticket = Infinity;
   acknowledgeWhen(connection, origin, () => ticket, null);
   void delivered.then(
-    () => {
+    (hasCrossed) => {
+      if (hasCrossed === false) return closeConnection(connection, ReasonCode.useAnotherServer, "this node is cut off");
       ticket = connection.context.dependencies.journal.pending;
-      connection.context.releaseAcksOf(connection);
+      return connection.context.releaseAcksOf(connection);
     },
     (error: unknown) => closeOnError(connection, error),
   );

@@ -60,8 +60,8 @@ export interface SessionClaims {
      * @param mayWait ends the wait by returning false. Without it, the wait includes {@link SessionClaims.reachable}.
      */
     pace(publication: Publication, topic: Topic, mayWait?: () => boolean): Promise<void>;
-    /** Resolves when a large message that was routed has crossed the links that it overfills; null without any. */
-    crossed(publication: Publication): Promise<void> | null;
+    /** Resolves when a large message has crossed the links that it overfills, if any. False: it may be lost. */
+    crossed(publication: Publication): Promise<boolean> | null;
   };
   /**
    * Resolves when every other shard's backlog is below its limit, or has made no progress for one second. Returns null

@@ -20,6 +20,9 @@ const reports: ReadonlyMap<PublishOutcome, PublishReport> = new Map<PublishOutco
 /** How long a message waits for shards that are still starting. New connections wait equally long. */
 const shardsReadyTimeoutMilliseconds = 5000;
 
+/** Interval at which a batch whose messages are crossing a link checks whether it may still wait. */
+const crossingPollMilliseconds = 100;
+
 /**
  * Publishes a message from the server. Resolves when the message is committed at its durability level.
  * @throws TypeError synchronously, if the message is invalid
@@ -71,17 +74,25 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
       broadcasts.awaited = publication.qos === 1 && !isSystem ? publication : null;
       const outcome = dispatcher.publish(publication, mustPace ? router.topics.findName(topic.name) : topic);
       broadcasts.awaited = null;
+      const crossing = message.paced === true ? crossingOf(shard, publication, outcome) : null;
       const delivered = broadcasts.count === 0 || isSystem ? null : broadcasts.pendingOf(publication.publisherId);
       if (delivered !== null && journal.log !== null) {
         await delivered;
         journal.log.ticket = journal.pending;
       }
       if (journal.ticket > journal.committed) await shard.safe();
+      if (crossing !== null && !(await crossing)) return refused;
       return reports.get(outcome) ?? refused;
     });
   const route = (): Promise<PublishReport> =>
     publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
   return mustPace ? claims.pacing.pace(publication, topic).then(route) : route();
+}
+
+/** Resolves with false if a large message that was routed may not have reached another node; null without a wait. */
+function crossingOf(shard: OperationShard, publication: Publication, outcome: PublishOutcome): Promise<boolean> | null {
+  if (publication.qos === 0 || outcome !== PublishOutcome.matched) return null;
+  return shard.context.dependencies.claims?.pacing.crossed(publication) ?? null;
 }
 
 /** A message that must not make the messages of other tenants wait. */
@@ -94,7 +105,7 @@ interface TenantLimited {
 export interface InOrderOptions<Message> {
   /** Returns true for a message that full queues must accept beyond their limits. */
   readonly mustTake?: (message: Message) => boolean;
-  /** The messages wait for full links while this returns true. Default: they do not wait. */
+  /** While this returns true, the messages wait for full links, and until they have crossed. Default: no wait. */
   readonly mayWait?: () => boolean;
   /** Called in addition to `onImpossible` for a message that the checks refuse. */
   readonly onRefused?: (message: Message, reason: string) => void;
@@ -111,10 +122,12 @@ export async function publishInOrder<Message extends OutgoingMessage>(
   onImpossible: (message: Message, reason: string) => void,
   { mustTake, mayWait, onRefused }: InOrderOptions<Message> = {},
 ): Promise<number> {
-  const { router, journal, claims } = shard.context.dependencies;
+  const { router, journal, claims, loop } = shard.context.dependencies;
   const checked = shard.checks === null ? null : await Promise.all(messages.map((one) => checkOutput(shard, one)));
   let taken = 0;
   let pacedIndex = -1;
+  const crossings = new Map<number, Promise<boolean>>();
+  const onCrossing = (crossing: Promise<boolean>): void => void crossings.set(taken, crossing);
   /** Resolves with the next message if it has to wait for a link. */
   const publishSome = async (): Promise<Publication | null> => {
     journal.begin();
@@ -130,7 +143,7 @@ export async function publishInOrder<Message extends OutgoingMessage>(
           onImpossible(message, verdict.reason);
           onRefused?.(message, verdict.reason);
         } else if (verdict?.kind !== "dropped")
-          result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex });
+          result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex, onCrossing });
       } catch (error) {
         if (!(error instanceof TypeError)) throw error;
         onImpossible(message, error.message);
@@ -143,11 +156,27 @@ export async function publishInOrder<Message extends OutgoingMessage>(
   for (;;) {
     const committed = taken;
     const waiting = await whenShardsReady(shard, undefined, () => shard.act(undefined, publishSome));
-    if (waiting === undefined) return committed;
-    if (waiting === null || claims === null) return taken;
+    if (waiting === undefined || waiting === null || claims === null) {
+      const accepted = waiting === undefined ? committed : taken;
+      if (crossings.size === 0 || mayWait === undefined) return accepted;
+      return Math.min(accepted, await firstLost(crossings, mayWait, loop));
+    }
     pacedIndex = taken;
     await claims.pacing.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
   }
+}
+
+/** Waits for a batch's crossings, by message index. Returns the index of the first that has failed, or infinity. */
+async function firstLost(
+  crossings: ReadonlyMap<number, Promise<boolean>>,
+  mayWait: () => boolean,
+  loop: Loop,
+): Promise<number> {
+  for (const [index, crossing] of crossings) {
+    while (!(await isInTime(crossing, loop, mayWait() ? crossingPollMilliseconds : 0))) if (!mayWait()) return Infinity;
+    if (!(await crossing)) return index;
+  }
+  return Infinity;
 }
 
 /** Like {@link check}, but refuses an invalid message. */
@@ -165,6 +194,13 @@ async function checkOutput<Message extends OutgoingMessage>(
   }
 }
 
+interface OfferOptions {
+  readonly whenFull: "take" | "refuse";
+  readonly mayWait: boolean;
+  /** Called with the result of {@link crossingOf}, unless that is null. */
+  readonly onCrossing: (crossing: Promise<boolean>) => void;
+}
+
 /**
  * Returns true if the message is accepted, false if it is refused, and its publication if it has to wait for a link.
  * @throws TypeError if the message is invalid
@@ -172,7 +208,7 @@ async function checkOutput<Message extends OutgoingMessage>(
 function offer(
   shard: OperationShard,
   message: OutgoingMessage & TenantLimited,
-  { whenFull, mayWait }: { readonly whenFull: "take" | "refuse"; readonly mayWait: boolean },
+  { whenFull, mayWait, onCrossing }: OfferOptions,
 ): boolean | Publication {
   const { router, dispatcher, turn, claims } = shard.context.dependencies;
   const topic = router.topics.findName(routedTopicOf(message));
@@ -183,6 +219,8 @@ function offer(
   if (publication.qos > 0 && whenFull === "refuse" && (claims?.reachable(topic) ?? null) !== null) return false;
   if (mayWait && claims?.pacing.mustPace(publication, publication.payload.length, topic) === true) return publication;
   const outcome = dispatcher.publish(publication, topic, whenFull);
+  const crossing = crossingOf(shard, publication, outcome);
+  if (crossing !== null) onCrossing(crossing);
   if (reports.has(outcome)) return true;
   const { onTenantLimit } = message;
   if (onTenantLimit === undefined || !dispatcher.isTenantLimit(outcome, publication, topic)) return false;
@@ -206,13 +244,13 @@ async function whenShardsReady<Result>(
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
   const ready = claims?.pendingShards() ?? claims?.pauses.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
-  return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
+  return ready === null || (await isInTime(ready, loop, shardsReadyTimeoutMilliseconds)) ? run() : otherwise;
 }
 
 /** Returns false on timeout. */
-async function isInTime(ready: Promise<void>, loop: Loop): Promise<boolean> {
+async function isInTime(ready: Promise<unknown>, loop: Loop, milliseconds: number): Promise<boolean> {
   const timeout = Promise.withResolvers<boolean>();
-  const timer = loop.after(shardsReadyTimeoutMilliseconds, () => timeout.resolve(false));
+  const timer = loop.after(milliseconds, () => timeout.resolve(false));
   const isReady = await Promise.race([ready.then(() => true), timeout.promise]);
   timer.cancel();
   return isReady;

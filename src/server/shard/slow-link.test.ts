@@ -271,6 +271,57 @@ for (const [qos, type] of [
   });
 }
 
+/** Publishes a large message in each way. Returns a function that takes the responses so far. */
+const largePublishers: Record<string, (site: Awaited<ReturnType<typeof slowLink>>) => () => unknown[]> = {
+  client({ publisher }) {
+    publisher.publish("a", large, { qos: 1 });
+    return () => publisher.words();
+  },
+  request({ cluster }) {
+    const outcomes: string[] = [];
+    void cluster.actions[1]?.publish({ ...flowOutput[1], paced: true }).then(({ outcome }) => outcomes.push(outcome));
+    return () => outcomes.splice(0);
+  },
+  flow({ cluster }) {
+    const counts: number[] = [];
+    void cluster.actions[1]
+      ?.publishInOrder(flowOutput.slice(0, 2), () => assert.fail(), { mayWait: () => true })
+      .then((count) => counts.push(count));
+    return () => counts.splice(0);
+  },
+};
+
+for (const [kind, confirmation, refusal] of [
+  ["client", "puback #1", "disconnect 0x9c"],
+  ["request", "matched", "refused"],
+  ["flow", 2, 1],
+] as const) {
+  for (const end of ["the link recovers", "the other node fails", "its node is cut off"] as const) {
+    test(`a ${kind} whose large message stalls in transit gets a response when ${end}`, async (t) => {
+      await using site = await slowLink();
+      const { network, journals } = site.cluster;
+      network.carrier(remote).hold(1);
+      const responses = largePublishers[kind]?.(site) ?? assert.fail();
+      await site.elapse(2, 100);
+      Object.assign(network.carrier(1), {
+        progress: () => (network.carrier(1).waiting(remote) < large.length ? site.cluster.clock.now() : 0),
+      });
+      await site.elapse(25, 100);
+      site.bystander.send({ type: "pingreq" });
+      const early = responses();
+      if (end === "the link recovers") network.carrier(remote).release(1);
+      else if (end === "the other node fails") site.cluster.crash(remote);
+      else t.mock.getter(journals[1] ?? assert.fail(), "state", () => "cut_off");
+      await site.elapse(12, 100);
+      const late = responses();
+      t.mock.restoreAll();
+      if (end === "its node is cut off") network.carrier(remote).release(1);
+      assert.deepEqual([early, late], [[], [end === "its node is cut off" ? refusal : confirmation]]);
+      assert.deepEqual(site.bystander.take(), [{ type: "pingresp" }]);
+    });
+  }
+}
+
 test("a SUBACK waits behind a large frame, and times out only when the frame stops moving", async () => {
   await using site = await slowLink();
   await behindLargeFrame(site, () => site.bystander.subscribe("b", { qos: 0 }));

@@ -90,11 +90,20 @@ export class Pacing {
   }
 
   /** See `SessionClaims.pacing.crossed`. */
-  crossed({ payloadStart, payloadEnd }: Publication): Promise<void> | null {
+  crossed({ payloadStart, payloadEnd }: Publication): Promise<boolean> | null {
     if (payloadEnd - payloadStart <= smallBytesMax) return null;
     const full: Link[] = [];
     for (const link of this.#links) if (this.#room(link) < 0 && this.#isMoving(link, 0)) full.push(link);
-    return full.length === 0 ? null : this.#mesh.receipts.ofShards(full);
+    return full.length === 0 ? null : this.#cross(full);
+  }
+
+  async #cross(links: readonly Link[]): Promise<boolean> {
+    const { receipts, reachability, journal } = this.#mesh;
+    await receipts.ofShards(links.filter((link) => this.#links.includes(link)));
+    const isStalled = links.some(({ shard }) => reachability.isStalled(shard));
+    if (journal.state === "cut_off") return !isStalled && links.every((link) => this.#links.includes(link));
+    if (isStalled) await reachability.nextRecovery();
+    return !isStalled || this.#cross(links);
   }
 
   /** Call before the batches of a turn are sent, and after a large batch was sent within a turn. */
