@@ -255,17 +255,15 @@ export class Mesh implements SessionClaims {
     if (this.carrier.isDistributed) {
       this.pauses.onTick();
       this.reachability.onTick();
-      this.#sendClock();
+      const timestamp = this.claimClock.heartbeat();
+      const record = this.journal.admit("replace") === "admitted" ? Record.clock : Record.degradedClock;
+      for (const link of this.#links.values())
+        link.begin(link.state?.isPreviousRelease === true ? Record.clock : record).number(timestamp);
     }
     this.replication.onTick();
     this.receipts.onTick();
     this.unstored.onTick();
     this.buffers.onTick();
-  }
-
-  #sendClock(): void {
-    const timestamp = this.claimClock.heartbeat();
-    for (const link of this.#links.values()) link.begin(Record.clock).number(timestamp);
   }
 
   #joined(shard: number): void {
@@ -397,6 +395,8 @@ export class Mesh implements SessionClaims {
       case Record.limitUpdates:
         return this.limitUpdates.receive(link, reader);
       case Record.clock:
+      case Record.degradedClock:
+        link.mayBypassInbox = record === Record.degradedClock || link.state?.isPreviousRelease === true;
         return this.claimClock.saw(reader.number());
       case Record.reply:
       case Record.echo:

@@ -211,9 +211,8 @@ export class Claims {
     // The claiming shard may have crashed while its claim was queued here.
     if (!links.has(from)) return;
     if (this.#isForeign(clientId, claimant)) return this.#answer(from, claim, ClaimAnswer.foreign);
-    if (claimant !== null && this.#takeovers.latest(clientId, loop.now()) > timestamp) {
+    if (this.#takeovers.latest(clientId, loop.now()) > timestamp)
       return this.#answer(from, claim, ClaimAnswer.superseded);
-    }
     const active = this.#active.get(clientId);
     const retry = (): void => this.#claimed(from, claim);
     // Either of two users may be the session's user, so neither supersedes the other. The earlier claim goes first.
@@ -236,7 +235,8 @@ export class Claims {
     const afterPolling = (): void => this.#claimed(from, { ...claim, hasPolled: true });
     if (!isLate && claim.hasPolled !== true && session?.writer?.pollInput?.(afterPolling) === true) return undefined;
     if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
-    if (claimant !== null && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
+    const mustRemember = claimant !== null || this.#mesh.carrier.isDistributed;
+    if (mustRemember && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
     session?.writer?.beforeTakeover?.({ cleanStart, isLate });
     const surrendered = sessions.surrender(clientId, cleanStart);
     const answer = session === null ? ClaimAnswer.none : ClaimAnswer.ended;
@@ -280,8 +280,8 @@ export class Claims {
     if (answer === ClaimAnswer.foreign) return this.#refused(claim, own);
     if (answer !== ClaimAnswer.superseded) {
       const offer = answer === ClaimAnswer.offer ? readOffer(reader) : null;
-      if (own?.answered(from, offer) !== true && offer !== null) peers.send(from, Record.declined, claim);
-      if (answer !== ClaimAnswer.none) own?.foundOwner();
+      const isAccepted = own?.answered(from, offer, answer !== ClaimAnswer.none) === true;
+      if (!isAccepted && offer !== null) peers.send(from, Record.declined, claim);
       return;
     }
     if (own !== null) return own.supersede();

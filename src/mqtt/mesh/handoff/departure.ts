@@ -86,8 +86,7 @@ export class Departure implements Receiver, ClaimName {
     const receipts = mesh.receipts.ofClient(this.clientId);
     if (receipts !== null) this.#awaited.add("receipts");
     void receipts?.then(() => this.#met("receipts"));
-    const own: Subscription[] = [];
-    for (const subscription of session.subscriptions) own.push(subscription);
+    const own = [...session.subscriptions];
     const writer = mesh.peers.send(this.to, Record.answer, this);
     writer?.byte(ClaimAnswer.offer);
     const offer = { stored: session.durable?.session ?? 0, subscriptions: own.map(saveSubscription) };
@@ -168,7 +167,8 @@ export class Departure implements Receiver, ClaimName {
 
   /** False if everything that the offline session would queue arrives through the inbox. */
   get #queuesMeshMessages(): boolean {
-    const { sessions, dispatcher, journal } = this.#mesh;
+    const { sessions, dispatcher, journal, links } = this.#mesh;
+    if ([...links.values()].some((link) => link.mayBypassInbox)) return true;
     if (!this.persistent || sessions.settings.queuesQos0 === true || this.#session.qosMin > 0) return true;
     return dispatcher.levels.hasMemoryTopics || journal.admit("replace") !== "admitted";
   }

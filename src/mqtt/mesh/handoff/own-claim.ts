@@ -107,11 +107,6 @@ export class OwnClaim implements ClaimName {
     if (hasUser) writer?.text(claimant);
   }
 
-  /** Call when a shard has offered or ended the session. A cluster's other shards then have nothing to add. */
-  foundOwner(): void {
-    if (this.#state.name === "searching" && this.#mesh.carrier.isDistributed) this.#pollAfter(timeouts.grace);
-  }
-
   /** Handles the response that the session belongs to another user. A session that is already moving still arrives. */
   foreign(): void {
     if (this.#state.name === "searching") this.#end("foreign");
@@ -129,13 +124,15 @@ export class OwnClaim implements ClaimName {
   }
 
   /** Handles a response to the claim. Returns false if the claim does not accept the offer. */
-  answered(from: number, offer: SessionOffer | null): boolean {
+  answered(from: number, offer: SessionOffer | null, isOwner = false): boolean {
     const state = this.#state;
     if (state.name !== "searching") return false;
     state.silent.delete(this.#mesh.peers.slotOf(from));
     const accepts = offer !== null && state.offer === null;
     if (accepts) state.offer = { ...offer, from };
     this.#decide(state);
+    // Once a shard has offered or ended the session, a cluster's other shards have nothing to add.
+    if (isOwner && this.#state === state && this.#mesh.carrier.isDistributed) this.#pollAfter(timeouts.grace);
     return accepts;
   }
 

@@ -2,8 +2,8 @@ import type { ClaimName } from "./peers.ts";
 import { timeouts } from "../timing.ts";
 
 /**
- * The claims for which this shard has recently given up a session. While a user replaces its session, the session
- * exists on no shard, so an earlier claim of another user that arrives late would find the client identifier free.
+ * The claims for which this shard has recently given up a session. While a client replaces its session, the session
+ * exists on no shard, so an earlier claim that arrives late would find the client identifier free.
  */
 export class RecentTakeovers {
   #current = new Map<string, number>();

@@ -111,6 +111,43 @@ test("of two shards that cannot reach each other, only one gets the owner's cons
   assert.deepEqual([...responses, first.words(), second.words()], [["connack"], [], ["disconnect 0x8e"], ["connack"]]);
 });
 
+test("of two simultaneous connections, only the later stays open if its claim reaches the owner first", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  await connect(cluster, 0, {}, 0);
+  cluster.network.carrier(0).hold(1);
+  const first = await connect(cluster, 1, {}, 0);
+  cluster.network.carrier(1).hold(silent);
+  const second = await connect(cluster, silent, {}, 0);
+  cluster.network.carrier(0).release(1);
+  await elapseBriefly(cluster);
+  const responses = [first.words(), second.words()];
+  separate(cluster, "release");
+  await cluster.settled();
+  assert.deepEqual([...responses, second.words()], [["connack", "disconnect 0x8e"], ["connack"], []]);
+});
+
+test("a moving session gets a will from a briefly silent shard that cannot commit", async (t) => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  (await connect(cluster, 0, persistent, 0)).subscribe("a");
+  const device = cluster.stream(silent);
+  const will = { topic: "a", payload: Buffer.from("gone"), qos: 1, retain: false, properties: {} } as const;
+  device.connect("device", { ...persistent, will });
+  await cluster.settled();
+  const outage = t.mock.method(cluster.journals[silent] ?? assert.fail(), "admit", (kind: string) =>
+    kind === "buffer" ? "admitted" : "cut_off",
+  );
+  await elapse(cluster, 200);
+  separate(cluster, "hold");
+  device.send({ type: "disconnect", reasonCode: 4, properties: {} });
+  const moved = await connect(cluster, 1, persistent, 800);
+  separate(cluster, "release");
+  await cluster.settled();
+  outage.mock.restore();
+  assert.deepEqual(moved.words(), ["connack present", "gone qos1 #1"]);
+});
+
 test("a session that queues QoS 0 messages moves only after a briefly silent shard has delivered them", async () => {
   using folder = testFolder();
   await using cluster = await start(folder.path, { queue_qos0_messages: true });

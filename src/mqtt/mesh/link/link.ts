@@ -38,6 +38,8 @@ export class Link {
   readyAt: number = Infinity;
   /** The mesh clock timestamp of the latest batch from the shard. */
   heardUpTo = 0;
+  /** True if the shard may send durable messages over the mesh, according to its latest heartbeat. */
+  mayBypassInbox = false;
   /** Bytes of all batches so far. */
   sentBytes = 0;
   /** QoS 1 and 2 messages since `Reachability` last reset the count. */

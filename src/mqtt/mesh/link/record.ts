@@ -52,6 +52,8 @@ export const Record = {
   limitUpdates: 19,
   /** timestamp(8): the sender's claim clock. Sent only in a cluster. */
   clock: 21,
+  /** Replaces {@link Record.clock} while the sender cannot commit, and sends durable messages over the mesh. */
+  degradedClock: 46,
   /** version(8): the receiver's next changes of unstored retained messages must be later; see `ClockOrder`. */
   retainedVersion: 22,
   /** client id, timestamp(8): the old shard has received the session's mesh messages, and awaits the request entry. */
