@@ -55,8 +55,9 @@ export class ListenerSet {
   /** The latest configuration; null before the start. */
   #config: Config | null = null;
   #closed = false;
-  /** The listeners whose sockets {@link suspend} has closed; null unless suspended. */
+  /** The listeners whose sockets {@link setSuspended} has closed; null unless suspended. */
   #suspended: Set<OpenListener> | null = null;
+  readonly #suspensions = new Set<"drain" | "isolation">();
 
   constructor(dependencies: ListenerSetDependencies) {
     this.#dependencies = dependencies;
@@ -92,16 +93,15 @@ export class ListenerSet {
   }
 
   /**
-   * Closes the configured listeners' sockets until {@link resume}. A load balancer can retry a refused connection on
-   * another node, but not a connection that was accepted and then closed.
+   * Closes the configured listeners' sockets while any cause applies. A load balancer can retry a refused connection
+   * on another node, but not a connection that was accepted and then closed. Afterwards, reopens the sockets on their
+   * previous ports. A listener that fails to open is logged.
    */
-  suspend(): Promise<void> {
-    return this.#changes.run(() => this.#closeSockets((this.#suspended ??= new Set())));
-  }
-
-  /** Reopens the sockets on their previous ports. A listener that fails to open is logged. */
-  resume(): Promise<void> {
+  setSuspended(cause: "drain" | "isolation", applies: boolean): Promise<void> {
+    if (applies) this.#suspensions.add(cause);
+    else this.#suspensions.delete(cause);
     return this.#changes.run(async () => {
+      if (this.#suspensions.size > 0) return this.#closeSockets((this.#suspended ??= new Set()));
       const closed = [...this.#entries.values()].filter(({ open }) => this.#suspended?.has(open));
       for (const entry of closed) await this.#remove(entry);
       this.#suspended = null;

@@ -26,7 +26,7 @@ export interface RunningShardDependencies extends ShardDependencies {
   readonly config: Config;
   readonly stopAll: (timeoutMilliseconds: number) => Promise<void>;
   readonly onStatistics: BrokerServices["onStatistics"];
-  readonly listenerSet: Pick<ListenerSet, "suspend" | "resume" | "acceptPort">;
+  readonly listenerSet: Pick<ListenerSet, "setSuspended" | "acceptPort">;
   readonly logger: Logger;
   readonly choice: TransportChoice;
   readonly hookSet: HookSet;
@@ -86,7 +86,7 @@ export class RunningShard extends StartedBroker implements Broker {
   readonly moveClients = async (step: DrainStep | null): Promise<DrainProgress> => {
     const { shard, listenerSet } = this.#dependencies;
     const { drainShard } = await import("./drain-shard.ts");
-    if (step?.isRebalance !== true) await (step === null ? listenerSet.resume() : listenerSet.suspend());
+    if (step?.isRebalance !== true) await listenerSet.setSuspended("drain", step !== null);
     return drainShard(shard, step);
   };
 

@@ -5,6 +5,7 @@ import {
   type Clock,
   type Logger,
   type Random,
+  repeat,
   runImmediately,
   silentLogger,
   systemClock,
@@ -71,6 +72,7 @@ import {
 } from "../../mqtt/session/mod.ts";
 import { formatFile, StoreTime } from "../../storage/store/mod.ts";
 import { Shard } from "./shard.ts";
+import { tickMilliseconds } from "./ticker.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./websocket-attachment.ts";
 import type { DeviceRequest, DeviceResponse, LoadedPlugin, NodePlugins, PluginUse } from "../plugins/mod.ts";
@@ -283,7 +285,11 @@ export async function startShard(config: Config, services: OneShardDependencies 
   actions.operations.streams = streams.load;
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
+  // If the floating address leaves during a handshake, the client waits for its own timeout.
+  const followLease = (): Promise<void> => listenerSet.setSuspended("isolation", rechecks.isIsolated);
+  const leaseWatch = config.cluster?.floating_address ? repeat(clock, () => tickMilliseconds, followLease) : null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
+    leaseWatch?.cancel();
     rechecks.close();
     await Promise.all([listenerSet.close(), certificates?.close()]);
     actions.operations.stopConsumers();

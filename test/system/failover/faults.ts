@@ -62,7 +62,24 @@ export const faults: Readonly<Record<string, Fault>> = {
     return async () => {
       await until("the isolated node disconnects a clean session", () => isClosed);
       await assert.rejects(connectOnce(login, direct), "the isolated node accepts a clean session");
+      await until("the isolated node refuses TCP connections", async () => {
+        const error: unknown = await connectOnce(login, direct).catch((reason: unknown) => reason);
+        return error instanceof Error && "code" in error && error.code === "ECONNREFUSED";
+      });
       await routes("delete");
+      await until("the node accepts clients again", async () => Boolean((await connectOnce(login, direct)).end()));
+    };
+  },
+  /** A second machine fails for a while, so that the remaining node closes its listeners and must reopen them. */
+  quorum(machine, site) {
+    machine.setCable("silent");
+    return async () => {
+      const { active, witness } = site;
+      witness.setCable("silent");
+      await until("no node has the address", () => !active.hasAddress);
+      witness.setCable("plugged");
+      await until("the remaining node has the address again", () => active.hasAddress);
+      machine.setCable("plugged");
     };
   },
   upgrade(machine) {

@@ -18,6 +18,7 @@ const allSteps = [
   ...["power", "cable"].flatMap((fault) => roles.map((role) => `${fault}:${role}`)),
   ...["switch", "crash", "freeze", "isolation", "loss"].map((fault) => `${fault}:active`),
   "loss:witness",
+  "quorum:standby",
   ...roles.map((role) => `upgrade:${role}`),
 ];
 const targetSeconds = 5;
