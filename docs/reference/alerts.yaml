@@ -69,6 +69,15 @@ groups:
         annotations:
           summary: A cluster node is down.
           description: Start the node and read its log, or remove it with `akasa cluster leave`.
+      - alert: AkasaLogFilling
+        expr: akasa_problems{problem="logFilling"} > 0
+        for: 1m
+        labels:
+          severity: critical
+          problem: logFilling
+        annotations:
+          summary: The replicated log grows while storage nodes are down. Durable writes stop when it is full.
+          description: Start the stopped storage nodes, or remove them with `akasa cluster leave`.
       - alert: AkasaNodeNotReady
         expr: akasa_problems{problem="nodeNotReady"} > 0
         for: 1m

@@ -44,3 +44,15 @@ test("/health names the nodes with which something is wrong, and no machines tha
     "cluster: machines that could not join: 1",
   ]);
 });
+
+test("a growing log is reported only while too few storage nodes run to compact it", () => {
+  const counts = { sessionsOf: [], shards: 0, behind: 0, clients: 0, clockAheadSeconds: 0 };
+  const up = { ...counts, name: "a", version: "1", isReachable: true, state: "running", stores: true } as const;
+  const down = { ...up, name: "b", state: "gone" } as const;
+  const status = { node: "a", obstacle: null, obstacleCause: null, leader: "a", etcdRestarts: 0, refused: [] };
+  const warningOf = (logRatio: number, ...nodes: ClusterStatus["nodes"]): string | undefined =>
+    clusterWarnings({ ...status, nodes, logRatio }).find((warning) => warning.includes("log"));
+  assert.equal(warningOf(0.1, up, down), "cluster: the replicated log is 10 % full; start or remove stopped nodes");
+  assert.equal(warningOf(0.09, up, down), undefined);
+  assert.equal(warningOf(0.5, up, up, down), undefined);
+});

@@ -8,6 +8,8 @@ const clockSecondsMax = 1;
 const lagEntriesMax = 10_000;
 /** Number of storage nodes needed to tolerate the loss of any one node. */
 const storageNodesMin = 3;
+/** The part of its limit from which a log that cannot be compacted is reported. */
+const logRatioMax = 0.1;
 
 type ClusterSnapshot = Pick<Snapshot, "cluster">;
 type Find = (snapshot: ClusterSnapshot) => Finding[];
@@ -30,6 +32,7 @@ type Name =
   | "nodePartitioned"
   | "linkSlow"
   | "nodeDown"
+  | "logFilling"
   | "nodeNotReady"
   | "nodeDraining"
   | "nodeBehind"
@@ -107,6 +110,19 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
       ({ state }) => state !== "running",
       ({ state }) => (state === "gone" ? "is down" : `is still ${state}`),
     ),
+  },
+  logFilling: {
+    severity: "critical",
+    summary: "The replicated log grows while storage nodes are down. Durable writes stop when it is full.",
+    remedy: "Start the stopped storage nodes, or remove them with `akasa cluster leave`.",
+    alert: { forMinutes: 1 },
+    find: inCluster(({ nodes, logRatio = 0 }) => {
+      const storing = nodes.filter(({ stores }) => stores);
+      const down = storing.filter(({ state }) => state === "gone").length;
+      const percent = Math.floor(logRatio * 100);
+      const warning = `cluster: the replicated log is ${percent} % full; start or remove stopped nodes`;
+      return when(logRatio >= logRatioMax && down > 0 && 2 * down >= storing.length, { warning });
+    }),
   },
   nodeNotReady: {
     severity: "critical",

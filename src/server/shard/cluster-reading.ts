@@ -126,6 +126,8 @@ export interface ClusterStatus {
   readonly refusesLogins?: boolean;
   /** True while the node rejects durable writes because it reaches no quorum. Default: false. */
   readonly isCutOff?: boolean;
+  /** The size of the replicated log, relative to the size at which durable writes are rejected. Default: 0. */
+  readonly logRatio?: number;
 }
 
 /** A configuration file that differs between nodes, or that lacks a committed change. */

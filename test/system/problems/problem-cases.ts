@@ -239,6 +239,7 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
   const peer = (changes: Partial<NodeStatus>) => ({ nodes: [node, { ...node, name: "b", ...changes }] });
   const states: readonly (readonly [ProblemName, Partial<ClusterStatus>])[] = [
     ["nodeDown", peer({ state: "gone" })],
+    ["logFilling", { ...peer({ state: "gone" }), logRatio: 0.2 }],
     ["nodeUnreachable", peer({ isReachable: false })],
     ["linkSlow", peer({ link: { state: "slow", delaySeconds: 2, pendingBytes: 1 } })],
     ["nodePartitioned", { isCutOff: true }],

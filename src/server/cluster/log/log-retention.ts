@@ -68,6 +68,8 @@ export class LogRetention {
   isJoined = false;
   /** The result of the latest check; null before the first one. */
   usage: EtcdUsage | null = null;
+  /** See `ClusterStatus.logRatio`. */
+  ratio = 0;
   /** True once the first check has a result or has failed. */
   hasChecked = false;
   readonly #options: LogRetentionOptions;
@@ -135,6 +137,7 @@ export class LogRetention {
     });
     if (this.#closed) return;
     this.usage = usage;
+    this.ratio = usage.usedBytes / (usage.usedBytes + roomBytes(usage));
     this.#checked = { time: clock.now(), position };
     this.hasChecked = true;
     log.setRoom(roomBytes(usage));
@@ -263,7 +266,7 @@ export class LogRetention {
 /** Describes each {@link SpaceProblem}, with the action that resolves it. */
 export const spaceMessages: Readonly<Record<SpaceProblem, string>> = {
   logFull:
-    "the replicated log is full; durable writes resume when all running storage nodes, and a majority of all, have applied it",
+    "the replicated log is full; durable writes resume when all running storage nodes, and a majority of all, have applied it: start the stopped nodes, or remove them with akasa cluster leave",
   alarm: "etcd is out of space (NOSPACE); compacting and defragmenting it",
   stillFull:
     "etcd is out of space (NOSPACE) after compaction; start the stopped storage nodes, or restart with a larger ETCD_QUOTA_BACKEND_BYTES",

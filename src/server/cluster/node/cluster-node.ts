@@ -201,6 +201,7 @@ export class ClusterNode implements ClusterPeers {
       drift: this.configuration.driftAmong(nodes),
       refused: refusalsIn(this.#latest),
       storeRepairs: this.#options.health.recentRepairs,
+      logRatio: this.#current?.run.retention.ratio ?? 0,
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
     };
