@@ -178,6 +178,13 @@ test("cluster resize refuses the first node's outdated list", slow, () =>
   first.refuses(/does not track/, "cluster", "resize", "-c", "akasa.yaml"),
 );
 
+test("a backup of the first node never creates a second cluster", slow, async () => {
+  await first.akasa("backup", "--complete", "akasa.backup");
+  await first.refuses(/second cluster/, "restore", "akasa.backup", "restored");
+  assert.ok(!existsSync(first.at("restored/akasa.yaml")));
+  await first.refuses(/second cluster/, "cluster", "restore", "-c", "akasa.yaml", "akasa-data/standalone");
+});
+
 test("a witness has no key of a CA", () => {
   assert.deepEqual(globSync("**/*.key", { cwd: witness.at(managed) }), ["cluster-ca/node.key"]);
 });

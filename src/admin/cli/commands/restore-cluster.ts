@@ -5,6 +5,7 @@ import { exportText, importLines, isDataFolder } from "../../../storage/archive/
 import { systemClock, systemReason, AkasaError } from "../../../foundation/base/mod.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { ExitCode } from "../exit-code.ts";
+import { checkRestorable } from "../join/check-restorable.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { Progress } from "../output/progress.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";
@@ -19,6 +20,7 @@ export async function restoreFrom(source: string, { config: file }: { readonly c
   const { config } = loadConfigFile(file);
   const { cluster, node_id: nodeId } = config;
   if (cluster === null) throw new CommandError(ExitCode.config, `${file}: has no cluster section`);
+  checkRestorable(config, "remove the cluster section, set durability to local, load the data with akasa import");
   const isFolder = await isFolderSource(source);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId });
   const { restoreCluster } = await import("../../../server/cluster/mod.ts");

@@ -16,6 +16,7 @@ import { createLineLogger } from "../../daemon/mod.ts";
 import { asConfigError } from "../config-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { becomeOwnerOf } from "../data-owner.ts";
+import { checkRestorable } from "../join/check-restorable.ts";
 import { Progress } from "../output/progress.ts";
 import { reportMissing } from "../output/report-missing.ts";
 import { reportOmissions } from "../output/report-omissions.ts";
@@ -108,6 +109,7 @@ async function fill(
   const { text, config } = restoredConfig(target, manifest, options);
   const isJoining = options.join === true;
   if (isJoining && config.cluster === null) throw usage("--join is for the nodes of a cluster");
+  if (!isJoining) checkRestorable(config, "restore with --set cluster=null --set durability=local");
   if (!isJoining && config.cluster !== null && !manifest.hasStore) {
     throw usage("this backup has no messages: restore it with --join, or use the backup of a storage node");
   }
