@@ -6,7 +6,8 @@ import { once } from "node:events";
 import { existsSync, globSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect, createServer } from "node:tls";
-import type { ApiSchemas } from "../../src/admin/http/mod.ts";
+import { callMember } from "../../src/admin/cli/join/member-client.ts";
+import { type ApiSchemas, parseJoinToken } from "../../src/admin/http/mod.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import { needEtcd } from "../kit/etcd.ts";
 import { onLoopback } from "./acme-init.ts";
@@ -187,6 +188,12 @@ test("a backup of the first node never creates a second cluster", slow, async ()
 
 test("a witness has no key of a CA", () => {
   assert.deepEqual(globSync("**/*.key", { cwd: witness.at(managed) }), ["cluster-ca/node.key"]);
+});
+
+test("a member sends no files to a witness", slow, () => {
+  const token = parseJoinToken(used);
+  const request = { secret: token.secret, attempt: "a", node: witness.name, replaces: null, publicKey: "none" };
+  return assert.rejects(callMember(first.name, token, "files", { ...request, isWitness: true }), /receives no files/);
 });
 
 test("another member refuses a used token", slow, () =>

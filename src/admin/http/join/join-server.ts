@@ -83,6 +83,7 @@ async function respond(message: IncomingMessage, response: ServerResponse, optio
   const isSmall = Number(message.headers["content-length"]) <= limits.bodyBytes;
   const body: unknown = step !== undefined && isSmall ? await json(message).catch(() => null) : null;
   if (step === undefined || !isJoinRequest(body)) throw new AkasaError("usage", "expected akasa cluster join");
+  if (step === "files" && body.isWitness) throw new AkasaError("usage", "a witness receives no files");
   const request = { ...body, node: nodeName(body.node), replaces: body.replaces && nodeName(body.replaces) };
   const { member, plan } = await admit(request, options);
   logger.info("join request accepted", { step, other: request.node, address: response.socket?.remoteAddress ?? "" });
@@ -112,10 +113,10 @@ async function admit(
   assert(cluster !== null && clusterFiles !== null, "a node stays a node");
   const check = (): void => {
     if (cluster.nodes.length === 0) throw new AkasaError("broker_unreachable", "the member is starting; try again");
-    readAuthority(clusterCaFolderOf(control.current.data_dir));
     planJoin(cluster, request);
   };
-  await new JoinTokens(clusterFiles.sharedText, clock).use(request, check).catch((cause: unknown) => {
+  const { key } = readAuthority(clusterCaFolderOf(control.current.data_dir));
+  await new JoinTokens(clusterFiles.sharedText, key, clock).use(request, check).catch((cause: unknown) => {
     if (cause instanceof AkasaError) throw cause;
     throw new AkasaError("broker_unreachable", "the member has no quorum; see akasa cluster status", { cause });
   });

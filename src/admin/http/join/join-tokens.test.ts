@@ -15,9 +15,10 @@ const shared: SharedText = {
   },
 };
 const clock = new ManualClock();
-const tokens = new JoinTokens(() => shared, clock);
+const { newKey } = await loadSigning();
+const tokens = new JoinTokens(() => shared, await newKey("ecdsa"), clock);
 const use = (secret: string, attempt: string, node = "a"): Promise<void> =>
-  tokens.use({ secret, attempt, node }, () => {});
+  tokens.use({ secret, attempt, node, isWitness: false }, () => {});
 
 test("only one of two machines that use a token concurrently succeeds", async () => {
   const { secret } = await tokens.create(60);
@@ -37,10 +38,27 @@ test("a machine can repeat its join, but not under another name or after the exp
   await assert.rejects(use(secret, "first"), /has expired/);
 });
 
+test("a token that was stored without the cluster CA's key is unknown", async () => {
+  const { secret } = await new JoinTokens(() => shared, await newKey("ecdsa"), clock).create(60);
+  await assert.rejects(use(secret, "first"), /unknown/);
+});
+
+test("a change in etcd cannot extend a token", async () => {
+  const { secret, expiresAt } = await tokens.create(60);
+  stored = String(stored).replaceAll(`:${expiresAt}`, `:${expiresAt + 1}`);
+  await assert.rejects(use(secret, "first"), /unknown/);
+});
+
+test("a witness cannot repeat its join as a node", async () => {
+  const { secret } = await tokens.create(60);
+  await tokens.use({ secret, attempt: "first", node: "a", isWitness: true }, () => {});
+  await assert.rejects(use(secret, "first"), /already been used/);
+});
+
 test("a refused join leaves its token unused", async () => {
   const { secret } = await tokens.create(60);
   await assert.rejects(
-    tokens.use({ secret, attempt: "first", node: "a" }, () => assert.fail("running")),
+    tokens.use({ secret, attempt: "first", node: "a", isWitness: false }, () => assert.fail("running")),
     /running/,
   );
   await use(secret, "second", "b");
@@ -48,7 +66,7 @@ test("a refused join leaves its token unused", async () => {
 
 test("a caller with an unknown token learns nothing about the nodes", () =>
   assert.rejects(
-    tokens.use({ secret: "guess", attempt: "first", node: "a" }, () => assert.fail("running")),
+    tokens.use({ secret: "guess", attempt: "first", node: "a", isWitness: false }, () => assert.fail("running")),
     /unknown/,
   ));
 

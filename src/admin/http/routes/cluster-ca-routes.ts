@@ -5,7 +5,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { Type } from "typebox";
 import { AkasaError, pause, type SharedText } from "../../../foundation/base/mod.ts";
 import { clusterCaFolderOf, usesClusterCa } from "../../../foundation/config/mod.ts";
-import { authorityFiles, ClusterNames, type NameChanges, readCertificateFile } from "../../../network/ca/mod.ts";
+import { ClusterNames, type NameChanges, readAuthority } from "../../../network/ca/mod.ts";
 import { localOwner } from "../auth/local-commands.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { formatJoinToken } from "../join/join-protocol.ts";
@@ -29,11 +29,12 @@ export function addClusterCaRoutes(api: FastifyInstance, files: ConfiguredFiles)
     "/cluster/tokens",
     { config: { role: "admin" }, schema: { hide: true, body: lifetime } },
     async ({ owner, body }) => {
-      const tokens = new JoinTokens(sharedTextFor(owner), clock);
+      const sharedText = sharedTextFor(owner);
       const config = configOf(files);
       if (!usesClusterCa(config))
         throw notConfigured("tokens need a cluster from akasa cluster init; add a node with akasa cluster join NODE");
-      const ca = readCertificateFile(authorityFiles(clusterCaFolderOf(config.data_dir)).certFile);
+      const { certificate: ca, key } = readAuthority(clusterCaFolderOf(config.data_dir));
+      const tokens = new JoinTokens(sharedText, key, clock);
       const { secret, expiresAt } = await tokens.create(body.lifetimeSeconds).catch(withoutQuorum);
       const expires = new Date(expiresAt).toISOString();
       return { token: formatJoinToken({ secret, ca }), member: broker.cluster?.node, expires };
