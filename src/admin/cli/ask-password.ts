@@ -1,4 +1,5 @@
 import type { Readable, Writable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 
 import { decodeText, encodingOf } from "../../foundation/base/mod.ts";
 import { CommandError } from "./report-error.ts";
@@ -20,6 +21,11 @@ export async function askPassword(source: PasswordSource): Promise<Buffer> {
   const password = source.input.isTTY === true ? await promptTwice(source) : await firstLine(source.input);
   if (password.length === 0) throw new CommandError(ExitCode.usage, "the password is empty");
   return password;
+}
+
+/** Prompts for a token without echo. If the input is not a terminal, reads all of it: a token may be wrapped. */
+export async function askToken(source: PasswordSource): Promise<string> {
+  return source.input.isTTY === true ? promptHidden(source, "Token: ") : decodeText(await buffer(source.input));
 }
 
 async function firstLine(input: Readable): Promise<Buffer> {

@@ -64,7 +64,7 @@ export class Site {
   /** Adds an empty machine to the cluster of `member`, and starts it. */
   async join(machine: Machine, member: Machine, role: "witness" | "node"): Promise<void> {
     const command = quickStartCommands()[role === "node" ? 1 : 2]?.replace(this.machines[0].address, member.address);
-    await machine.shell(`TOKEN=${await member.shell("akasa cluster token")}; ${command}`);
+    await machine.shell(`echo ${await member.shell("akasa cluster token")} | ${command}`);
     await machine.startAkasa().line(/running as a witness|listening.*http/);
   }
 

@@ -21,7 +21,7 @@ Examples:
   akasa cluster                                      list the nodes and the session slots that they own
   akasa cluster init --node 10.0.0.1                 turn a stopped broker into the first node
   akasa cluster token                                on a node: print a token for one more machine
-  akasa cluster join 10.0.0.1 --token TOKEN          on that machine: get its configuration and certificates
+  akasa cluster join 10.0.0.1 --token -              on that machine: get its configuration and certificates
   akasa cluster join mqtt-4.example.com              add a node that you configure yourself
   akasa cluster leave mqtt-2.example.com             remove a node permanently; its sessions fail over
   akasa cluster drain --url http://mqtt-2:8881       move the clients of a node to the other nodes

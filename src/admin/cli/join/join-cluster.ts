@@ -15,6 +15,7 @@ import {
 import { authorityFiles, currentServerFolder, loadSigning, readAuthority } from "../../../network/ca/mod.ts";
 import { BackupReader } from "../../../storage/archive/mod.ts";
 import { joinAddressOf, type JoinOffer, type JoinPlan, type JoinStep, parseJoinToken } from "../../http/mod.ts";
+import { askToken } from "../ask-password.ts";
 import { safeText } from "../safe-text.ts";
 import { withSettings } from "../with-settings.ts";
 import { JoinTarget, type TargetOptions } from "./join-target.ts";
@@ -42,7 +43,8 @@ interface Inherited {
 /** @throws AkasaError, CommandError. The command can then be repeated with the same token. */
 export async function joinCluster(member: string, options: JoinOptions): Promise<void> {
   const { set = [], witness: isWitness = false } = options;
-  const token = parseJoinToken(options.token);
+  const source = { input: process.stdin, prompt: process.stderr };
+  const token = parseJoinToken(options.token === "-" ? await askToken(source) : options.token);
   if (set.some((pair) => /^(?:data_dir|cluster(?:\.(?:node|witness|tls[\w.]*))?)=/.test(pair)))
     throw new AkasaError("usage", "--set cannot change cluster.tls, or what --data-dir, --node and --witness set");
   const target = new JoinTarget(options);

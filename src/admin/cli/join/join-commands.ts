@@ -42,7 +42,7 @@ export function addSetupCommands(cluster: Command): void {
 export function addTokenOptions(join: Command): Command {
   const service = new Option("--service", "configure the Debian package's service, in /etc/akasa and /var/lib/akasa");
   return join
-    .option("--token <token>", "from akasa cluster token: configure this machine as a new node")
+    .option("--token <token>", "configure this machine as a new node; - prompts for the token, or reads standard input")
     .option("--node <address>", "where other nodes reach this machine (default: its address towards the member)")
     .option("--replace <node>", "remove this dead node, if the new node has another address")
     .option("--witness", "only vote: serve no clients, and receive no key of a CA")
@@ -64,7 +64,7 @@ async function printToken({ lifetimeSeconds, dataDir, json }: TokenOptions): Pro
   if (json === true) return void process.stdout.write(`${JSON.stringify(created)}\n`);
   process.stdout.write(`${created.token}\n`);
   process.stderr.write(
-    `The token works once, until ${created.expires}. Keep it secret. On the new machine, run:\n` +
-      `  akasa cluster join ${shellWord(created.member)} --token TOKEN\n`,
+    `The token works once, until ${created.expires}. Keep it secret. On the new machine, paste it into:\n` +
+      `  akasa cluster join ${shellWord(created.member)} --token -\n`,
   );
 }
