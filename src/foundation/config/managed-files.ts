@@ -22,6 +22,7 @@ const names = {
   flows: "flows",
   rules: "rules",
   marker: ".new",
+  standalone: ".standalone",
 } as const;
 
 function pathOf({ data_dir }: Pick<Config, "data_dir">, file: keyof typeof names): string {
@@ -31,6 +32,20 @@ function pathOf({ data_dir }: Pick<Config, "data_dir">, file: keyof typeof names
 /** The marker that exists from the creation of the managed files until a cluster node has loaded their content. */
 export function newFilesMarkerOf(config: Pick<Config, "data_dir">): string {
   return pathOf(config, "marker");
+}
+
+/** The marker that exists from the start of a standalone broker until a cluster has accepted its managed files. */
+export function standaloneMarkerOf(config: Pick<Config, "data_dir">): string {
+  return pathOf(config, "standalone");
+}
+
+/** Creates the marker of {@link standaloneMarkerOf}, if the broker has managed files. */
+export function markStandalone(config: Config): void {
+  try {
+    if (config.managed_files) writeFileSync(standaloneMarkerOf(config), "", { flag: "wx", mode: 0o600 });
+  } catch {
+    // The marker exists, or the disk is full or read-only, which must not prevent the start.
+  }
 }
 
 /** Fills in the keys of files that are not set, if `managed_files` is true. */

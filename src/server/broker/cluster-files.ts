@@ -2,7 +2,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { AkasaError, type CheckedFile } from "../../foundation/base/mod.ts";
 import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
-import { type Config, type HookReference, newFilesMarkerOf } from "../../foundation/config/mod.ts";
+import { type Config, type HookReference, newFilesMarkerOf, standaloneMarkerOf } from "../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
 import type { Broker, ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
 import { ConfigurationCatalog } from "./configuration-catalog.ts";
@@ -14,6 +14,7 @@ const blankAdvice = "it is empty or missing on this node; name it to empty or de
 export class FileHost implements ConfigurationHost {
   readonly catalog: ConfigurationCatalog;
   readonly #marker: string;
+  readonly #standaloneMarker: string;
   /** True once the files are up to date for the first time. */
   hasSynchronized = false;
   /** The functions that load changed files. */
@@ -22,11 +23,14 @@ export class FileHost implements ConfigurationHost {
   constructor(config: Config) {
     this.catalog = new ConfigurationCatalog(config);
     this.#marker = newFilesMarkerOf(config);
+    this.#standaloneMarker = standaloneMarkerOf(config);
   }
 
   get hasNewFiles(): boolean {
     return existsSync(this.#marker);
   }
+
+  readonly wasStandalone = (): boolean => existsSync(this.#standaloneMarker);
 
   async reload(): Promise<void> {
     await Promise.all(Array.from(this.loaders, (load) => load()));
@@ -34,6 +38,7 @@ export class FileHost implements ConfigurationHost {
 
   onSynchronized(): void {
     if (this.hasNewFiles) rmSync(this.#marker);
+    if (this.wasStandalone()) rmSync(this.#standaloneMarker);
     this.hasSynchronized = true;
   }
 }

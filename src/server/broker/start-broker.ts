@@ -12,6 +12,7 @@ import {
   memoryWarning,
   completeConfig,
   createManagedFiles,
+  markStandalone,
   securityWarnings,
 } from "../../foundation/config/mod.ts";
 import {
@@ -76,6 +77,7 @@ async function startShards(
   }
   const count = canShare ? wanted : 1;
   if (config.cluster !== null) return startNode({ ...config, cluster: config.cluster }, count, { ...services, logger });
+  markStandalone(config);
   const certificates = new BrokerCertificates(config, { clock: services.clock ?? systemClock, logger });
   if (count === 1) {
     const shard = await startShard(config, {

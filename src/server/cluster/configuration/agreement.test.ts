@@ -74,15 +74,36 @@ test("empty nodes that start first do not overwrite the node that has the files"
 test("the first node in the list waits for the node whose data created the cluster", async () => {
   const cluster = planned(own).format("b", initial);
   cluster.founder = "b";
-  assert.match(String(await cluster.start("a")), /b has the configuration/);
+  assert.match(String(await cluster.start("a")), /b may have the configuration/);
   assert.deepEqual(filesOf(await started(cluster, ["b", "a"]), "a"), initial);
 });
 
 test("the empty and the newly initialized nodes of a new cluster wait for the first node in the list", async () => {
   const cluster = planned().format("b", own);
-  for (const node of ["b", "c"]) assert.match(String(await cluster.start(node)), /a has the configuration/);
+  for (const node of ["b", "c"]) assert.match(String(await cluster.start(node)), /a may have the configuration/);
   assert.deepEqual(filesOf(await started(cluster), "b"), initial);
   assert.equal(cluster.disk("b").files.get("users.kept"), own.users);
+});
+
+for (const [kind, files] of Object.entries({ empty: {}, "newly initialized": own })) {
+  test(`the ${kind} first node waits for the files of a later node that was a standalone broker`, async () => {
+    const cluster = planned(files).format("c", initial);
+    cluster.awaitsAll = cluster.disk("c").wasStandalone = true;
+    for (const node of ["a", "b", "a"]) assert.match(String(await cluster.start(node)), /may have the configuration/);
+    await started(cluster, ["c", "a", "b"]);
+    for (const node of nodes) assert.deepEqual(filesOf(cluster, node), initial);
+  });
+}
+
+test("a standalone broker that joins late keeps its files, and adds no users, until the operator chooses", async () => {
+  const cluster = await started(planned({ access: "open" }).format("c", initial), ["a", "b"]);
+  cluster.disk("c").wasStandalone = true;
+  assert.match(String(await cluster.start("c")), /access differs from the cluster's file/);
+  await cluster.timeline.run(5000);
+  assert.deepEqual([filesOf(cluster, "a"), filesOf(cluster, "c")], [{ users: "", access: "open" }, initial]);
+  cluster.disk("a").files.set("access", initial.access);
+  await choose(cluster, "a");
+  assert.deepEqual(filesOf(await started(cluster, ["c"]), "b"), initial);
 });
 
 test("a node that was initialized on its own adds no user to a cluster without users", async () => {

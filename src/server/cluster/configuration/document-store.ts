@@ -21,6 +21,7 @@ import { mergeEntries } from "./entries.ts";
 const indexPrefix = "akasa/config/";
 const headPrefix = Prefix.configHead;
 const reportPrefix = `${indexPrefix}report/`;
+const rankPrefix = `${indexPrefix}rank/`;
 /** Not a field of the head, because a commit by 0.4.0 would drop it. */
 const importPrefix = `${indexPrefix}import/`;
 /** `<document> <segment> <number>`, with the document ID URL-encoded. */
@@ -73,6 +74,8 @@ export class DocumentStore {
   readonly imports: Map<string, number> = new Map();
   /** By node name. A report outlives its node's lease. */
   readonly reports: Map<string, NodeReport> = new Map();
+  /** By node name. A new cluster takes the files of the node with the highest rank. */
+  readonly ranks: Map<string, number> = new Map();
   readonly #options: DocumentStoreOptions;
   #revision = 0;
 
@@ -98,6 +101,7 @@ export class DocumentStore {
       const key = keyOf(entry);
       if (key.startsWith(reportPrefix)) this.reports.set(key.slice(reportPrefix.length), valueOf(entry) as NodeReport);
       if (key.startsWith(importPrefix)) this.imports.set(key.slice(importPrefix.length), valueOf(entry) as number);
+      if (key.startsWith(rankPrefix)) this.ranks.set(key.slice(rankPrefix.length), valueOf(entry) as number);
       if (!key.startsWith(headPrefix)) continue;
       this.heads.set(key.slice(headPrefix.length), {
         ...(valueOf(entry) as Head),
@@ -108,6 +112,11 @@ export class DocumentStore {
 
   async report(node: string, report: NodeReport): Promise<void> {
     await this.#transact({ success: [putOf(`${reportPrefix}${node}`, report)] });
+  }
+
+  async rank(node: string, rank: number): Promise<void> {
+    if (this.ranks.get(node) !== rank) await this.#transact({ success: [putOf(`${rankPrefix}${node}`, rank)] });
+    this.ranks.set(node, rank);
   }
 
   /** @throws SegmentReplaced */

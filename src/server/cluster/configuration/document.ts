@@ -59,6 +59,17 @@ export interface DocumentCatalog {
   checkImport(file: DocumentFile, content: Buffer): Promise<void>;
 }
 
+/** The broker's files on this node. */
+export interface NodeFiles {
+  readonly catalog: DocumentCatalog;
+  /** True if the managed files have been created since the node last joined. */
+  readonly hasNewFiles: boolean;
+  /** True while the managed files are a standalone broker's, and the node has not joined with them. */
+  readonly wasStandalone: () => boolean;
+  /** Makes the broker load the files that have changed. */
+  readonly reload: () => Promise<void>;
+}
+
 /** The latest change to one user or key. */
 export interface Entry {
   readonly name: string;
@@ -130,6 +141,8 @@ export interface Member {
   readonly isRunning: boolean;
   /** True if the cluster was created from this node's data. */
   readonly isFounder?: boolean;
+  /** True if a new cluster does not form without this node. */
+  readonly isAwaited?: boolean;
 }
 
 /** A short SHA-256 hash. */

@@ -3,12 +3,12 @@ import { AkasaError, type Clock, decodeText, type Logger, systemReason } from ".
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import {
   digestOf,
-  type DocumentCatalog,
   type DocumentChange,
   type DocumentFile,
   type FileReport,
   type Head,
   type LineFormat,
+  type NodeFiles,
   type NodeReport,
   removedContent,
 } from "./document.ts";
@@ -17,10 +17,8 @@ import { type DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "
 import { changesBetween, differenceOf, digestOfLines, withEntries } from "./entries.ts";
 
 /** Dependencies of a {@link LocalDocument}. */
-export interface LocalDocumentOptions extends Pick<DocumentStoreOptions, "finish"> {
+export interface LocalDocumentOptions extends Pick<DocumentStoreOptions, "finish">, NodeFiles {
   readonly store: DocumentStore;
-  readonly catalog: DocumentCatalog;
-  readonly hasNewFiles: boolean;
   /** What this node last reported about the same disk, if it ran 0.4.0 then. */
   readonly reportBeforeUpgrade: () => NodeReport | null;
   readonly disk: DocumentDisk;
@@ -64,6 +62,7 @@ interface Update {
 
 const noState: FileState = { epoch: "", version: 0, digest: "", isEdited: false, superseded: [] };
 const noUpdate: Update = { content: null, superseded: [], removed: [], changed: new Map() };
+const standaloneAdvice = "import it on a running node, or delete managed/.standalone to have it replaced";
 const supersededMax = 10_000;
 const retryMilliseconds = { readOnly: 10_000, other: 1000 } as const;
 
@@ -230,6 +229,8 @@ export class LocalDocument {
     if (content !== null) {
       // Only a version that came from the cluster can be overwritten without a copy.
       if (isWhole && before !== null && !this.isBlank && (applied === 0 || state.isEdited || isLoad)) {
+        if (this.isHeld && this.#options.wasStandalone())
+          throw new AkasaError("usage", `${file.path} differs from the cluster's file; ${standaloneAdvice}`);
         const copy = await disk.keep(file, before);
         logger.warn("saved a local file before replacing it with the cluster's version", { file: file.path, copy });
       }

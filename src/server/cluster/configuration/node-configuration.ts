@@ -12,6 +12,7 @@ import {
   systemReason,
   unpredictableRandom,
 } from "../../../foundation/base/mod.ts";
+import type { ClusterConfig } from "../../../foundation/config/mod.ts";
 import type { ConfigurationDrift, FileSwap, NodeStatus } from "../../shard/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
@@ -23,6 +24,7 @@ import {
   type DocumentFile,
   type LineFormat,
   type Member,
+  type NodeFiles,
   removedContent,
 } from "./document.ts";
 import { localDisk, readIfPresent } from "./document-disk.ts";
@@ -30,12 +32,7 @@ import { changesOf, differenceOf } from "./entries.ts";
 import { ReplicatedConfiguration } from "./replicated-configuration.ts";
 
 /** The broker's side of the replicated configuration. */
-export interface ConfigurationHost {
-  readonly catalog: DocumentCatalog;
-  /** True if the managed files have been created since the node last joined. */
-  readonly hasNewFiles: boolean;
-  /** Makes the broker load the files that have changed. */
-  reload(): Promise<void>;
+export interface ConfigurationHost extends NodeFiles {
   /** Called whenever the node has brought its files up to date before it joins. */
   onSynchronized(): void;
 }
@@ -43,6 +40,7 @@ export interface ConfigurationHost {
 /** Dependencies of a {@link NodeConfiguration}. */
 export interface NodeConfigurationOptions {
   readonly name: string;
+  readonly config: { readonly cluster: ClusterConfig };
   readonly client: EtcdClient;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -77,11 +75,12 @@ export class NodeConfiguration {
       logger,
       catalog: host.catalog,
       hasNewFiles: host.hasNewFiles,
+      wasStandalone: host.wasStandalone,
       disk: localDisk(node),
       random: unpredictableRandom(),
       finish: finishInSlices,
       usage: () => space.usage(),
-      members: () => readMembers(client),
+      members: () => readMembers(client, options.config.cluster),
       reload: () => host.reload(),
     });
   }
@@ -193,11 +192,13 @@ export class NodeConfiguration {
   }
 }
 
-async function readMembers(client: EtcdClient): Promise<readonly Member[]> {
+async function readMembers(client: EtcdClient, { bootstrap, etcd }: ClusterConfig): Promise<readonly Member[]> {
   const state = await readClusterState(client);
-  return (state?.list ?? []).flatMap(({ name, hasLeft }, node) =>
-    hasLeft ? [] : [{ name, isRunning: state?.nodes.has(node) === true, isFounder: name === state?.restoredOn }],
-  );
+  return (state?.list ?? []).flatMap(({ name, hasLeft, servesOnly }, node) => {
+    const isAwaited = bootstrap === "all" && etcd.length === 0 && servesOnly !== true;
+    const isRunning = state?.nodes.has(node) === true;
+    return hasLeft ? [] : [{ name, isRunning, isAwaited, isFounder: name === state?.restoredOn }];
+  });
 }
 
 /** Returns the edited content, or null if `edit` has not written the copy. */

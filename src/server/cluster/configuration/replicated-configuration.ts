@@ -4,32 +4,19 @@ import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import { abstains, isVouchedFor, votesOn } from "./agreement.ts";
-import type {
-  DocumentCatalog,
-  DocumentChange,
-  DocumentFile,
-  FileReport,
-  Head,
-  Member,
-  NodeReport,
-} from "./document.ts";
+import type { DocumentChange, DocumentFile, FileReport, Head, Member, NodeFiles, NodeReport } from "./document.ts";
 import type { DocumentDisk } from "./document-disk.ts";
 import { CommitUncertain, DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
 import { driftIn } from "./drift.ts";
 import { LocalDocument } from "./local-document.ts";
 
 /** Dependencies of a {@link ReplicatedConfiguration}. */
-export interface ReplicatedConfigurationOptions extends Omit<DocumentStoreOptions, "token"> {
+export interface ReplicatedConfigurationOptions extends Omit<DocumentStoreOptions, "token">, NodeFiles {
   /** This node's name. */
   readonly node: string;
-  /** True if the managed files have been created since the node last joined. */
-  readonly hasNewFiles: boolean;
-  readonly catalog: DocumentCatalog;
   readonly disk: DocumentDisk;
   /** Reads the node list from etcd. */
   readonly members: () => Promise<readonly Member[]>;
-  /** Makes the broker load the files that have changed. */
-  readonly reload: () => Promise<void>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -53,6 +40,7 @@ const reloadMilliseconds = 30_000;
 /** Drift that lasts for a shorter time, such as during a rollout of files, is not logged. */
 const driftLogMilliseconds = 2000;
 
+const ranks = { blank: 0, initialized: 1, standalone: 2 } as const;
 const attemptsMax = 50;
 const conflictBackoff = [2, 200] as const;
 
@@ -93,12 +81,13 @@ export class ReplicatedConfiguration {
     this.#scannedAt = -Infinity;
     await this.#files.run(() => this.#pass());
     if (this.#phase !== "loading") return null;
-    const last = this.#store.reports.get(this.#options.node);
+    const { node, members, hasNewFiles, wasStandalone } = this.#options;
+    const last = this.#store.reports.get(node);
+    const hasContent = this.#listDocuments().some(({ file, isBlank }) => isRequired(file) && !isBlank);
+    if (hasNewFiles && this.#store.heads.size === 0 && last === undefined)
+      await this.#store.rank(node, hasContent ? ranks[wasStandalone() ? "standalone" : "initialized"] : ranks.blank);
     const isFirstStart = last === undefined || abstains(last);
-    const reason = this.#whyIncomplete(
-      await this.#options.members(),
-      isFirstStart || this.#options.hasNewFiles ? "new" : "used",
-    );
+    const reason = this.#whyIncomplete(await members(), isFirstStart || hasNewFiles ? "new" : "used");
     if (reason !== null) return reason;
     this.#phase = isFirstStart ? "forming" : "member";
     await this.#files.run(() => this.#pass());
@@ -119,9 +108,12 @@ export class ReplicatedConfiguration {
     if (disk === "used" || required.length === 0) return null;
     // The order in which new nodes start must not decide whose files the cluster gets.
     const isUndecided = this.#options.hasNewFiles && reports.length === 0 && this.#store.heads.size === 0;
-    const founder = members.find(({ isFounder }) => isFounder === true) ?? (isUndecided ? members[0] : undefined);
+    const rankOf = ({ name, isAwaited = false }: Member): number =>
+      this.#store.ranks.get(name) ?? (isAwaited || name === members[0]?.name ? ranks.standalone : ranks.blank);
+    const [highest] = isUndecided ? members.toSorted((one, other) => rankOf(other) - rankOf(one)) : [];
+    const founder = members.find(({ isFounder }) => isFounder === true) ?? highest;
     if (founder !== undefined && founder.name !== this.#options.node && !this.#store.reports.has(founder.name))
-      return `${founder.name} has the configuration; start that node`;
+      return `${founder.name} may have the configuration; start that node`;
     const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports));
     if (lacking.length === 0) return null;
     const advice = "run akasa cluster import-config on the node that has the correct files, or copy them to this node";
