@@ -46,7 +46,8 @@ export function foreignFlowProblem(content: Uint8Array, current: Uint8Array | nu
     next.scripts.find((file) => !known.scripts.includes(file)) ??
     next.wasm.find((file) => !known.wasm.includes(file) && !isInside(file, ".wasm")) ??
     next.models.find((file) => !known.models.includes(file) && !isInside(file, ".onnx"));
-  return added === undefined ? null : `${added} is not a module that this flow already uses on this node`;
+  if (added === undefined) return null;
+  return `${added} is not a module that this flow already uses on this node; copy the flow and the module to this node`;
 }
 
 function textOf(path: string): string {

@@ -178,6 +178,24 @@ for (const node of ["b", "c"]) {
   });
 }
 
+for (const [all, owners, waits] of [
+  ["abc", "b", false],
+  ["abc", "c", false],
+  ["ac", "a", false],
+  ["ac", "c", true],
+  ["abc", "ab", true],
+] as const) {
+  test(`a rule on the nodes ${owners} of ${all} ${waits ? "blocks" : "allows"} the replacement of node c`, async () => {
+    const cluster = planned();
+    cluster.files = [...managedFiles, { id: "rule", path: "rule", isManaged: true, isRemovable: true }];
+    if (!all.includes("b")) cluster.disks.delete("b");
+    await started(cluster, all.split(""));
+    for (const node of owners) cluster.disk(node).files.set("rule", "limit");
+    assert.notDeepEqual(await cluster.drift(), []);
+    assert.match(String(await cluster.format("c").start("c")), waits ? /does not hold rule/ : /^null$/);
+  });
+}
+
 for (const flow of ["script", "invalid"]) {
   test(`a new node needs a copy of a flow that etcd cannot give it, whose paths may differ: ${flow}`, async () => {
     const cluster = await started(withFlow(flow), ["a"]);

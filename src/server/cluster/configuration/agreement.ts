@@ -20,12 +20,15 @@ export function votesOn(
   });
 }
 
-/** True if a new node's file can stand in for a document that etcd does not hold. */
-export function isVouchedFor({ file, report, isBlank }: LocalDocument, reports: readonly NodeReport[]): boolean {
-  const votes = votesOn(file.isFlow === true ? file : { id: file.id }, reports);
+/** True if a new node's file can stand in for a document that etcd does not hold. @param lost its old disk's report */
+export function isVouchedFor(local: LocalDocument, reports: readonly NodeReport[], lost?: NodeReport): boolean {
+  const { file, report, isBlank } = local;
+  const votes = votesOn(isBlank ? file : { id: file.id }, reports);
   const equal = votes.filter((vote) => vote.digest === report.digest).length;
   // A join adapts the paths in a flow, so its copy can differ from all votes.
   if (file.isFlow === true) return !isBlank || 2 * equal >= votes.length;
+  // A rule that was added by hand is drift. Only a majority outvotes the node that this node replaces.
+  if (isBlank && file.isRemovable === true) return 2 * equal >= votes.length + (lost?.[file.id]?.digest ? 1 : 0);
   // One blank peer proves nothing: 0.4.0 lets a replaced node join without its files.
   return equal === votes.length || (equal > 0 && !isBlank);
 }

@@ -114,7 +114,8 @@ export class ReplicatedConfiguration {
     const founder = members.find(({ isFounder }) => isFounder === true) ?? highest;
     if (founder !== undefined && founder.name !== this.#options.node && !this.#store.reports.has(founder.name))
       return `${founder.name} may have the configuration; start that node`;
-    const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports));
+    const lost = this.#store.reports.get(this.#options.node);
+    const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports, lost));
     if (lacking.length === 0) return null;
     const advice = "run akasa cluster import-config on the node that has the correct files, or copy them to this node";
     return `etcd does not hold ${lacking.map(({ file }) => file.id).join(", ")} yet; ${advice}`;
