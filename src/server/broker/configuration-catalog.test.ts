@@ -49,3 +49,23 @@ test("literal secrets are found in options, constant headers and URLs, but not i
   assert.equal(find("steps: [{ options: { server: 'https://ann:pw@example.com' } }]"), "steps.0.options.server");
   assert.equal(find("steps: [{ select: { token: payload.token } }, { options: { tokenizer: words } }]"), null);
 });
+
+const localized = (id: string, content: string, current: string): string =>
+  String(catalog.creatable(id)?.localize?.(Buffer.from(content), Buffer.from(current)));
+const decoding = (file: string, topic = "a"): string => `from: ${topic}\nsteps:\n  - decode:\n      protobuf: ${file}\n`;
+const [original, copied] = ["/nowhere/schemas/a.proto", "../akasa-files/schemas/a.proto"];
+
+test("a changed flow keeps this node's path of a file that a join has copied", () => {
+  assert.equal(localized("flows/new", decoding(original, "b"), decoding(copied)), decoding(copied, "b"));
+  assert.equal(localized("flows/new", decoding(copied, "b"), decoding(original)), decoding(original, "b"));
+});
+
+test("a flow that names another file gets that path", () => {
+  for (const file of ["/nowhere/next/a.proto", "./schemas/a.proto"])
+    assert.equal(localized("flows/new", decoding(file), decoding(copied)), decoding(file));
+});
+
+test("a connection keeps this node's path of a secret file", () => {
+  const signing = (folder: string): string => `http:\n  signing_key: \${file:${folder}/key}\n`;
+  assert.match(localized("connections/new", signing("/nowhere"), signing("../akasa-files")), /\.\.\/akasa-files\/key/);
+});

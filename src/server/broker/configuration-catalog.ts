@@ -25,6 +25,7 @@ import {
 } from "../../processing/flow/mod.ts";
 import { authorityDocuments } from "./authority-documents.ts";
 import { checkImport } from "./check-import.ts";
+import { withLocalPaths } from "./local-paths.ts";
 
 const passwordLines: LineFormat = {
   nameOf: userOfLine,
@@ -123,7 +124,7 @@ export class ConfigurationCatalog implements DocumentCatalog {
     const policy = { directory, offers: this.#config.api_offers };
     const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
       foreignConnectionProblem(content, current, policy);
-    return { id, path, isPrivate: true, isOptional: true, isRemovable: true, refusalOf };
+    return { id, path, isPrivate: true, isOptional: true, isRemovable: true, refusalOf, ...localized(directory) };
   }
 
   #rulesOfDirectory(): readonly DocumentFile[] {
@@ -202,18 +203,26 @@ function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
       let id = typeof name === "string" ? `rules/${name}/${key}` : `rules/${basename(file)}`;
       if (files.some((other) => other.id === id)) id = `${id}/${files.length}`;
       const path = resolve(from, file);
-      files.push(key === "file" ? { id, path, keepsPrevious: true } : binaryFile(id, path, key));
+      files.push(key === "file" ? definitionFile(id, path) : binaryFile(id, path, key));
     }
   }
   return files;
 }
 
+function localized(base: string): Pick<DocumentFile, "localize"> {
+  return { localize: (content, current) => withLocalPaths(base, content, current) };
+}
+
+function definitionFile(id: string, path: string): DocumentFile {
+  return { id, path, keepsPrevious: true, ...localized(dirname(path)) };
+}
+
 function flowFile(id: string, path: string): DocumentFile {
-  return { id, path, keepsPrevious: true, isRemovable: true, isFlow: true, refusalOf: foreignFlowProblem };
+  return { ...definitionFile(id, path), isRemovable: true, isFlow: true, refusalOf: foreignFlowProblem };
 }
 
 function directoryRule(id: string, path: string): DocumentFile {
-  return { id, path, keepsPrevious: true, isRemovable: true };
+  return { ...definitionFile(id, path), isRemovable: true };
 }
 
 function directoryModule(ruleFile: string, option: ModuleOption): DocumentFile {

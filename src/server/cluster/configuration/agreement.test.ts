@@ -204,6 +204,15 @@ for (const flow of ["script", "invalid"]) {
   });
 }
 
+test("a node keeps its own paths in the versions from etcd", async () => {
+  const cluster = await started(planned());
+  const localize = (next: Buffer): Buffer => Buffer.from(`../${next.toString()}`);
+  cluster.files = managedFiles.map((file) => ({ ...file, localize }));
+  assert.deepEqual(await replaced(cluster, { access: "../initial" }), { ...initial, access: "../initial" });
+  assert.deepEqual(await cluster.change("a", accessFile, content("new")), []);
+  assert.deepEqual(cluster.contents("access"), ["new", "new", "../new"]);
+});
+
 test("a node that cannot write its new files does not start", async () => {
   const cluster = (await started(planned())).format("c");
   cluster.disk("c").isReadOnly = true;

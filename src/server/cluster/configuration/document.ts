@@ -42,6 +42,8 @@ export interface DocumentFile {
   readonly isRemovable?: boolean;
   /** True if the file's previous version is kept for a rollback. */
   readonly keepsPrevious?: boolean;
+  /** Adapts the paths in the cluster's content to this node. Default: the content stays. */
+  readonly localize?: (content: Buffer, current: Buffer) => Buffer;
   /** Returns why the content must not replace the local file, or null. Default: all content is accepted. */
   readonly refusalOf?: (content: Buffer, current: Buffer | null) => string | null;
 }

@@ -321,7 +321,8 @@ export class LocalDocument {
       return { content, superseded: superseded.slice(-supersededMax).map(digestOf), changed, removed };
     }
     const [segment] = segments;
-    const content = segment === undefined || segment.version <= skipped ? null : await store.read(id, segment);
+    const stored = segment === undefined || segment.version <= skipped ? null : await store.read(id, segment);
+    const content = (stored && before && this.file.localize?.(stored, before)) ?? stored;
     if (content === null || (before === null ? this.#isRemoval(content) : before.equals(content))) return noUpdate;
     return { ...noUpdate, content, superseded: before === null ? [] : [await this.#digestOf(before)] };
   }
