@@ -19,7 +19,7 @@ import { askToken } from "../ask-password.ts";
 import { safeText } from "../safe-text.ts";
 import { withSettings } from "../with-settings.ts";
 import { JoinTarget, type TargetOptions } from "./join-target.ts";
-import { joinedValues, witnessValues } from "./joined-config.ts";
+import { isServiceLog, joinedValues, witnessValues } from "./joined-config.ts";
 import { addressTowards, callMember } from "./member-client.ts";
 import { checkNodePorts, saveFile, startCommand } from "./node-setup.ts";
 
@@ -94,7 +94,8 @@ async function unpack(backup: Buffer, target: JoinTarget): Promise<Inherited> {
   const { config, folders, omissions } = await reader.manifest();
   await target.addFiles(reader, folders);
   for (const omission of omissions) warn(`not copied from the member: ${omission}`);
-  return { text: config.text, values: target.layout.withPaths(config.values, config.edits) };
+  const edits = config.edits.filter((edit) => !isServiceLog(edit, target.configFile));
+  return { text: config.text, values: target.layout.withPaths(config.values, edits) };
 }
 
 /** Creates the server certificates, with keys of this node's own. */

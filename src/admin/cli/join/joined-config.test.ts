@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { valueAt } from "../../../foundation/config/mod.ts";
-import { joinedValues } from "./joined-config.ts";
+import { isServiceLog, joinedValues } from "./joined-config.ts";
 
 const node = { node: "[fd00::2]", member: "10.0.0.1:7000", nodes: [], dataDirectory: "/data" };
 
@@ -18,4 +18,11 @@ test("a new node inherits the cluster's settings, but not the member's bind addr
     Object.keys(cluster).map((key) => valueAt(values, ["cluster", key])),
     [5, undefined, undefined],
   );
+});
+
+test("only the packaged service keeps its log in the package's log directory", () => {
+  const log = { key: ["log_to"], written: "/var/log/akasa/akasa.log" };
+  assert.ok(isServiceLog(log, "/etc/akasa/akasa.yaml"));
+  assert.ok(!isServiceLog(log, "/srv/akasa.yaml"));
+  assert.ok(!isServiceLog({ ...log, written: "/srv/akasa.log" }, "/etc/akasa/akasa.yaml"));
 });

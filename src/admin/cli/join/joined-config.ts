@@ -1,6 +1,7 @@
 // Derives the configuration of a joining node from the configuration of a member.
 
-import { clusterTlsOf, isMapping, parseNodeAddress, stringsIn, valueAt } from "../../../foundation/config/mod.ts";
+import { dirname } from "node:path";
+import { clusterTlsOf, type FileReference, installed, isMapping, parseNodeAddress, stringsIn, valueAt } from "../../../foundation/config/mod.ts";
 import { joinAddressOf, type JoinOffer } from "../../http/mod.ts";
 import { bracketed } from "./member-client.ts";
 
@@ -21,6 +22,11 @@ export const witnessValues: Values = {
   durability: "quorum",
   cluster: { witness: true },
 };
+
+/** True for a log file that keeps its path, because the Debian package creates its directory and rotates the file. */
+export function isServiceLog({ key, written }: Pick<FileReference, "key" | "written">, configFile: string): boolean {
+  return configFile === installed.file && key.join(".") === "log_to" && dirname(written) === "/var/log/akasa";
+}
 
 /** Returns the member's values with the identity and the addresses of the new node. */
 export function joinedValues(inherited: Values, { node, nodes, member, dataDirectory }: NewNode): Values {
