@@ -6,7 +6,6 @@ import { once } from "node:events";
 import { existsSync, globSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect, createServer } from "node:tls";
-import { callMember } from "../../src/admin/cli/join/member-client.ts";
 import { type ApiSchemas, parseJoinToken } from "../../src/admin/http/mod.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import { needEtcd } from "../kit/etcd.ts";
@@ -190,10 +189,13 @@ test("a witness has no key of a CA", () => {
   assert.deepEqual(globSync("**/*.key", { cwd: witness.at(managed) }), ["cluster-ca/node.key"]);
 });
 
-test("a member sends no files to a witness", slow, () => {
+test("a member sends no files to a witness", slow, async () => {
   const token = parseJoinToken(used);
   const request = { secret: token.secret, attempt: "a", node: witness.name, replaces: null, publicKey: "none" };
-  return assert.rejects(callMember(first.name, token, "files", { ...request, isWitness: true }), /receives no files/);
+  const body = JSON.stringify({ ...request, isWitness: true });
+  const socket = connect({ host, port: first.port + 3, ca: token.ca.toString() });
+  socket.write(`POST /v1/files HTTP/1.0\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  assert.match((await socket.toArray()).join(""), /receives no files/);
 });
 
 test("another member refuses a used token", slow, () =>

@@ -140,6 +140,21 @@ scenario(
 );
 
 scenario(
+  "the files of a standalone broker win over those of a newly initialized node that is listed first",
+  async () => {
+    using site = new Site();
+    await (await site.start()).program.stop();
+    mkdirSync(dirname(site.managed(1)), { recursive: true });
+    renameSync(join(site.path, "akasa-data/managed"), site.managed(1));
+    site.fill(1, files);
+    site.fill(0, { ".new": "", "access.acl": "allow all #\n" });
+    await using _machines = await site.startNodes();
+    await site.expectConfigured(0, "ann");
+  },
+  within,
+);
+
+scenario(
   "an upgrade from 0.4.0 imports the equal files, and leaves the choice between different files to the operator",
   async () => {
     const main = mainOfRelease("cb751d19");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
 import { describe, it } from "node:test";
 
-import { askPassword } from "./ask-password.ts";
+import { askPassword, askToken } from "./ask-password.ts";
 
 /** A terminal on which somebody types each of the answers as soon as a question is asked. */
 function terminal(...answers: string[]) {
@@ -63,5 +63,18 @@ describe("asking for a password", () => {
   it("refuses an empty password", async () => {
     const source = { input: Readable.from([Buffer.from("\n")]), prompt: new PassThrough() };
     await assert.rejects(askPassword(source), /the password is empty/);
+  });
+});
+
+describe("reading a token", () => {
+  it("prompts once, without echo", async () => {
+    const { source, shown } = terminal("secret\r");
+    assert.equal(await askToken(source), "secret");
+    assert.equal(shown(), "Token: \n");
+  });
+
+  it("reads all lines of a file in UTF-16", async () => {
+    const input = Readable.from([Buffer.from("\uFEFFse\r\ncret", "utf16le")]);
+    assert.equal(await askToken({ input, prompt: new PassThrough() }), "se\r\ncret");
   });
 });

@@ -111,7 +111,14 @@ export {
   streamDefinition,
   streamKeys,
 } from "./stream-keys.ts";
-export { createManagedFiles, hasManagedFiles, managedFolder, markStandalone, newFilesMarkerOf, standaloneMarkerOf } from "./managed-files.ts";
+export {
+  createManagedFiles,
+  hasManagedFiles,
+  managedFolder,
+  markStandalone,
+  newFilesMarkerOf,
+  standaloneMarkerOf,
+} from "./managed-files.ts";
 export {
   configFileReferences,
   connectionFileReferences,

@@ -52,7 +52,8 @@ test("literal secrets are found in options, constant headers and URLs, but not i
 
 const localized = (id: string, content: string, current: string): string =>
   String(catalog.creatable(id)?.localize?.(Buffer.from(content), Buffer.from(current)));
-const decoding = (file: string, topic = "a"): string => `from: ${topic}\nsteps:\n  - decode:\n      protobuf: ${file}\n`;
+const decoding = (file: string, topic = "a"): string =>
+  `from: ${topic}\nsteps:\n  - decode:\n      protobuf: ${file}\n`;
 const [original, copied] = ["/nowhere/schemas/a.proto", "../akasa-files/schemas/a.proto"];
 
 test("a changed flow keeps this node's path of a file that a join has copied", () => {

@@ -65,6 +65,6 @@ async function printToken({ lifetimeSeconds, dataDir, json }: TokenOptions): Pro
   process.stdout.write(`${created.token}\n`);
   process.stderr.write(
     `The token works once, until ${created.expires}. Keep it secret. On the new machine, paste it into:\n` +
-      `  akasa cluster join ${shellWord(created.member)} --token -\n`,
+      `  akasa cluster join ${shellWord(created.member)} --token -\nWith the Debian package, add --service.\n`,
   );
 }

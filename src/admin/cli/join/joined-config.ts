@@ -1,7 +1,15 @@
 // Derives the configuration of a joining node from the configuration of a member.
 
 import { dirname } from "node:path";
-import { clusterTlsOf, type FileReference, installed, isMapping, parseNodeAddress, stringsIn, valueAt } from "../../../foundation/config/mod.ts";
+import {
+  clusterTlsOf,
+  type FileReference,
+  installed,
+  isMapping,
+  parseNodeAddress,
+  stringsIn,
+  valueAt,
+} from "../../../foundation/config/mod.ts";
 import { joinAddressOf, type JoinOffer } from "../../http/mod.ts";
 import { bracketed } from "./member-client.ts";
 

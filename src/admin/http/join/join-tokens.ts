@@ -45,7 +45,10 @@ export class JoinTokens {
    * @param check runs only for a valid token, and throws to leave the token unused
    * @throws AkasaError `usage`
    */
-  use({ secret, attempt, node, isWitness }: Omit<JoinRequest, "replaces" | "publicKey">, check: () => void): Promise<void> {
+  use(
+    { secret, attempt, node, isWitness }: Omit<JoinRequest, "replaces" | "publicKey">,
+    check: () => void,
+  ): Promise<void> {
     const usedBy = hash("sha256", JSON.stringify([attempt, node, isWitness]));
     return updateShared<readonly TokenRecord[]>(this.#shared, [], (records) => {
       const found = records.find(({ id, expiresAt }) => id === this.#idOf(secret, expiresAt));
@@ -58,7 +61,9 @@ export class JoinTokens {
   }
 
   #idOf(secret: string, expiresAt: number): string {
-    return createHmac("sha256", this.#key).update(JSON.stringify([secret, expiresAt])).digest("hex");
+    return createHmac("sha256", this.#key)
+      .update(JSON.stringify([secret, expiresAt]))
+      .digest("hex");
   }
 }
 

@@ -84,7 +84,7 @@ export class ReplicatedConfiguration {
     const { node, members, hasNewFiles, wasStandalone } = this.#options;
     const last = this.#store.reports.get(node);
     const hasContent = this.#listDocuments().some(({ file, isBlank }) => isRequired(file) && !isBlank);
-    if (hasNewFiles && this.#store.heads.size === 0 && last === undefined)
+    if (hasNewFiles && this.#store.reports.size === 0)
       await this.#store.rank(node, hasContent ? ranks[wasStandalone() ? "standalone" : "initialized"] : ranks.blank);
     const isFirstStart = last === undefined || abstains(last);
     const reason = this.#whyIncomplete(await members(), isFirstStart || hasNewFiles ? "new" : "used");
