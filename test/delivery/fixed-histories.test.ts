@@ -329,6 +329,46 @@ test("the retained value of a broadcast does not pass a new subscriber's older l
   }
 });
 
+/** The worker `w` is offline on shard 0, and has two groups and a subscription of its own. */
+const absentWorker: Step[] = [
+  connect("w", { shard: 0 }),
+  ...["$share/other/job/0", "$share/other/job/1", "t/+"].map((filter) => subscribe("w", filter)),
+  settle,
+  { do: "disconnect", client: "w" },
+  settle,
+];
+
+function handoff(name: string, settings: Setup["settings"], steps: readonly (Step | Step[])[]): void {
+  for (const durable of [false, true])
+    test(`${name} (${durable ? "durable" : "in memory"})`, async () => {
+      for (let schedule = 1; schedule <= 8; schedule++) {
+        const setup = { shards: 3, durable, settings, schedule };
+        const trace = await runHistory({ setup, steps: [connect("p"), ...steps.flat()] });
+        assert.deepEqual(violationsOf(trace), [], `schedule ${schedule}: ${trace.log.join("; ")}`);
+      }
+    });
+}
+
+handoff("another publisher's QoS 0 job does not reorder a backlog that moves", { queue_qos0_messages: true }, [
+  connect("a"),
+  absentWorker,
+  ["job/0", "t/0", "job/0", "job/1"].map((topic) => publish(topic)),
+  settle,
+  { do: "publish", client: "a", topic: "job/0", qos: 0 },
+  settle,
+  connect("w"),
+]);
+
+handoff("moved jobs keep their turns when a member of another group returns a job", {}, [
+  subscriber("a", "$share/other/job/0", { slow: true }),
+  publish("job/0"),
+  settle,
+  absentWorker,
+  [publish("job/1"), publish("t/0"), settle],
+  connect("w", { receiveMaximum: 2 }),
+  { do: "disconnect", client: "a" },
+]);
+
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
   lost: ({ deliveries }) => deliveries.shift(),
   duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),

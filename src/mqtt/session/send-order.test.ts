@@ -72,6 +72,15 @@ for (const kind of kinds) {
         assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), texts.length), texts);
       });
 
+    if (kind.isDurable && kind.shards > 1)
+      it("keeps that order when the moved jobs are read back from the store", async () => {
+        await using pool = await Pool.start(kind, paged);
+        await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "$share/app/paid/+", "own/+"]));
+        const texts = [...rounds(1100, "alarm"), ...rounds(3, "paid", "own")];
+        await pool.publish(texts);
+        assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), texts.length), texts);
+      });
+
     it("keeps the jobs of the only worker after its UNSUBSCRIBE, and adds none", async () => {
       await using pool = await Pool.start(kind);
       const worker = await pool.connect("worker", 1, slow, [filter]);

@@ -7,7 +7,7 @@ import type { DurableQueue } from "./durable-queue.ts";
 import type { Arrival } from "./newest-values.ts";
 import type { Session } from "./session.ts";
 import { Limit } from "./statistics.ts";
-import { onlineMessagesMax, scannedBytes, windowOf } from "./window-sizes.ts";
+import { scannedBytes, windowOf } from "./window-sizes.ts";
 
 /** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
 export class StoredBacklog extends Backlog {
@@ -40,8 +40,7 @@ export class StoredBacklog extends Backlog {
     const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
     // A job that was read back from the store would have a new arrival number, and QoS 0 messages would pass it.
     const offered = subscription.group === null ? Infinity : session.context.order.offered;
-    const isDueJob =
-      offered < Infinity && session.queued < Math.max(session.sendRoom, offered < 0 ? onlineMessagesMax : 0);
+    const isDueJob = offered < Infinity && session.queued < session.sendRoom;
     const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && (isDueJob || session.queued < window)));
     // The message is not durable, so it may be dropped.
     if (!inMemory && !publication.durable && this.session.context.journal.admit("buffer") !== "admitted") return false;

@@ -66,6 +66,8 @@ export class Forwarder implements RemoteShards {
     }
     const link = links.get(shard);
     if (link === undefined || backPressure.refuses(link, publication)) return;
+    // A backlog arrives in its order, whichever publishers and paths its jobs have.
+    if (progress.kind === "moved") forwarding?.sent.followAll(forwarding.shardIndexOf(shard), publication.publisherId);
     const writer = link.begin(null);
     this.#followInbox(link, publication);
     writer.byte(Record.handOn);

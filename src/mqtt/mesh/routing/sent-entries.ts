@@ -40,6 +40,12 @@ export class SentEntries {
     return sequence;
   }
 
+  /** Makes the publisher's next mesh messages follow all entries of the slot so far. */
+  followAll(slot: number, publisherId: string): void {
+    const entries = this.#slots.get(slot);
+    entries?.publishers.set(publisherId, entries.last);
+  }
+
   /** Returns the number of the slot's last entry of a publisher, or with null of any; 0 if it is forgotten. */
   lastOf(slot: number, publisherId: string | null): number {
     const entries = this.#slots.get(slot);

@@ -22,9 +22,9 @@ export const queueKinds = ["returned", "skipped", "waiting"] as const;
 /** One of {@link queueKinds}. */
 export type QueueKind = (typeof queueKinds)[number];
 
-/** Returned and skipped jobs were numbered again, so they get ranges below all arrival numbers, which have 48 bits. */
+/** Returned and skipped jobs were numbered again. Their negative ranges precede and follow `movedArrival`. */
 export const rankOffsets: Readonly<Record<QueueKind, number>> = {
-  returned: -(2 ** 50),
+  returned: -(2 ** 52),
   skipped: -(2 ** 49),
   waiting: 0,
 };
@@ -47,6 +47,8 @@ export class BacklogQueue extends Session {
   subscription: Subscription | null = null;
   /** False while the group takes no new messages. */
   hasMembers = true;
+  /** The ranks of moved jobs, from the sequence number `first` on. The store has only their new numbers. */
+  #moved: { readonly first: number; readonly ranks: number[] } | null = null;
 
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);
@@ -64,13 +66,9 @@ export class BacklogQueue extends Session {
   /** The place of the first job in the order of sending; Infinity if the queue is empty. */
   get rank(): number {
     const { oldest } = this.queue.order;
-    return oldest < 0 ? oldest : rankOffsets[this.kind] + oldest;
-  }
-
-  /** True if a returned job has a new number, as it has after a read of the store. */
-  get hasRenumbered(): boolean {
-    const { kind, queued, unloaded, outbox } = this;
-    return kind === "returned" && queued > 0 && (unloaded > 0 || (outbox?.arrival(outbox.last) ?? 0) >= 0);
+    const { outbox } = this;
+    const moved = outbox?.queued ? this.#moved?.ranks[outbox.sequence(outbox.next) - this.#moved.first] : undefined;
+    return moved ?? (oldest < 0 ? oldest : rankOffsets[this.kind] + oldest);
   }
 
   override get queuedFilters(): TopicFilter[] {
@@ -110,9 +108,13 @@ export class BacklogQueue extends Session {
     else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);
   }
 
-  /** Appends a message that has just left another queue, regardless of the limits. */
-  pushAccepted(publication: Publication): void {
-    this.queue.put(publication, this.subscription as Subscription, publication.retain);
+  /** Appends a message that has just left another queue, regardless of the limits. It may keep its `rank`. */
+  pushAccepted(publication: Publication, rank?: number): void {
+    const { queue, queued } = this;
+    queue.put(publication, this.subscription as Subscription, publication.retain);
+    if (rank === undefined || this.queued === queued) return;
+    if (this.#moved === null || queued === 0) this.#moved = { first: queue.backlog.last, ranks: [] };
+    this.#moved.ranks[queue.backlog.last - this.#moved.first] = rank;
   }
 
   /** Returns the oldest message; null if the queue is empty, or is being read from the store. */

@@ -159,10 +159,10 @@ export class GroupBacklog {
   }
 
   /** Appends a message. Only a `waiting` message is subject to the limits. */
-  add(publication: Publication, kind: "waiting" | "returned"): void {
+  add(publication: Publication, kind: "waiting" | "returned", rank?: number): void {
     const queue = this.#last(kind) ?? this.#create(kind);
     this.#context.order.jobs++;
-    if (kind === "returned") queue.pushAccepted(publication);
+    if (kind === "returned") queue.pushAccepted(publication, rank);
     else queue.push(publication);
     this.#wake();
   }
@@ -237,8 +237,9 @@ export class GroupBacklog {
   #store(queue: BacklogQueue): void {
     const stored = this.#create(queue.kind);
     for (let message = queue.peek(); message !== null; message = queue.peek()) {
+      const rank = queue.kind === "returned" ? queue.rank : undefined;
       queue.queue.shift();
-      stored.pushAccepted(message);
+      stored.pushAccepted(message, rank);
     }
     this.#remove(queue);
   }

@@ -112,17 +112,13 @@ export class GroupDelivery {
     this.#exchange().arrived(group, from);
     const isFirst = !backlog.has("returned") && !backlog.has("skipped");
     const { order } = this.#context;
-    // With its old number, the job would pass the renumbered jobs of its member's other groups.
-    const member = local?.find(publication, Readiness.full)?.subscriber;
-    const others = member instanceof Session ? order.backlogsOf(member) : [];
-    const keepsNumber = arrival !== undefined && !others.some(({ queues }) => queues.some((one) => one.hasRenumbered));
-    order.offered = keepsNumber ? movedArrival(arrival) : rankOffsets.returned + order.numberOf(publication);
+    const rank = arrival === undefined ? undefined : movedArrival(arrival);
+    order.offered = rank ?? rankOffsets.returned + order.numberOf(publication);
     const isTaken = local !== null && isFirst && this.#deliver(local, publication, position);
-    if (!keepsNumber) order.offered = Infinity;
-    if (!isTaken && tried.length === 0) backlog.add(publication, "returned");
     order.offered = Infinity;
-    if (!isTaken && tried.length > 0)
-      backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
+    if (isTaken) return;
+    if (tried.length === 0) backlog.add(publication, "returned", rank);
+    else backlog.skippedFor(local?.audienceOf(publication) ?? 0, tried).pushAccepted(publication);
   }
 
   #exchange(): BacklogExchange {
