@@ -230,6 +230,23 @@ test("a takeover with pending acknowledgements: the retransmission is acknowledg
   assert.deepEqual(watcher.words(), ["suback 2", "m qos2 #1"]);
 });
 
+for (const [name, isCommitted] of [
+  ["sends the PUBACKs of routed messages first, so that the client need not resend them", true],
+  ["does not acknowledge a message whose commit hangs", false],
+] as const)
+  test(`a takeover ${name}`, async () => {
+    const journal = new SlowJournal();
+    await using broker = new MemoryBroker({}, { journal });
+    const first = await connected(broker, "c", 100);
+    first.publish("a", "m", { qos: 1, packetId: 1 });
+    await broker.settled();
+    await connected(broker, "c", 100);
+    if (isCommitted) journal.finish();
+    else broker.clock.advance(1500);
+    await broker.settled();
+    assert.deepEqual(first.words(), [...(isCommitted ? ["puback #1 0x10"] : []), "disconnect 0x8e"]);
+  });
+
 for (const end of ["reset", "cut", "disconnect"] as const) {
   test(`a client that is gone (${end}) while its acknowledgements wait does no harm`, async () => {
     const journal = new SlowJournal();

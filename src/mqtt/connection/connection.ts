@@ -258,11 +258,13 @@ export class Connection implements ChannelOwner, ClientWriter {
 
   beforeTakeover({ cleanStart, isLate }: Successor): void {
     const { session, context, input } = this;
-    if (session === null || !input.mayHaveMessages) return;
+    const isResumed = !cleanStart && session?.outlivesConnection === true;
+    // [MQTT-4.4.0-1] Without these PUBACKs, the client has to resend messages that have been routed.
+    const owesPubacks = isResumed && !isLate && this.#acks !== null && this.#acks.pubacks > 0;
+    if (session === null || !(owesPubacks || input.mayHaveMessages)) return;
     const { sessions, connectionOrder } = context.dependencies;
-    const isResumed = !cleanStart && session.outlivesConnection;
     this.#sendPendingConnack();
-    this.#acks = null;
+    if (!owesPubacks) this.#acks = null;
     const isKept = !isLate && context.departed.add(this);
     const leftover = new LeftoverInput(this, { isResumed });
     input.leaveOver(leftover);
@@ -425,11 +427,13 @@ export class Connection implements ChannelOwner, ClientWriter {
     const { committed } = this.context.dependencies.journal;
     for (let ack = acks.take(first === "now" ? Infinity : committed); ack !== null; ack = acks.take(committed)) {
       acks.progressAt = this.context.turn.now;
-      if (this.#phase === "open") this.#write(ack);
+      const isOwed = this.leftover === null || (ack.type === PacketType.puback && !this.leftover.hasEnded);
+      if (this.#phase === "open" && isOwed) this.#write(ack);
     }
     if ((this.input.held & Hold.output) !== 0) this.pumpLater();
     if (this.#pace !== null) this.#pace.acknowledgedAt = acks.progressAt;
     if (acks.size === 0) this.#acks = null;
+    if (this.#acks === null) this.leftover?.onAcknowledged();
     return this.#acks === null;
   }
 

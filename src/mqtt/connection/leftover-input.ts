@@ -13,10 +13,10 @@ import { ConnectionTimer } from "./connection-timer.ts";
 const backlog = { readBytes: 16_000, millisecondsMax: 5000 } as const;
 
 /**
- * The socket is emptied before anything is written to it, because a write makes a peer that has exited reset the
+ * The socket is emptied before the takeover is reported, because a write makes a peer that has exited reset the
  * connection and discard its unsent data.
  *
- * * `probing`: waits a few turns to see whether the socket has more input.
+ * * `probing`: waits a few turns to see whether the socket has more input, and for the PUBACKs of routed messages.
  * * `reading`: moves input to the backlog, until DISCONNECT, the end of the stream or a pause.
  * * `publishing`: the channel has ended, and only the backlog is left.
  */
@@ -92,6 +92,11 @@ export class LeftoverInput extends ConnectionTimer {
     this.wakeIn(quietMilliseconds);
   }
 
+  /** Call when no acknowledgement waits any more. */
+  onAcknowledged(): void {
+    if (this.#state.name === "probing") this.#state = this.#probe();
+  }
+
   /** Call after the client's DISCONNECT, which no valid packet follows. */
   onDisconnect(): void {
     this.#isFull = true;
@@ -112,7 +117,10 @@ export class LeftoverInput extends ConnectionTimer {
   #probe(): State {
     const state: State = { name: "probing" };
     this.connection.context.afterPolling(() => {
-      if (this.#state === state && !this.connection.isOver) guarded(this.connection, () => this.endInput());
+      if (this.#state !== state || this.connection.isOver) return;
+      const left = this.#takenOverAt + readingMillisecondsMax - this.connection.context.turn.now;
+      if (this.connection.acksWait && left > 0) this.wakeIn(left);
+      else guarded(this.connection, () => this.endInput());
     });
     return state;
   }
