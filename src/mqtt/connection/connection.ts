@@ -260,7 +260,7 @@ export class Connection implements ChannelOwner, ClientWriter {
     const { session, context, input } = this;
     const isResumed = !cleanStart && session?.outlivesConnection === true;
     // [MQTT-4.4.0-1] Without these PUBACKs, the client has to resend messages that have been routed.
-    const owesPubacks = isResumed && !isLate && this.#acks !== null && this.#acks.pubacks > 0;
+    const owesPubacks = isResumed && !isLate && this.unacknowledged > 0;
     if (session === null || !(owesPubacks || input.mayHaveMessages)) return;
     const { sessions, connectionOrder } = context.dependencies;
     this.#sendPendingConnack();

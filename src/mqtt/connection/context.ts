@@ -1,20 +1,18 @@
-import { coalesced, type Denial, Denials, type LogFields, type Logger, type Loop } from "../../foundation/base/mod.ts";
+import { coalesced, type Denial, Denials, type LogFields, type Logger } from "../../foundation/base/mod.ts";
 import type { Admission, ShardMemory } from "../admission/mod.ts";
 import type { Authorizer } from "../../security/authentication/mod.ts";
 import { AckFrame, PublishFrame } from "../../foundation/codec/mod.ts";
-import type { HookRunner } from "../hooks/mod.ts";
-import type { Router } from "../router/mod.ts";
 import type {
   DelayedMessages,
-  Dispatcher,
   Session,
   ClientWriter,
   SessionClaims,
   SessionRegistry,
+  ShardServices,
   Statistics,
 } from "../session/mod.ts";
 import { type ReasonCode, topicName } from "../../foundation/protocol/mod.ts";
-import { type Journal, LivePublication, type RetainedStore } from "../../storage/store/mod.ts";
+import { LivePublication, type RetainedStore } from "../../storage/store/mod.ts";
 import type { Turn } from "../../network/transport/mod.ts";
 import type { AccessRechecks } from "./access-rechecks.ts";
 import type { Connection } from "./connection.ts";
@@ -43,24 +41,18 @@ import type { Passage } from "./passage.ts";
 import { forEachConnection, reapplyLimits } from "./admit.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
-export interface ConnectionDependencies {
+export interface ConnectionDependencies extends Omit<ShardServices, "settings"> {
   readonly settings: ConnectionSettings;
   readonly turn: Turn;
-  readonly loop: Loop;
-  readonly router: Router;
   readonly retained: RetainedStore;
-  readonly journal: Journal;
-  readonly dispatcher: Dispatcher;
   readonly delayed: DelayedMessages;
   readonly sessions: SessionRegistry;
   /** Null with a single shard. */
   readonly claims: SessionClaims | null;
   readonly connectionOrder: ConnectionOrder;
-  readonly statistics: Statistics;
   readonly authorizer: Authorizer;
   readonly admission: Admission;
   readonly memory: ShardMemory;
-  readonly hooks: HookRunner;
   readonly logger: Logger;
 }
 

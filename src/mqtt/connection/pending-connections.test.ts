@@ -16,7 +16,7 @@ class Crowd {
     this.pendingConnections = new PendingConnections({
       now: () => clock.now(),
       wake: () => this.turns++,
-      after: (milliseconds, run) => void clock.after(milliseconds, run),
+      after: (milliseconds, run) => clock.after(milliseconds, run),
     });
   }
 
@@ -61,10 +61,9 @@ test("in a burst, one turn's share of connections is read, and the others follow
   assert.deepEqual(crowd.heard(all), range(0, listenedMax), "the turn is not over");
   crowd.pendingConnections.endTurn();
   assert.deepEqual(crowd.heard(all), range(0, listenedMax + 10));
-  assert.deepEqual(
-    [crowd.pendingConnections.listened, crowd.pendingConnections.waiting],
-    [listenedMax, 2 * listenedMax - 10],
-  );
+  for (const pending of all.slice(10, listenedMax + 10)) crowd.pendingConnections.leave(pending);
+  crowd.pendingConnections.endTurn();
+  assert.deepEqual(crowd.heard(all), range(0, 2 * listenedMax + 10));
 });
 
 test("a silent connection yields its slot, and is read again after all others", () => {
@@ -100,5 +99,6 @@ test("a connection that closes while it waits is resumed and forgotten", () => {
   crowd.pendingConnections.leave(all[listenedMax] as PendingConnection);
   assert.equal(crowd.paused.has(all[listenedMax] as PendingConnection), false);
   for (const pending of all) crowd.pendingConnections.leave(pending);
-  assert.deepEqual([crowd.pendingConnections.listened, crowd.pendingConnections.waiting, crowd.paused.size], [0, 0, 0]);
+  crowd.come(listenedMax);
+  assert.equal(crowd.paused.size, 0, "every slot is free, and no connection waits");
 });

@@ -1,17 +1,9 @@
+import type { Loop } from "../../foundation/base/mod.ts";
 import type { Channel } from "../../network/transport/mod.ts";
 
 /** A connection that has sent nothing yet. */
 export interface PendingConnection {
   readonly channel: Channel;
-}
-
-/** Dependencies of {@link PendingConnections}. */
-export interface PendingConnectionsDependencies {
-  /** The time of this turn in monotonic milliseconds. */
-  readonly now: () => number;
-  /** Makes sure that there is a turn, at the end of which {@link PendingConnections.endTurn} is called. */
-  readonly wake: () => void;
-  readonly after: (milliseconds: number, run: () => void) => void;
 }
 
 /**
@@ -34,49 +26,39 @@ export const silentMilliseconds = 5;
  * 4. With no more than {@link listenedMax} new connections, nothing is paused and no timer runs.
  */
 export class PendingConnections {
-  readonly #dependencies: PendingConnectionsDependencies;
+  readonly #loop: Pick<Loop, "now" | "wake" | "after">;
   /** Connections being read and the times when reading started, oldest first. */
   readonly #listened = new Map<PendingConnection, number>();
   /** Paused connections, in order. */
   readonly #waiting = new Set<PendingConnection>();
   #timed = false;
 
-  constructor(dependencies: PendingConnectionsDependencies) {
-    this.#dependencies = dependencies;
-  }
-
-  /** Number of new connections that are read. */
-  get listened(): number {
-    return this.#listened.size;
-  }
-
-  /** Number of new connections that are paused. */
-  get waiting(): number {
-    return this.#waiting.size;
+  constructor(loop: Pick<Loop, "now" | "wake" | "after">) {
+    this.#loop = loop;
   }
 
   /** A connection was accepted. */
   enter(pending: PendingConnection): void {
     if (this.#waiting.size === 0 && this.#listened.size < listenedMax) {
-      this.#listened.set(pending, this.#dependencies.now());
+      this.#listened.set(pending, this.#loop.now());
       return;
     }
     pending.channel.pause();
     this.#waiting.add(pending);
-    this.#dependencies.wake();
+    this.#loop.wake();
   }
 
   /** The connection has sent something, or was closed. */
   leave(pending: PendingConnection): void {
     // A paused connection can still deliver bytes that were read before.
     if (this.#waiting.delete(pending)) pending.channel.resume();
-    else if (this.#listened.delete(pending) && this.#waiting.size > 0) this.#dependencies.wake();
+    else if (this.#listened.delete(pending) && this.#waiting.size > 0) this.#loop.wake();
   }
 
   /** Resumes the next waiting connections. Has to be called at the end of each turn. */
   endTurn(): void {
     if (this.#waiting.size === 0) return;
-    const now = this.#dependencies.now();
+    const now = this.#loop.now();
     this.#rotateIdle(now);
     for (const pending of this.#waiting) {
       if (this.#listened.size >= listenedMax) break;
@@ -103,9 +85,9 @@ export class PendingConnections {
   #scheduleWake(): void {
     if (this.#timed || this.#waiting.size === 0) return;
     this.#timed = true;
-    this.#dependencies.after(silentMilliseconds, () => {
+    this.#loop.after(silentMilliseconds, () => {
       this.#timed = false;
-      this.#dependencies.wake();
+      this.#loop.wake();
     });
   }
 }

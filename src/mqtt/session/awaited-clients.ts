@@ -70,7 +70,7 @@ export class AwaitedClients {
   returned(clientId: string, claimedAt: number = Infinity): void {
     const placeholder = this.#placeholders.get(clientId);
     if (placeholder === undefined || placeholder.claimedAt >= claimedAt) return;
-    placeholder.stopWaiting();
+    placeholder.unschedule();
     this.#context.sessions.wills.cancel(placeholder);
   }
 }

@@ -4,7 +4,7 @@ import type { Publication } from "../../storage/store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { Arrival } from "./newest-values.ts";
 import { type Outbox, OutState, type StoredName } from "./outbox.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 
 /** Identifies an unsent message. Sequence numbers grow along a queue, with gaps, and never change. */
 export interface BacklogEntry extends Readonly<StoredName> {
@@ -39,14 +39,14 @@ export type DeferredRead = (take: (page: BacklogPage | null) => void) => Promise
 
 /** The messages of a session that have never been sent. A backlog checks no limit and counts no drop. */
 export class Backlog {
-  protected readonly session: Session;
+  readonly mailbox: Mailbox;
 
-  constructor(session: Session) {
-    this.session = session;
+  constructor(mailbox: Mailbox) {
+    this.mailbox = mailbox;
   }
 
   protected get outbox(): Outbox {
-    return this.session.queue.openOutbox();
+    return this.mailbox.openOutbox();
   }
 
   /** The sequence number of the message that was added last. */
@@ -60,10 +60,10 @@ export class Backlog {
   }
 
   #append(publication: Publication, subscription: Subscription, retain: boolean): true {
-    const { session, outbox } = this;
-    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
-    outbox.enqueue(session.keep(publication), subscription, qos, retain);
-    outbox.arrived(session.context.order.arrivalOf(publication, subscription));
+    const { mailbox, outbox } = this;
+    const qos = deliveryQos(publication.qos, subscription.qos, mailbox.qosMin);
+    outbox.enqueue(mailbox.keep(publication), subscription, qos, retain);
+    outbox.arrived(mailbox.context.order.arrivalOf(publication, subscription));
     return true;
   }
 
@@ -81,9 +81,9 @@ export class Backlog {
 
   /** Puts a message in the place of an entry. Returns false, and changes nothing, if that place cannot hold it. */
   replace({ sequence }: BacklogEntry, { publication, subscription, retain }: Arrival): boolean {
-    const { session, outbox } = this;
-    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
-    outbox.replace(outbox.positionOf(sequence), session.keep(publication), subscription, { qos, retain });
+    const { mailbox, outbox } = this;
+    const qos = deliveryQos(publication.qos, subscription.qos, mailbox.qosMin);
+    outbox.replace(outbox.positionOf(sequence), mailbox.keep(publication), subscription, { qos, retain });
     return true;
   }
 
@@ -103,7 +103,7 @@ export class Backlog {
 
   /** Reads the start of a range. Only one deferred read may run at a time. */
   read({ after, last, count }: BacklogRange): BacklogPage | DeferredRead {
-    const { outbox } = this.session;
+    const { outbox } = this.mailbox;
     const messages: BacklogMessage[] = [];
     if (outbox === null) return { messages, end: last };
     for (let position = outbox.seek(after + 1); position <= outbox.last; position++) {

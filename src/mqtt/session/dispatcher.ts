@@ -296,7 +296,7 @@ export class Dispatcher {
   #exceedsBudget(topic: Topic): boolean {
     const { memory, otherShards } = this.#statistics;
     // Without the policy `refuse`, other shards report a session only for lack of memory.
-    if (!this.overflow.mayRefuse && this.fullSessions.isFullElsewhere(topic.name)) return true;
+    if (!this.overflow.mayRefuse && this.fullSessions.isFullElsewhere(topic)) return true;
     if (!memory.isShort && otherShards.overdrawnShards === 0) return false;
     const { direct, shared, remote } = this.#router.route(topic);
     if (otherShards.overdrawnShards > 0 && remote !== null) return true;
@@ -319,13 +319,13 @@ export class Dispatcher {
 
   #isGroupOrRemoteFull(topic: Topic, publication: Publication): boolean {
     if (!this.overflow.refuses(publication)) return false;
-    if (this.fullSessions.isFullElsewhere(topic.name)) return true;
+    if (this.fullSessions.isFullElsewhere(topic)) return true;
     return this.groups?.refuses(this.#router.route(topic), publication) === true;
   }
 
   #isFullFor(topic: Topic, publication: Publication): boolean {
     if (!this.#mayBeFull(publication)) return false;
-    if (this.#isGroupOrRemoteFull(topic, publication) || this.fullFlows.isFullElsewhere(topic.name)) return true;
+    if (this.#isGroupOrRemoteFull(topic, publication) || this.fullFlows.isFullElsewhere(topic)) return true;
     const { direct } = this.#router.route(topic);
     for (let index = 0; index < direct.length; index++) {
       const subscription = direct[index] as Subscription;

@@ -25,8 +25,8 @@ export function admitsDormant(session: Session, durable: DurableQueue, arrival: 
     session.drop(DropReason.storeRefused, publication);
     return false;
   }
-  const admission = admitOrDrop(session, arrival, key);
-  if (admission === "dropped") return false;
+  const admission = admitOrDrop(session, session, arrival, key);
+  if (admission !== "fits" && admission !== "provisional") return false;
   const bytes = publication.queuedBytes(subscription.identifiers);
   const mayReplace = key !== null && durable.messages > 0;
   const excess = admission === "provisional" ? overflow.excessOf(publication, durable.lastSequence, 1, bytes) : null;

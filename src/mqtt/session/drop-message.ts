@@ -1,15 +1,13 @@
 import { isIntendedDrop } from "../../foundation/base/mod.ts";
-import { HookMessage, type HookRunner } from "../hooks/mod.ts";
+import { HookMessage } from "../hooks/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { clientFields } from "../../foundation/protocol/mod.ts";
 import { DropReason, dropReasonNames, type Statistics } from "./statistics.ts";
 import type { Tenant } from "./tenants.ts";
+import type { ShardServices } from "./session-context.ts";
 
 /** Where dropped messages are counted and reported. */
-export interface DropReports {
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
-}
+export type DropReports = Pick<ShardServices, "statistics" | "hooks">;
 
 /**
  * Counts a dropped message, logs it and calls the `dropped` hooks. Every message that the broker drops passes through

@@ -15,7 +15,7 @@ import type { BacklogEntry } from "./backlog.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
 import type { Reader } from "./read-ahead.ts";
-import type { Session } from "./session.ts";
+import type { SendQueue } from "./send-queue.ts";
 import { onlineMessagesMax, scannedBytes } from "./window-sizes.ts";
 
 /** Maximum number of messages per read from the store. */
@@ -303,15 +303,15 @@ export class DurableQueue {
   }
 
   /** Passes the next messages to `SendQueue.loaded`, immediately or after reading them. */
-  load(session: Session): void {
+  load(target: SendQueue): void {
     const tail = this.#tail;
     if (tail !== null && tail.after <= this.loadedTo && !this.loading) {
       this.stopReading();
       const rest = tail.messages.filter(({ sequence }) => sequence > this.loadedTo);
-      if (rest.length === this.messages) return session.queue.loaded(this, rest);
+      if (rest.length === this.messages) return target.loaded(this, rest);
     }
     if (this.messages <= onlineMessagesMax) this.#tail ??= { after: this.lastSequence, messages: [], bytes: 0 };
-    return (this.#reader ??= new QueueReader(this, session)).load();
+    return (this.#reader ??= new QueueReader(this, target)).load(target);
   }
 
   /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
@@ -504,7 +504,8 @@ export class DurableQueue {
 /** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */
 class QueueReader implements Reader {
   readonly #queue: DurableQueue;
-  readonly #session: Session;
+  /** A client that returns during a cancelled read may have a new send queue. */
+  #target: SendQueue;
   /** A reader is `waiting` for a read-ahead slot. The result of a `cancelled` read is discarded. */
   state: "idle" | "waiting" | "reading" | "cancelled" = "idle";
   #pageBytes = 0;
@@ -513,9 +514,9 @@ class QueueReader implements Reader {
   /** Size of the last batch moved to the outbox. */
   lastBatchSize = 0;
 
-  constructor(queue: DurableQueue, session: Session) {
+  constructor(queue: DurableQueue, target: SendQueue) {
     this.#queue = queue;
-    this.#session = session;
+    this.#target = target;
   }
 
   /** True while messages are being read, or have been read and not yet consumed. */
@@ -523,40 +524,36 @@ class QueueReader implements Reader {
     return this.state !== "idle" || this.#page !== null;
   }
 
-  load(): void {
+  load(target: SendQueue): void {
+    this.#target = target;
     if (this.state !== "idle") return;
     if (this.#page !== null) return this.#deliverPage(this.#page);
     this.state = "waiting";
-    if (this.#session.context.readAhead.enter(this)) this.onTurn();
+    if (this.#target.mailbox.context.readAhead.enter(this)) this.onTurn();
   }
 
   onTurn(): void {
     this.state = "reading";
-    const { committed } = this.#session.context.journal;
-    this.#pageBytes = this.#session.context.readAhead.pageBytes;
+    const { journal, readAhead } = this.#target.mailbox.context;
+    const { committed } = journal;
+    this.#pageBytes = readAhead.pageBytes;
     this.#queue.readPage(this.#pageBytes).then(
       (page) => {
         // A commit may have finished during the read. There will be no second notification, so retry.
-        const isStale =
-          this.state === "cancelled" || (page.isEmpty && committed !== this.#session.context.journal.committed);
+        const isStale = this.state === "cancelled" || (page.isEmpty && committed !== journal.committed);
         this.state = "idle";
         if (!isStale) return this.#deliverPage(page);
         this.#releasePage();
-        return this.#pass(null);
+        return this.#target.mailbox.writer?.pumpLater();
       },
       (error: unknown) => this.#fail(error),
     );
   }
 
-  #pass(messages: readonly StoredMessage[] | null): void {
-    const session = this.#session;
-    if (session.durable === this.#queue && session.online) session.queue.loaded(this.#queue, messages);
-  }
-
   #fail(error: unknown): void {
     this.state = "idle";
     this.stop();
-    this.#session.context.onUnreadable(this.#session, error);
+    this.#target.mailbox.context.onUnreadable(this.#target.mailbox, error);
   }
 
   #deliverPage(page: StoredPage): void {
@@ -568,7 +565,8 @@ class QueueReader implements Reader {
     }
     this.#page = page;
     this.lastBatchSize = messages.length;
-    this.#pass(messages);
+    const { durable, online } = this.#target.mailbox;
+    if (durable === this.#queue && online) this.#target.loaded(durable, messages);
     // The messages are ignored if the client has disconnected.
     const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
     if (isExhausted && this.#page === page) this.#releasePage();
@@ -576,7 +574,7 @@ class QueueReader implements Reader {
 
   #releasePage(): void {
     this.#page = null;
-    this.#session.context.readAhead.leave(this);
+    this.#target.mailbox.context.readAhead.leave(this);
   }
 
   stop(): void {

@@ -1,7 +1,7 @@
 // Shards exchange the subscriptions of their full queues, so that each shard can refuse its own publishers.
-import type { TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
-import { FilterTrie, type TrieNode } from "../router/mod.ts";
-import type { Session } from "./session.ts";
+import type { TopicFilter } from "../../foundation/protocol/mod.ts";
+import { FilterTrie, type Topic, type TrieNode } from "../router/mod.ts";
+import type { SendQueue } from "./send-queue.ts";
 
 /** Sessions and subscriptions that are checked again in one tick. */
 const checksPerTick = 2048;
@@ -16,7 +16,7 @@ export class FullQueues {
   /** True if a queue on any shard is full. */
   any = false;
   /** This shard's full sessions by client identifier, in the order of their next check. */
-  readonly #own = new Map<string, Session>();
+  readonly #own = new Map<string, SendQueue>();
   /** The filters that were last reported for each client, joined. */
   readonly #reported = new Map<string, string>();
   readonly #changed = new Set<string>();
@@ -26,13 +26,14 @@ export class FullQueues {
     (filter, hash) => ({ filter, hash, next: null, sessions: 0 }),
     ({ sessions }) => sessions === 0,
   );
-  readonly #matches: FullFilter[] = [];
+  /** The results of {@link isFullElsewhere} since the last report, because matching a wildcard allocates. */
+  #results: WeakMap<Topic, boolean> | null = null;
 
   /** Records the state of a session on this shard. */
-  note(session: Session, state: "full" | "open"): void {
-    const { clientId } = session;
-    if ((this.#own.get(clientId) === session) === (state === "full")) return;
-    if (state === "full") this.#own.set(clientId, session);
+  note(queue: SendQueue, state: "full" | "open"): void {
+    const { clientId } = queue.mailbox;
+    if ((this.#own.get(clientId)?.mailbox === queue.mailbox) === (state === "full")) return;
+    if (state === "full") this.#own.set(clientId, queue);
     else this.#own.delete(clientId);
     if (state === "full" || this.#reported.has(clientId)) this.#changed.add(clientId);
     else this.#changed.delete(clientId);
@@ -42,13 +43,13 @@ export class FullQueues {
   /** Checks some full sessions again: subscriptions and shared limits change without a change of the queue. */
   onTick(): void {
     let checks = Math.min(checksPerTick, this.#own.size);
-    for (const [clientId, session] of this.#own) {
+    for (const [clientId, queue] of this.#own) {
       if (checks <= 0) return;
-      checks -= Math.ceil((1 + session.subscriptions.size) / 8);
+      checks -= Math.ceil((1 + queue.mailbox.subscriptions.size) / 8);
       this.#own.delete(clientId);
-      this.#own.set(clientId, session);
+      this.#own.set(clientId, queue);
       this.#changed.add(clientId);
-      session.accountQueuedBytes();
+      queue.account();
     }
   }
 
@@ -76,7 +77,7 @@ export class FullQueues {
   ): void {
     if (this.#changed.size === 0) return;
     for (const clientId of this.#changed) {
-      const filters = filtersOf === undefined ? this.#own.get(clientId)?.queuedFilters : filtersOf(clientId);
+      const filters = filtersOf === undefined ? this.#own.get(clientId)?.mailbox.queuedFilters : filtersOf(clientId);
       const text = filters?.join("\0");
       if (text !== this.#reported.get(clientId)) send(clientId, filters ?? []);
       if (text === undefined) this.#reported.delete(clientId);
@@ -88,6 +89,7 @@ export class FullQueues {
   /** Records another shard's report. */
   noteRemote(shard: number | "store", clientId: string, filters: readonly TopicFilter[]): void {
     const sessions = this.#remote.get(shard) ?? new Map<string, readonly FullFilter[]>();
+    this.#results = null;
     const nodes = filters.map((filter) => this.#filters.obtain(filter));
     for (const node of nodes) node.sessions++;
     for (const node of sessions.get(clientId) ?? []) {
@@ -107,10 +109,13 @@ export class FullQueues {
   }
 
   /** Returns true if a full session on another shard subscribes to the topic. */
-  isFullElsewhere(topic: TopicName): boolean {
+  isFullElsewhere(topic: Topic): boolean {
     if (this.#remote.size === 0) return false;
-    this.#matches.length = 0;
-    this.#filters.match(topic, this.#matches);
-    return this.#matches.length > 0;
+    const known = this.#results?.get(topic);
+    if (known !== undefined) return known;
+    const matches: FullFilter[] = [];
+    this.#filters.match(topic.name, matches);
+    if (topic.state === "listed") (this.#results ??= new WeakMap()).set(topic, matches.length > 0);
+    return matches.length > 0;
   }
 }

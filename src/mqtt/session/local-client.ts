@@ -1,18 +1,15 @@
 import { assert, type Random } from "../../foundation/base/mod.ts";
 import { parseFilter, type Qos, type TopicFilter } from "../../foundation/protocol/mod.ts";
-import type { DeliveryOptions, Router } from "../router/mod.ts";
-import { firstFlowNumber, type Journal, type Publication, type StateRecord } from "../../storage/store/mod.ts";
+import type { DeliveryOptions } from "../router/mod.ts";
+import { firstFlowNumber, type Publication, type StateRecord } from "../../storage/store/mod.ts";
 import type { LocalSession } from "./local-session.ts";
 import { type ClientWriter, SendResult } from "./client-writer.ts";
-import type { SessionRegistry } from "./registry.ts";
 import type { QueueLimits } from "./settings.ts";
 import { subscribeSession, unsubscribeSession } from "./subscribe-session.ts";
+import type { SessionContext } from "./session-context.ts";
 
 /** Shard services that a {@link LocalClient} depends on. */
-export interface LocalClientDependencies {
-  readonly sessions: SessionRegistry;
-  readonly router: Router;
-  readonly journal: Journal;
+export interface LocalClientDependencies extends Pick<SessionContext, "sessions" | "router" | "journal"> {
   /** Chooses the first message number of a new session. */
   readonly random: Random;
   /** Starts a turn. All records are committed at the end of the turn. */

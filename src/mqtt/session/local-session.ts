@@ -112,7 +112,7 @@ export class LocalSession extends Session {
     const isFull = this.refusesWhenFull && !this.#hasCapacityAfter(0);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
-    this.context.dispatcher.fullFlows.note(this, isFull ? "full" : "open");
+    this.context.dispatcher.fullFlows.note(this.queue, isFull ? "full" : "open");
     if (isFull) this.sweepAt(this.context.now());
   }
 

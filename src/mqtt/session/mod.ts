@@ -53,9 +53,9 @@ export {
 } from "./tenants.ts";
 export { type ArmedWill, bytesOf as willBytesOf } from "./will.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
-export { recordHandoff, recordLeave, recordOpen } from "./session-records.ts";
+export { recordHandoff, recordLeave, recordOpen, willGraceMilliseconds } from "./session-records.ts";
 export { releaseSession, sessionUser } from "./session-user.ts";
 export { AckTracker } from "./ack-tracker.ts";
 export type { UnstoredPeers } from "./store-admission.ts";
 export type { UnstoredDelivery } from "./unstored-delivery.ts";
-export { willGraceMilliseconds } from "./session-records.ts";
+export type { ShardServices } from "./session-context.ts";

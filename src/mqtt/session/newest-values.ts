@@ -3,7 +3,7 @@ import { localName, topicMatches } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { BacklogEntry } from "./backlog.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 
 /** A message as it reaches a queue. */
 export interface Arrival {
@@ -27,13 +27,13 @@ const entryBytes = 200;
  * a shared subscription move between members, so their order in one queue does not tell which is the newest.
  */
 export function newestValueKey(
-  session: Session,
+  mailbox: Mailbox,
   { topic }: Publication,
   { group, identifiers }: Pick<DeliveryOptions, "group" | "identifiers">,
 ): string | null {
-  const { newestValueFilters } = session.context.settings;
+  const { newestValueFilters } = mailbox.context.settings;
   // An in-process client, which raises the QoS, must get every message.
-  if (group !== null || newestValueFilters === undefined || session.qosMin > 0) return null;
+  if (group !== null || newestValueFilters === undefined || mailbox.qosMin > 0) return null;
   const name = localName(topic.name);
   // Each subscription may get its own copy of a message.
   for (const filter of newestValueFilters)

@@ -1,7 +1,7 @@
 // Charges a session's queue to the limits that many sessions share: its tenant's quota, and the memory for all queues.
 import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import { messageMemoryBytes } from "../../storage/store/mod.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
 
 /** The queues that count towards a shared limit, on some of the shards. */
@@ -43,11 +43,11 @@ export class QueueAccount {
   #sentHeapBytes = 0;
   #topicLengthMax = 0;
   #counted: QueueState;
-  readonly #session: Session;
+  readonly #mailbox: Mailbox;
 
-  constructor(session: Session, counted: QueueState) {
+  constructor(mailbox: Mailbox, counted: QueueState) {
     this.#counted = counted;
-    this.#session = session;
+    this.#mailbox = mailbox;
   }
 
   /** Call for each queued message. Unlike its payload, its topic is in the heap. */
@@ -60,11 +60,11 @@ export class QueueAccount {
    * @param objectBytes the heap that the queue takes without its `messages` in memory
    */
   update(memoryBytes = 0, objectBytes = 0, messages = 0): void {
-    const { statistics } = this.#session.context;
+    const { statistics } = this.#mailbox.context;
     const heapBytes = objectBytes + Math.min(memoryBytes, messages * (heapCost.message + this.#topicLengthMax));
     if (heapBytes !== this.#heapBytes) statistics.memory.charge(heapBytes - this.#heapBytes);
     this.#heapBytes = heapBytes;
-    const { queuedBytes, tenant, online } = this.#session;
+    const { queuedBytes, tenant, online } = this.#mailbox;
     statistics.queuedBytes += memoryBytes - this.memoryBytes;
     this.memoryBytes = memoryBytes;
     const state = queuedBytes === 0 ? "empty" : online ? "online" : "offline";
@@ -80,15 +80,15 @@ export class QueueAccount {
 
   /** Updates the totals with the bytes of the session's unacknowledged messages. */
   updateSent(sentBytes: number): void {
-    const { memory } = this.#session.context.statistics;
+    const { memory } = this.#mailbox.context.statistics;
     const change = Math.max(0, sentBytes - memory.allowanceBytes) - this.excessSentBytes;
     if (change === 0) return;
-    const { tenant, inflight } = this.#session;
+    const { tenant, inflight } = this.#mailbox;
     this.excessSentBytes += change;
     const heapBytes = Math.min(this.excessSentBytes, inflight * heapCost.packedMessage);
     memory.charge(heapBytes - this.#sentHeapBytes);
     this.#sentHeapBytes = heapBytes;
-    this.#session.context.totals.excessSentBytes += change;
+    this.#mailbox.context.totals.excessSentBytes += change;
     if (tenant !== null) tenant.excessSentBytes += change;
   }
 
@@ -98,25 +98,25 @@ export class QueueAccount {
    */
   isWindowFull(sentBytes: number): boolean {
     this.updateSent(sentBytes);
-    const { settings, totals, statistics } = this.#session.context;
+    const { settings, totals, statistics } = this.#mailbox.context;
     if (!statistics.memory.hasRoom(MemoryUse.window)) return true;
-    const { tenant, queueLimits } = this.#session;
+    const { tenant, queueLimits } = this.#mailbox;
     if (sentBytes >= queueLimits.queuedBytesMax || totals.excessSentBytes >= settings.queuedBytesOfAllMax) return true;
     return tenant !== null && tenant.excessSentBytes >= quotasOf(settings, tenant.name).queuedBytesMax;
   }
 
   /** Returns true if the queue may grow by this many bytes within its tenant's quota, or within its share of it. */
   fitsQuota(tenant: Tenant, moreBytes: number): boolean {
-    const { queuedBytesMax } = quotasOf(this.#session.context.settings, tenant.name);
+    const { queuedBytesMax } = quotasOf(this.#mailbox.context.settings, tenant.name);
     if (tenant.queuedBytes + tenant.otherShards.queuedBytes + moreBytes <= queuedBytesMax) return true;
     // The message waits only for a commit. It is as good as in flight, and messages in flight do not count.
-    if (this.#session.isReady) return true;
+    if (this.#mailbox.isReady) return true;
     return this.#isWithinShare(tenant, queuedBytesMax, this.#tenantBytes, moreBytes);
   }
 
   /** Returns true if one more message stays within the session's share of the memory for all queues. */
   fitsMemoryShare(moreBytes: number): boolean {
-    const { statistics, settings } = this.#session.context;
+    const { statistics, settings } = this.#mailbox.context;
     if (!statistics.memory.hasRoom(MemoryUse.accepted)) return false;
     const bytesMax = settings.queuedBytesOfAllMax;
     return this.#isWithinShare(statistics, bytesMax, this.memoryBytes, moreBytes + messageMemoryBytes);
@@ -128,7 +128,7 @@ export class QueueAccount {
     heldBytes: number,
     moreBytes: number,
   ): boolean {
-    const { online } = this.#session;
+    const { online } = this.#mailbox;
     const { otherShards } = usage;
     const ceiling = bytesMax * (online ? ceilings.online : ceilings.offline);
     const headroom = ceiling - (usage.queuedBytes + otherShards.queuedBytes + moreBytes);

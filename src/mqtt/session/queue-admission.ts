@@ -1,7 +1,7 @@
 // Decides whether a session's queue takes a message.
 import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Arrival } from "./newest-values.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "./statistics.ts";
 import { quotasOf } from "./tenants.ts";
 
@@ -19,6 +19,9 @@ export type QueueAdmission = "fits" | "provisional" | "overdraft" | QueueLimit;
 
 type Offer = Pick<Arrival, "publication" | "subscription">;
 
+/** Makes room in a mailbox. A dormant queue has no policies. */
+type Queue = { reclaim(): boolean; readonly policies?: { replacedBytes(key: string): number } };
+
 /** The reason under which a message is counted that a limit drops. */
 export const dropReasonOf: Readonly<Record<QueueLimit, DropReason>> = {
   messages: DropReason.queueFull,
@@ -32,85 +35,87 @@ export const burst: Readonly<Record<"messages" | "bytes", number>> = { messages:
 const nothing = { messages: 0, bytes: 0 } as const;
 
 /** Returns the limit that a queue would exceed after this change of its size, or null. */
-export function exceededLimit(session: Session, moreMessages: number, moreBytes: number): QueueLimit | null {
-  if (session.queued - sentPartOf(session).messages + moreMessages > session.queuedMessagesMax) return "messages";
-  return exceededByteLimit(session, moreBytes);
+export function exceededLimit(mailbox: Mailbox, moreMessages: number, moreBytes: number): QueueLimit | null {
+  if (mailbox.queued - sentPartOf(mailbox).messages + moreMessages > mailbox.queuedMessagesMax) return "messages";
+  return exceededByteLimit(mailbox, moreBytes);
 }
 
 /** Messages in flight take no room in the queue, even on disk: no policy could free that room. */
-function sentPartOf({ durable, qosMin }: Session): { readonly messages: number; readonly bytes: number } {
+function sentPartOf({ durable, qosMin }: Mailbox): { readonly messages: number; readonly bytes: number } {
   return (qosMin === 0 ? durable?.sent : null) ?? nothing;
 }
 
-function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | null {
-  if (!session.hasRoomFor(moreBytes - sentPartOf(session).bytes)) return "bytes";
-  if (session.tenant !== null && !session.usage.fitsQuota(session.tenant, moreBytes)) return "quota";
+function exceededByteLimit(mailbox: Mailbox, moreBytes: number): QueueLimit | null {
+  if (!mailbox.hasRoomFor(moreBytes - sentPartOf(mailbox).bytes)) return "bytes";
+  if (mailbox.tenant !== null && !mailbox.usage.fitsQuota(mailbox.tenant, moreBytes)) return "quota";
   // A stored session keeps the message on disk instead.
-  if (session.persistent || session.hasMemoryFor(moreBytes)) return null;
+  if (mailbox.persistent || mailbox.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
-  return session.qosMin === 0 && session.usage.fitsMemoryShare(moreBytes) ? null : "memory";
+  return mailbox.qosMin === 0 && mailbox.usage.fitsMemoryShare(moreBytes) ? null : "memory";
 }
 
 /**
  * Decides on a message. Expired messages are removed before any limit applies.
  * @param key the result of `newestValueKey`
  */
-export function admit(session: Session, { publication, subscription }: Offer, key: string | null): QueueAdmission {
+export function admit(mailbox: Mailbox, queue: Queue, offer: Offer, key: string | null): QueueAdmission {
+  const { publication, subscription } = offer;
   const bytes = publication.queuedBytes(subscription.identifiers);
-  const first = limitFor(session, bytes, key);
+  const first = limitFor(mailbox, queue, bytes, key);
   if (first === null) return "fits";
-  const { isDormant, context } = session;
+  const { context } = mailbox;
+  const isDormant = !("policies" in queue);
   const mayReplace = isDormant && key !== null;
-  const mayShrink = mayReplace || session.reclaim();
-  let limit = limitFor(session, bytes, key);
+  const mayShrink = mayReplace || queue.reclaim();
+  let limit = limitFor(mailbox, queue, bytes, key);
   // Sweeps of stored queues need memory while they wait for their reads.
   if (limit === "memory" || (limit === "quota" && !isDormant && context.statistics.memory.hasRoom(MemoryUse.state))) {
     context.sweeps.sweepDue();
-    limit = limitFor(session, bytes, key);
+    limit = limitFor(mailbox, queue, bytes, key);
   }
   if (limit === null) return "fits";
   // An in-process client has its own `when_full`.
-  if (session.qosMin > 0) return limit;
-  const couldFit = bytes <= session.queueLimits.queuedBytesMax;
-  const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
-  if (couldFit && isUndecided && isBelowCeiling(session, bytes, mayReplace ? burst : nothing)) return "provisional";
-  if (!isBelowCeiling(session, bytes, burst)) return limit;
+  if (mailbox.qosMin > 0) return limit;
+  const couldFit = bytes <= mailbox.queueLimits.queuedBytesMax;
+  const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(mailbox.tenant));
+  if (couldFit && isUndecided && isBelowCeiling(mailbox, bytes, mayReplace ? burst : nothing)) return "provisional";
+  if (!isBelowCeiling(mailbox, bytes, burst)) return limit;
   if (!context.overflow.evicts(publication)) return context.overflow.refuses(publication) ? "overdraft" : limit;
   // At a shared limit, a queue can only make room with its own messages.
   const isShared = limit === "quota" || limit === "memory";
-  return couldFit && (!isShared || session.queuedBytes >= bytes) ? "provisional" : limit;
+  return couldFit && (!isShared || mailbox.queuedBytes >= bytes) ? "provisional" : limit;
 }
 
 /** Like {@link admit}, for a message whose publisher can no longer be refused. Drops and counts a rejected message. */
-export function admitOrDrop(session: Session, arrival: Offer, key: string | null): "fits" | "provisional" | "dropped" {
+export function admitOrDrop(mailbox: Mailbox, queue: Queue, arrival: Offer, key: string | null): QueueAdmission {
   const { publication, subscription } = arrival;
-  const admission = admit(session, arrival, key);
+  const admission = admit(mailbox, queue, arrival, key);
   if (admission === "fits" || admission === "provisional") return admission;
   if (admission === "overdraft" && publication.qos > 0 && subscription.qos > 0) return "fits";
   const bytes = publication.queuedBytes(subscription.identifiers);
-  const limit = admission === "overdraft" ? (exceededLimit(session, 1, bytes) ?? "bytes") : admission;
-  if (limit === "quota" && session.tenant !== null) session.tenant.quotaRejections++;
-  session.drop(dropReasonOf[limit], publication);
-  return "dropped";
+  const limit = admission === "overdraft" ? (exceededLimit(mailbox, 1, bytes) ?? "bytes") : admission;
+  if (limit === "quota" && mailbox.tenant !== null) mailbox.tenant.quotaRejections++;
+  mailbox.drop(dropReasonOf[limit], publication);
+  return limit;
 }
 
-function limitFor(session: Session, bytes: number, key: string | null): QueueLimit | null {
-  const replacedBytes = key === null || session.isDormant ? 0 : session.queue.policies.replacedBytes(key);
-  if (replacedBytes === 0) return exceededLimit(session, 1, bytes);
-  return bytes > replacedBytes ? exceededByteLimit(session, bytes - replacedBytes) : null;
+function limitFor(mailbox: Mailbox, queue: Queue, bytes: number, key: string | null): QueueLimit | null {
+  const replacedBytes = key === null ? 0 : (queue.policies?.replacedBytes(key) ?? 0);
+  if (replacedBytes === 0) return exceededLimit(mailbox, 1, bytes);
+  return bytes > replacedBytes ? exceededByteLimit(mailbox, bytes - replacedBytes) : null;
 }
 
 /** No queue grows beyond twice a limit, plus `extra`. */
-function isBelowCeiling(session: Session, bytes: number, extra: typeof burst): boolean {
-  const { tenant } = session;
-  const { settings, statistics } = session.context;
-  const sent = sentPartOf(session);
+function isBelowCeiling(mailbox: Mailbox, bytes: number, extra: typeof burst): boolean {
+  const { tenant } = mailbox;
+  const { settings, statistics } = mailbox.context;
+  const sent = sentPartOf(mailbox);
   const more = bytes - extra.bytes;
-  if (session.queued - sent.messages >= 2 * session.queuedMessagesMax + extra.messages) return false;
-  if (session.queuedBytes - sent.bytes + more > 2 * session.queueLimits.queuedBytesMax) return false;
+  if (mailbox.queued - sent.messages >= 2 * mailbox.queuedMessagesMax + extra.messages) return false;
+  if (mailbox.queuedBytes - sent.bytes + more > 2 * mailbox.queueLimits.queuedBytesMax) return false;
   const memoryBytes = statistics.queuedBytes + statistics.otherShards.queuedBytes;
-  if (!session.persistent && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
-  if (!session.persistent && !statistics.memory.hasRoom(MemoryUse.accepted)) return false;
+  if (!mailbox.persistent && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
+  if (!mailbox.persistent && !statistics.memory.hasRoom(MemoryUse.accepted)) return false;
   if (tenant === null) return true;
   return (
     tenant.queuedBytes + tenant.otherShards.queuedBytes + more <= 2 * quotasOf(settings, tenant.name).queuedBytesMax
@@ -118,7 +123,7 @@ function isBelowCeiling(session: Session, bytes: number, extra: typeof burst): b
 }
 
 /** Returns the heap that one more QoS 1 or 2 message needs, because the message can be neither sent nor stored. */
-export function heapForMessage(session: Session): number {
-  if (session.persistent || session.isReady || session.room === 0) return 0;
-  return heapCost.message + (session.online || session.outbox !== null ? 0 : heapCost.queue + heapCost.outbox);
+export function heapForMessage(mailbox: Mailbox): number {
+  if (mailbox.persistent || mailbox.isReady || mailbox.room === 0) return 0;
+  return heapCost.message + (mailbox.online || mailbox.outbox !== null ? 0 : heapCost.queue + heapCost.outbox);
 }

@@ -8,14 +8,16 @@ import { type Outbox, OutState } from "./outbox.ts";
 import { exceededLimit } from "./queue-admission.ts";
 import { LastArrivals, movedArrival } from "./send-order.ts";
 import type { SessionContext } from "./session-context.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "./statistics.ts";
 import { type Obstruction, onlyOutput, WaitingQos0 } from "./waiting-qos0.ts";
 import { indexedPublishersMax, jobRunMin } from "./window-sizes.ts";
+import type { Backlog } from "./backlog.ts";
 
 /** Decides which message of a client is next. It reads the send queue, and never changes it. */
 export class QueueOrder {
-  readonly #session: Session;
+  readonly #mailbox: Mailbox;
+  readonly #backlog: Backlog;
   readonly #context: SessionContext;
   #waiting: WaitingQos0 | null = null;
   #lastArrivals: LastArrivals | null = null;
@@ -28,12 +30,14 @@ export class QueueOrder {
   /** The number of queued messages that may still pass older jobs. See {@link preventOverflow}. */
   #passes = 0;
 
-  constructor(session: Session, origin: "local" | "moved") {
-    this.#session = session;
-    this.#context = session.context;
+  constructor(backlog: Backlog, origin: "local" | "moved") {
+    const { mailbox } = backlog;
+    this.#backlog = backlog;
+    this.#mailbox = mailbox;
+    this.#context = mailbox.context;
     this.#floor = origin === "moved" ? movedArrival(0) : 0;
-    const arrival = origin === "moved" ? origin : session.context.order.last;
-    this.#adopted = { sequence: session.durable?.lastSequence ?? 0, arrival };
+    const arrival = origin === "moved" ? origin : mailbox.context.order.last;
+    this.#adopted = { sequence: mailbox.durable?.lastSequence ?? 0, arrival };
   }
 
   /** Null while no QoS 0 message waits. */
@@ -43,9 +47,9 @@ export class QueueOrder {
 
   /** The arrival number of the next queued message; a lower bound while it is unread, and Infinity if there is none. */
   get oldest(): number {
-    if (this.#session.queued === 0) return Infinity;
-    const next = this.#session.outbox?.next ?? -1;
-    return (next < 0 ? 0 : (this.#session.outbox as Outbox).arrival(next)) || this.#floor;
+    if (this.#mailbox.queued === 0) return Infinity;
+    const next = this.#mailbox.outbox?.next ?? -1;
+    return (next < 0 ? 0 : (this.#mailbox.outbox as Outbox).arrival(next)) || this.#floor;
   }
 
   /** Like {@link oldest}, including the QoS 0 messages that may be sent. */
@@ -55,23 +59,23 @@ export class QueueOrder {
 
   /** Returns the arrival number of the last message that the publisher may have in the queue, or -1. */
   lastArrivalOf(publisherId: string): number {
-    if (this.#session.queued === 0) return -1;
-    const next = this.#session.outbox?.next ?? -1;
+    if (this.#mailbox.queued === 0) return -1;
+    const next = this.#mailbox.outbox?.next ?? -1;
     // The publishers of the messages to resend were not noted.
-    const isResending = next >= 0 && this.#session.outbox?.state(next) !== OutState.queued;
+    const isResending = next >= 0 && this.#mailbox.outbox?.state(next) !== OutState.queued;
     const last = Math.max(isResending ? 0 : -1, (this.#lastArrivals ?? this.#indexPublishers()).of(publisherId));
     return last >= 0 && last >= this.oldest ? last : -1;
   }
 
   #indexPublishers(): LastArrivals {
-    const session = this.#session;
-    const { outbox, durable } = session;
+    const mailbox = this.#mailbox;
+    const { outbox, durable } = mailbox;
     const index = (this.#lastArrivals = new LastArrivals());
     // A message leaves only after the messages before it, even if they have higher numbers.
     let latest = 0;
     const note = (message: Publication | null, arrival: number): void => {
       latest = Math.max(latest, arrival);
-      if (message !== null) index.note(message, latest, session);
+      if (message !== null) index.note(message, latest, this.oldest, mailbox.queued);
     };
     for (let at = outbox?.next ?? -1; outbox !== null && at >= 0 && at <= outbox.last; at++)
       note(outbox.publication(at), outbox.arrival(at));
@@ -86,7 +90,7 @@ export class QueueOrder {
       }
       index.isRead = true;
       // The queue of a backlog has no subscriptions, and delays the messages of its group's members.
-      for (const waiting of session.subscriptions.size === 0 ? waitingQos0 : [this.#waiting]) waiting?.reconsider();
+      for (const waiting of mailbox.subscriptions.size === 0 ? waitingQos0 : [this.#waiting]) waiting?.reconsider();
     };
     index.storedTo = order.last;
     // The queue's reader reports an unreadable store.
@@ -110,14 +114,14 @@ export class QueueOrder {
 
   /** Lets a QoS 0 message wait, or drops it for lack of memory. */
   wait(writer: ClientWriter, { publication, subscription, retain }: Arrival): void {
-    const session = this.#session;
+    const mailbox = this.#mailbox;
     const admission = writer.admitQos0?.() ?? (writer.congested ? "slow" : "wait");
-    if (admission === "throttled") return session.drop(DropReason.rateLimited, publication);
+    if (admission === "throttled") return mailbox.drop(DropReason.rateLimited, publication);
     if (writer.holdLive?.(publication, subscription, retain) === true) return;
     const { memory } = this.#context.statistics;
-    const lacksMemory = session.waitingBytes > memory.allowanceBytes && !memory.hasRoom(MemoryUse.window);
-    if (admission === "slow" || lacksMemory) return session.drop(DropReason.slowConsumer, publication);
-    this.#waiting ??= new WaitingQos0(session);
+    const lacksMemory = (this.#waiting?.bytes ?? 0) > memory.allowanceBytes && !memory.hasRoom(MemoryUse.window);
+    if (admission === "slow" || lacksMemory) return mailbox.drop(DropReason.slowConsumer, publication);
+    this.#waiting ??= new WaitingQos0(mailbox, this);
     const obstruction = this.#obstructionOf(publication, subscription, retain) ?? onlyOutput;
     this.#waiting.add(publication, subscription, retain, obstruction);
     return writer.pumpLater();
@@ -132,7 +136,7 @@ export class QueueOrder {
     let lastJob = previous?.behind === "jobs" ? previous.after : -1;
     // A retained replay holds back all live messages, so it does not wait for jobs.
     if (!retain || subscription.retainAsPublished)
-      for (const backlog of order.backlogsOf(this.#session))
+      for (const backlog of order.backlogsOf(this.#mailbox))
         lastJob = Math.max(lastJob, backlog.lastArrivalOf(publisherId));
     const after = Math.max(lastJob, this.lastArrivalOf(publisherId));
     const index = this.#lastArrivals;
@@ -142,27 +146,27 @@ export class QueueOrder {
 
   /** Returns true if the client can take a job that is older than `arrival`. */
   yieldsToJob(arrival: number): boolean {
-    return this.#context.order.hasJobBefore(this.#session, arrival) && this.roomForJobs(arrival - 1) > 0;
+    return this.#context.order.hasJobBefore(this.#mailbox, arrival) && this.roomForJobs(arrival - 1) > 0;
   }
 
   /** Returns true if the client may not take a job in its turn, so that its other messages go first. */
   passesJobs(arrival: number): boolean {
-    if ((this.#session.outbox?.shared ?? 0) >= this.#context.settings.sharedInflightMax) return true;
-    const { sendRoom, writer } = this.#session;
-    if (sendRoom === 0 || writer?.congested !== false || this.#session.queue.isWindowFull()) return false;
+    if ((this.#mailbox.outbox?.shared ?? 0) >= this.#context.settings.sharedInflightMax) return true;
+    const { sendRoom, writer } = this.#mailbox;
+    if (sendRoom === 0 || writer?.congested !== false || this.#mailbox.isWindowFull()) return false;
     return this.oldest > arrival && this.roomForJobs(arrival) === 0;
   }
 
   /** Returns how many jobs with this arrival number the client can be sent now. */
   roomForJobs(arrival: number): number {
-    const { writer, sendRoom, queued, unloaded, queue } = this.#session;
+    const { writer, sendRoom, queued, unloaded } = this.#mailbox;
     // A retained replay waits for the queued messages, and so for the older jobs. The other jobs wait for the replay.
     const isReplaying = (writer?.live ?? null) !== null;
-    if (sendRoom === 0 || (writer?.congested !== false && !isReplaying) || queue.isWindowFull()) return 0;
-    const windowRoom = this.#context.settings.sharedInflightMax - (this.#session.outbox?.shared ?? 0);
+    if (sendRoom === 0 || (writer?.congested !== false && !isReplaying) || this.#mailbox.isWindowFull()) return 0;
+    const windowRoom = this.#context.settings.sharedInflightMax - (this.#mailbox.outbox?.shared ?? 0);
     const place = windowRoom > 0 ? this.placeOfJob(arrival) : -1;
     if (place >= 0) {
-      const ahead = place - (this.#session.outbox as Outbox).next;
+      const ahead = place - (this.#mailbox.outbox as Outbox).next;
       return ahead > 0 && this.#isHalfFull() ? 0 : Math.min(windowRoom, sendRoom - ahead);
     }
     // At the end of the queue, an older job would follow younger messages, and be passed by the next job.
@@ -172,7 +176,7 @@ export class QueueOrder {
   }
 
   #mayEndAfter(arrival: number): boolean {
-    const { outbox, unloaded } = this.#session;
+    const { outbox, unloaded } = this.#mailbox;
     if (unloaded > 0) return true;
     if (outbox === null || outbox.queued === 0) return false;
     return outbox.state(outbox.last) !== OutState.queued || outbox.arrival(outbox.last) > arrival;
@@ -180,25 +184,25 @@ export class QueueOrder {
 
   /** Returns the position of the first younger message within the window; -1 if a job has to go to the end. */
   placeOfJob(arrival: number): number {
-    const { outbox, qosMin, sendRoom } = this.#session;
+    const { outbox, qosMin, sendRoom } = this.#mailbox;
     if (arrival === Infinity || outbox === null || outbox.queued === 0 || qosMin > 0 || this.#passes > 0) return -1;
     const { next, last } = outbox;
     for (let position = next; position <= last && position < next + sendRoom; position++) {
       if (outbox.state(position) !== OutState.queued || outbox.subscription(position).group !== null) continue;
       if (outbox.arrival(position) <= arrival) continue;
-      return this.#session.queue.backlog.hasPlaceBefore(position) ? position : -1;
+      return this.#backlog.hasPlaceBefore(position) ? position : -1;
     }
     return -1;
   }
 
   #isHalfFull(): boolean {
-    return exceededLimit(this.#session, this.#session.queued, this.#session.queuedBytes) !== null;
+    return exceededLimit(this.#mailbox, this.#mailbox.queued, this.#mailbox.queuedBytes) !== null;
   }
 
   /** Lets a half-full queue pass a long backlog until the queue is empty. The bound keeps jobs from starving. */
   preventOverflow(): void {
     if (this.#jobRun + this.#passes === 0) return;
-    const { queued, writer } = this.#session;
+    const { queued, writer } = this.#mailbox;
     const isLong = this.#jobRun >= Math.min(jobRunMin, Math.max(1, queued / 2));
     if (queued > 0 && (!isLong || !this.#isHalfFull())) return;
     this.#jobRun = 0;
@@ -209,14 +213,15 @@ export class QueueOrder {
   /** Call for each message that enters the queue: at its end, or as a job `ahead` of younger messages. */
   queued(publication: Publication, subscription: Subscription, place: "last" | "ahead"): void {
     if (place === "ahead") this.#jobRun++;
-    this.#lastArrivals?.note(publication, this.#context.order.arrivalOf(publication, subscription), this.#session);
+    const { context, queued } = this.#mailbox;
+    this.#lastArrivals?.note(publication, context.order.arrivalOf(publication, subscription), this.oldest, queued);
   }
 
   /** Call when the first unsent message is sent or dropped. */
   dequeued({ group }: DeliveryOptions, arrival: number): void {
     if (this.#passes > 0) this.#passes--;
     const mayEndRun = this.#jobRun > 0 && group === null;
-    if (mayEndRun && !this.#context.order.hasJobBefore(this.#session, arrival)) this.#jobRun = 0;
+    if (mayEndRun && !this.#context.order.hasJobBefore(this.#mailbox, arrival)) this.#jobRun = 0;
   }
 
   shifted(arrival: number): void {
@@ -226,11 +231,5 @@ export class QueueOrder {
   emptied(): void {
     this.#lastArrivals = null;
     this.#waiting = this.waiting;
-  }
-
-  /** Drops the QoS 0 messages that wait, because their connection has ended. */
-  dropWaiting(): void {
-    this.#waiting?.dropStale(Infinity);
-    this.emptied();
   }
 }

@@ -8,7 +8,7 @@ import { type Arrival, newestValueKey, NewestValues } from "./newest-values.ts";
 import { type Excess, joinExcess } from "./overflow-policy.ts";
 import { dropReasonOf, exceededLimit, type QueueLimit } from "./queue-admission.ts";
 import { hasQueueRoom } from "./session-context.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "./statistics.ts";
 import type { Sweepable } from "./sweep-scheduler.ts";
 
@@ -26,8 +26,9 @@ const noPage: BacklogPage = { messages: [], end: 0 };
 export class QueuePolicies implements Sweepable {
   deadline: number = Infinity;
   heapIndex = 0;
-  readonly #session: Session;
+  readonly #mailbox: Mailbox;
   readonly #backlog: Backlog;
+  readonly #queue: { account(): void };
   readonly #expiry = new ExpiryIndex();
   #newest: NewestValues | null = null;
   /** The messages up to this sequence number were restored or handed off, and are not indexed yet; 0 if all are. */
@@ -41,8 +42,9 @@ export class QueuePolicies implements Sweepable {
   #sweep: Sweep | null = null;
   #state: "idle" | "searching" | "trimming" | "closed" = "idle";
 
-  constructor(session: Session, backlog: Backlog, unindexedTo: number) {
-    this.#session = session;
+  constructor(backlog: Backlog, unindexedTo: number, queue: { account(): void }) {
+    this.#mailbox = backlog.mailbox;
+    this.#queue = queue;
     this.#backlog = backlog;
     this.#unindexedTo = unindexedTo;
   }
@@ -75,7 +77,7 @@ export class QueuePolicies implements Sweepable {
   /** Adds an admitted message, or replaces the message with its key. Returns false if the store cannot take it. */
   put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null): boolean {
     const backlog = this.#backlog;
-    if (this.#session.queued === 0) this.#goneTo = backlog.last;
+    if (this.#mailbox.queued === 0) this.#goneTo = backlog.last;
     const old = key === null ? null : (this.#newest?.get(key) ?? null);
     if (key !== null && old !== null && this.#replace(old, key, { publication, subscription, retain })) return true;
     if (!backlog.add(publication, subscription, retain)) return false;
@@ -90,7 +92,7 @@ export class QueuePolicies implements Sweepable {
     const replaced = this.#backlog.peek(old);
     if (!this.#backlog.replace(old, arrival)) return false;
     this.#index(old.sequence, key, arrival);
-    this.#session.drop(DropReason.replaced, replaced);
+    this.#mailbox.drop(DropReason.replaced, replaced);
     return true;
   }
 
@@ -99,7 +101,7 @@ export class QueuePolicies implements Sweepable {
     const entry = this.#backlog.written(sequence, publication.queuedBytes(subscription.identifiers));
     const newest = (this.#newest ??= new NewestValues());
     if (this.#unindexedTo > 0) {
-      const isKept = this.#session.hasMemoryFor(entry.storedBytes);
+      const isKept = this.#mailbox.hasMemoryFor(entry.storedBytes);
       newest.set(key, entry, isKept ? { ...arrival, publication: publication.keep() } : null);
     } else if (newest.get(key) !== null || this.#mayIndex(entry)) newest.set(key, entry, null);
     this.#watchExpiry(sequence, publication);
@@ -107,7 +109,7 @@ export class QueuePolicies implements Sweepable {
 
   /** Without memory for its index entry, a message on disk stays in the queue like any other. */
   #mayIndex(entry: BacklogEntry): boolean {
-    const { context } = this.#session;
+    const { context } = this.#mailbox;
     const hasMemory = hasQueueRoom(context, 0) && context.statistics.memory.hasRoom(MemoryUse.client);
     return hasMemory || this.#backlog.peek(entry) !== null;
   }
@@ -117,7 +119,7 @@ export class QueuePolicies implements Sweepable {
     const expiresAt = expiryTimeOf(publication);
     this.#expiry.add(sequence, expiresAt, this.#goneTo);
     if (this.#state === "idle" && expiresAt < this.deadline)
-      this.#session.context.sweeps.deadlines.set(this, expiresAt);
+      this.#mailbox.context.sweeps.deadlines.set(this, expiresAt);
   }
 
   /** Call when the first unsent message is sent or dropped. */
@@ -149,7 +151,7 @@ export class QueuePolicies implements Sweepable {
   }
 
   get #needsSearch(): boolean {
-    return this.#unindexedTo > 0 || this.#expiry.earliest <= this.#session.context.now();
+    return this.#unindexedTo > 0 || this.#expiry.earliest <= this.#mailbox.context.now();
   }
 
   /** Starts a sweep, unless one is running. */
@@ -164,12 +166,12 @@ export class QueuePolicies implements Sweepable {
     this.#state = "closed";
     this.#sweep?.return();
     this.#sweep = null;
-    this.#session.context.sweeps.deadlines.set(this, Infinity);
+    this.#mailbox.context.sweeps.deadlines.set(this, Infinity);
   }
 
   /** Serves the requests of the sweep until the sweep ends or has to wait. */
   #serve(first: BacklogRange | "nextTick" | void): void {
-    const { sweeps, onUnreadable } = this.#session.context;
+    const { sweeps, onUnreadable } = this.#mailbox.context;
     for (let request = first; request !== undefined && this.#isSweeping;) {
       if (request === "nextTick") return sweeps.postpone(() => this.#serve(this.#resume(noPage)));
       const range = request;
@@ -180,7 +182,7 @@ export class QueuePolicies implements Sweepable {
       }
       const take = (page: BacklogPage | null): void =>
         page === null ? sweeps.postpone(() => this.#serve(range)) : this.#serve(this.#resume(page));
-      this.#session.accountQueuedBytes();
+      this.#queue.account();
       return sweeps.read(async () => {
         try {
           if (this.#isSweeping) await result(take);
@@ -188,24 +190,24 @@ export class QueuePolicies implements Sweepable {
           if (!this.#isSweeping) return;
           // The rest of the range stays queued. Its messages are still checked for expiry when they are sent.
           take({ messages: [], end: range.last });
-          onUnreadable(this.#session, error);
+          onUnreadable(this.#mailbox, error);
         }
       });
     }
   }
 
   get #isSweeping(): boolean {
-    return this.#sweep !== null && !this.#session.context.sweeps.isStopped;
+    return this.#sweep !== null && !this.#mailbox.context.sweeps.isStopped;
   }
 
   #resume(page: BacklogPage): BacklogRange | "nextTick" | void {
-    this.#session.context.sweeps.charge(page.messages.length);
+    this.#mailbox.context.sweeps.charge(page.messages.length);
     return this.#isSweeping ? this.#sweep?.next(page).value : undefined;
   }
 
   *#run(): Sweep {
-    const { sweeps } = this.#session.context;
-    const { tenant } = this.#session;
+    const { sweeps } = this.#mailbox.context;
+    const { tenant } = this.#mailbox;
     do {
       // Only the messages that arrived before the search may be judged after it.
       const excess = this.#takeExcess();
@@ -226,7 +228,7 @@ export class QueuePolicies implements Sweepable {
     this.#state = "idle";
     this.#sweep = null;
     sweeps.deadlines.set(this, this.#expiry.earliest);
-    this.#session.accountQueuedBytes();
+    this.#queue.account();
   }
 
   #takeExcess(): Excess | null {
@@ -237,7 +239,7 @@ export class QueuePolicies implements Sweepable {
 
   /** Removes the expired messages, and indexes the messages that were restored or handed off. */
   *#search(end: number): Sweep {
-    for (const { after, last } of this.#expiry.takeDue(this.#session.context.now())) {
+    for (const { after, last } of this.#expiry.takeDue(this.#mailbox.context.now())) {
       yield* this.#visit(after, Math.min(last, end), (message) => void this.#expire(message));
     }
     if (this.#unindexedTo === 0) return;
@@ -256,7 +258,7 @@ export class QueuePolicies implements Sweepable {
     for (let after = Math.max(start, this.#goneTo); after < last;) {
       const { messages, end } = yield { after, last, count: pageMessages };
       for (const message of messages) visit(message);
-      this.#session.queue.account();
+      this.#queue.account();
       after = end;
     }
   }
@@ -265,7 +267,7 @@ export class QueuePolicies implements Sweepable {
   #expire(message: BacklogMessage): boolean {
     const { publication } = message;
     if (publication === null) return false;
-    const isExpired = expiryTimeOf(publication) <= this.#session.context.now();
+    const isExpired = expiryTimeOf(publication) <= this.#mailbox.context.now();
     if (isExpired) this.#drop(message, DropReason.expired, publication);
     else this.#watchExpiry(message.sequence, publication);
     return isExpired;
@@ -274,7 +276,7 @@ export class QueuePolicies implements Sweepable {
   #indexInherited(message: BacklogMessage): void {
     const { publication, options, isShared } = message;
     if (publication === null || isShared) return;
-    const key = newestValueKey(this.#session, publication, options);
+    const key = newestValueKey(this.#mailbox, publication, options);
     if (key === null) return;
     const newest = (this.#newest ??= new NewestValues());
     const older = newest.getInherited(key);
@@ -284,13 +286,13 @@ export class QueuePolicies implements Sweepable {
 
   /** Returns the limit that the queue exceeds without the provisional messages of the next pass, or null. */
   #exceeded(): QueueLimit | null {
-    return exceededLimit(this.#session, -(this.#excess?.messages ?? 0), -(this.#excess?.bytes ?? 0));
+    return exceededLimit(this.#mailbox, -(this.#excess?.messages ?? 0), -(this.#excess?.bytes ?? 0));
   }
 
   *#dropOldest(excess: Excess, last: number): Sweep {
     const exceeded = (): QueueLimit | null => {
       // The messages that have arrived while a read waited for its turn share that read.
-      const own = this.#excess?.dropsNewest === false && !this.#needsSearch ? exceededLimit(this.#session, 0, 0) : null;
+      const own = this.#excess?.dropsNewest === false && !this.#needsSearch ? exceededLimit(this.#mailbox, 0, 0) : null;
       if (own === "messages" || own === "bytes") return own;
       const limit = this.#exceeded();
       // Other queues may keep a shared limit exceeded, so this queue gives up only as much as it has added.
@@ -312,7 +314,7 @@ export class QueuePolicies implements Sweepable {
         if (limit === null) return;
         const isFirst = this.#evictedTo <= this.#goneTo;
         this.#evictedTo = message.sequence;
-        if (!this.#session.context.overflow.evicts(message.publication)) continue;
+        if (!this.#mailbox.context.overflow.evicts(message.publication)) continue;
         if (isFirst) this.#goneTo = message.sequence;
         excess.bytes -= message.storedBytes;
         this.#overflow(message, limit);
@@ -334,7 +336,7 @@ export class QueuePolicies implements Sweepable {
       for (const message of page.messages.toReversed()) {
         const limit = this.#exceeded();
         if (limit === null) return;
-        if (!this.#session.context.overflow.refuses(message.publication)) this.#overflow(message, limit);
+        if (!this.#mailbox.context.overflow.refuses(message.publication)) this.#overflow(message, limit);
       }
       last = after;
       span = Math.min(pageMessages, 2 * span);
@@ -343,10 +345,10 @@ export class QueuePolicies implements Sweepable {
 
   #overflow(message: BacklogMessage, limit: QueueLimit): void {
     const { publication, options } = message;
-    const { returns } = this.#session.context.sessions.groups;
-    if (options.group && publication && returns.undeliverable(this.#session, options.group, publication, "overflow"))
+    const { returns } = this.#mailbox.context.sessions.groups;
+    if (options.group && publication && returns.undeliverable(this.#mailbox, options.group, publication, "overflow"))
       return this.#remove(message, publication);
-    const { tenant } = this.#session;
+    const { tenant } = this.#mailbox;
     if (limit === "quota" && tenant !== null) tenant.quotaRejections++;
     this.#drop(message, dropReasonOf[limit], message.publication);
   }
@@ -355,20 +357,20 @@ export class QueuePolicies implements Sweepable {
   #drop(entry: BacklogEntry, reason: DropReason, read: Publication | null): void {
     const publication = read ?? this.#backlog.peek(entry);
     this.#remove(entry, publication);
-    this.#session.drop(reason, publication);
+    this.#mailbox.drop(reason, publication);
   }
 
   #remove(entry: BacklogEntry, publication: Publication | null): void {
     this.#backlog.remove(entry);
     this.forget(entry.sequence);
-    this.#session.discarded(publication, entry.sequence);
+    this.#mailbox.discarded(publication, entry.sequence);
     this.#changed();
   }
 
   #changed(): void {
-    this.#session.queue.account();
+    this.#queue.account();
     // Retained messages and streams wait for an empty queue.
-    this.#session.writer?.pumpLater();
+    this.#mailbox.writer?.pumpLater();
   }
 }
 

@@ -12,7 +12,7 @@ class Queue {
 }
 
 function readAhead(time: { now: number }, bytesMax = 1 << 30): ReadAhead {
-  return new ReadAhead({ bytesMax, statistics: new Statistics(), now: () => time.now });
+  return new ReadAhead(bytesMax, new Statistics(), () => time.now);
 }
 
 /** As many as find a place at once. */

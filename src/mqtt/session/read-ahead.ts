@@ -15,46 +15,42 @@ export interface Reader {
   onTurn(): void;
 }
 
-/** Dependencies of {@link ReadAhead}. */
-export interface ReadAheadDependencies {
-  /** Bytes that all sessions together may read ahead. */
-  readonly bytesMax: number;
-  readonly statistics: Statistics;
-  /** Monotonic milliseconds. */
-  readonly now: () => number;
-}
-
 /**
  * Shares the memory for messages read ahead from the store. When many sessions drain concurrently, they take turns, one
  * page each. A session with a stalled client loses its slot but keeps its page, and pages shrink as the number of such
  * sessions grows.
  */
 export class ReadAhead {
-  readonly #dependencies: ReadAheadDependencies;
+  /** Bytes that all sessions together may read ahead. */
+  readonly #bytesMax: number;
+  readonly #statistics: Statistics;
+  readonly #now: () => number;
   /** Active readers and the times when they got their slots, oldest first. */
   readonly #active = new Map<Reader, number>();
   /** Readers that lost their slot but still hold a page. */
   readonly #slow = new Set<Reader>();
   readonly #waiting = new Set<Reader>();
 
-  constructor(dependencies: ReadAheadDependencies) {
-    this.#dependencies = dependencies;
+  constructor(bytesMax: number, statistics: Statistics, now: () => number) {
+    this.#bytesMax = bytesMax;
+    this.#statistics = statistics;
+    this.#now = now;
   }
 
   /** Maximum bytes per read. */
   get pageBytes(): number {
     const readers = Math.max(1, this.#active.size + this.#slow.size);
-    return Math.min(pageBytesMax, Math.max(pageBytesMin, this.#dependencies.bytesMax / 4 / readers));
+    return Math.min(pageBytesMax, Math.max(pageBytesMin, this.#bytesMax / 4 / readers));
   }
 
   /** Returns true if the reader got a slot. Otherwise the reader is queued. */
   enter(reader: Reader): boolean {
-    const now = this.#dependencies.now();
+    const now = this.#now();
     if (this.#active.size === slotsMax) this.onTick(now);
     const isFree = this.#waiting.size === 0 && this.#active.size < slotsMax;
     if (isFree) this.#active.set(reader, now);
     else this.#waiting.add(reader);
-    if (!isFree || this.pageBytes < pageBytesMax) this.#dependencies.statistics.reached(Limit.readAhead);
+    if (!isFree || this.pageBytes < pageBytesMax) this.#statistics.reached(Limit.readAhead);
     return isFree;
   }
 
@@ -78,7 +74,7 @@ export class ReadAhead {
     for (const reader of this.#waiting) {
       if (this.#active.size >= slotsMax) return;
       this.#waiting.delete(reader);
-      this.#active.set(reader, this.#dependencies.now());
+      this.#active.set(reader, this.#now());
       reader.onTurn();
     }
   }

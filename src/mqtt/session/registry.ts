@@ -23,6 +23,7 @@ import { WillPublisher } from "./will-publisher.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 import type { ClientWriter } from "./client-writer.ts";
 import type { LocalClientOptions } from "./local-client.ts";
+import type { Mailbox } from "./mailbox.ts";
 
 /** The pause between two searches for queues that can free memory. */
 const searchPauseMilliseconds = 2000;
@@ -30,7 +31,7 @@ const searchPauseMilliseconds = 2000;
 /** Dependencies of {@link SessionRegistry}. */
 export interface RegistryDependencies extends ShardServices {
   /** Called when queued messages cannot be read from the store. */
-  readonly onUnreadable: (session: Session, error: unknown) => void;
+  readonly onUnreadable: (mailbox: Mailbox, error: unknown) => void;
   /** Called before a handoff. Must deliver all pending messages to the session before it returns. */
   readonly onSurrender: (session: Session) => void;
   /** Called before this shard responds to another shard's claim, while the client's session is unchanged. */
@@ -78,7 +79,7 @@ export class SessionRegistry {
   readonly awaited: AwaitedClients;
   readonly wills: WillPublisher;
   /** Sessions that resume sending after the next commit. */
-  #held = new Set<Session>();
+  readonly #held = new Set<Mailbox>();
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
   readonly #ending = new Map<string, number>();
   readonly groups: { readonly delivery: GroupDelivery; readonly backlogs: Backlogs; readonly returns: MemberReturns };
@@ -98,11 +99,7 @@ export class SessionRegistry {
       overflow: dependencies.dispatcher.overflow,
       order: new SendOrder(dependencies.journal),
       waitingQos0: new Set(),
-      readAhead: new ReadAhead({
-        bytesMax: dependencies.settings.readAheadBytesMax,
-        statistics: dependencies.statistics,
-        now: dependencies.loop.now,
-      }),
+      readAhead: new ReadAhead(dependencies.settings.readAheadBytesMax, dependencies.statistics, dependencies.loop.now),
       totals: { excessSentBytes: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
       sweeps: new SweepScheduler(dependencies.loop),
@@ -173,7 +170,7 @@ export class SessionRegistry {
   /** Iterates over the queues for network clients: their sessions, and the backlogs of shared groups. */
   *queues(): Generator<Session> {
     yield* this.clients();
-    yield* this.groups.backlogs.queues();
+    for (const { queues } of this.groups.backlogs.all.values()) yield* queues;
   }
 
   /** Returns a page of matching sessions, including in-process sessions; see `StripedMap.after`. */
@@ -198,7 +195,7 @@ export class SessionRegistry {
       this.#add(session);
     }
     // [MQTT-3.1.3-9] Reconnecting in time cancels the pending will. The new CONNECT replaces it.
-    session.stopWaiting();
+    session.waitFor(Infinity, Infinity);
     session.will = request.will;
     session.claimedAt = Math.max(session.claimedAt, request.claimedAt ?? 0);
     session.hasPublished = false;
@@ -341,9 +338,8 @@ export class SessionRegistry {
     if (this.#ending.size > 0)
       for (const [id, handle] of this.#ending) if (this.#context.journal.isSafe(handle)) this.#ending.delete(id);
     if (this.#held.size === 0) return;
-    const held = this.#held;
-    this.#held = new Set();
-    for (const session of held) session.writer?.pumpLater();
+    for (const { writer } of this.#held) writer?.pumpLater();
+    this.#held.clear();
   }
 
   /** Detaches the client's session from any previous connection. Returns null if there is no session to resume. */

@@ -1,7 +1,7 @@
 // A client gets the oldest message that it may be sent, from whichever queue. See docs/internals/delivery.md.
 import type { Journal, Publication } from "../../storage/store/mod.ts";
 import type { GroupBacklog } from "./groups/group-backlog.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import type { Subscription } from "../router/mod.ts";
 
 /** A message from another shard keeps its number, in a range below all numbers of this shard. */
@@ -24,7 +24,7 @@ export class SendOrder {
   jobs = 0;
   readonly #journal: Journal;
   /** The sessions that wait for a job to leave its backlog. */
-  readonly #blocked = new Set<Session>();
+  readonly #blocked = new Set<Mailbox>();
   #last = 0;
 
   constructor(journal: Journal) {
@@ -47,7 +47,7 @@ export class SendOrder {
   }
 
   /** Returns the backlogs of a session's groups. This runs for each acknowledgement, so it visits the shorter list. */
-  backlogsOf({ subscriptions }: Session): readonly GroupBacklog[] {
+  backlogsOf({ subscriptions }: Mailbox): readonly GroupBacklog[] {
     if (this.backlogs.size === 0 || !subscriptions.hasShared) return noBacklogs;
     const found: GroupBacklog[] = [];
     if (this.backlogs.size <= subscriptions.sharedCount) {
@@ -62,11 +62,11 @@ export class SendOrder {
   }
 
   /** Returns true if a job for the session is older than `arrival`. The session is then pumped when jobs have moved. */
-  hasJobBefore(session: Session, arrival: number): boolean {
+  hasJobBefore(mailbox: Mailbox, arrival: number): boolean {
     if (this.backlogs.size === 0) return false;
-    for (const backlog of this.backlogsOf(session)) {
-      if (!backlog.hasJobBefore(session, arrival)) continue;
-      this.#blocked.add(session);
+    for (const backlog of this.backlogsOf(mailbox)) {
+      if (!backlog.hasJobBefore(mailbox, arrival)) continue;
+      this.#blocked.add(mailbox);
       return true;
     }
     return false;
@@ -94,10 +94,9 @@ export class LastArrivals {
     return Math.max(this.unknownTo, this.isRead ? -1 : this.storedTo, this.byPublisher.get(publisherId) ?? -1);
   }
 
-  note({ publisherId }: Publication, arrival: number, { queue, queued }: Session): void {
+  note({ publisherId }: Publication, arrival: number, oldest: number, queued: number): void {
     const all = this.byPublisher;
     if (all.set(publisherId, Math.max(0, arrival, all.get(publisherId) ?? 0)).size < this.#prunedAtSize) return;
-    const { oldest } = queue.order;
     for (const [id, last] of all) if (last < oldest) all.delete(id);
     // Policies also remove messages behind the oldest message.
     if (all.size > 2 * queued) {

@@ -9,12 +9,12 @@ import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { HookMessage } from "../hooks/mod.ts";
 import { newestValueKey } from "./newest-values.ts";
-import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
+import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
 import { QueueOrder } from "./queue-order.ts";
 import { QueuePolicies } from "./queue-policies.ts";
 import type { SessionContext } from "./session-context.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "./statistics.ts";
 import { deliveryOptionsOf, StoredBacklog } from "./stored-backlog.ts";
 import type { WaitingQos0 } from "./waiting-qos0.ts";
@@ -22,9 +22,8 @@ import { pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
-  readonly #session: Session;
+  readonly mailbox: Mailbox;
   readonly #context: SessionContext;
-  #outbox: Outbox | null = null;
   #backlog: Backlog | null = null;
   #policies: QueuePolicies | null = null;
   /** Null until the queue competes with jobs or QoS 0 messages, or is read from the store. */
@@ -32,25 +31,15 @@ export class SendQueue {
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
-  constructor(session: Session, context: SessionContext, content: "known" | "inherited") {
-    this.#session = session;
-    this.#context = context;
+  constructor(mailbox: Mailbox, content: "known" | "inherited") {
+    this.mailbox = mailbox;
+    this.#context = mailbox.context;
     this.#isInherited = content === "inherited";
-    if (session.unloaded > 0) this.#order = new QueueOrder(session, "local");
-  }
-
-  /** The messages that are in memory; null until first needed. */
-  get outbox(): Outbox | null {
-    return this.#outbox;
-  }
-
-  /** Returns the outbox, which the first call creates. */
-  openOutbox(): Outbox {
-    return (this.#outbox ??= new Outbox(this.#session.persistent));
+    if (mailbox.unloaded > 0) this.#order = new QueueOrder(this.backlog, "local");
   }
 
   get order(): QueueOrder {
-    return (this.#order ??= new QueueOrder(this.#session, "local"));
+    return (this.#order ??= new QueueOrder(this.backlog, "local"));
   }
 
   get waiting(): WaitingQos0 | null {
@@ -58,24 +47,23 @@ export class SendQueue {
   }
 
   get backlog(): Backlog {
-    const session = this.#session;
-    const { durable } = session;
-    return (this.#backlog ??= durable === null ? new Backlog(session) : new StoredBacklog(session, durable));
+    const { mailbox } = this;
+    const { durable } = mailbox;
+    return (this.#backlog ??= durable === null ? new Backlog(mailbox) : new StoredBacklog(mailbox, durable));
   }
 
   get policies(): QueuePolicies {
     const unindexedTo = this.#isInherited ? this.backlog.last : 0;
-    return (this.#policies ??= new QueuePolicies(this.#session, this.backlog, unindexedTo));
+    return (this.#policies ??= new QueuePolicies(this.backlog, unindexedTo, this));
   }
 
   /** Sends a QoS 1 or 2 message immediately if the client can take it, and queues the message otherwise. */
   deliver(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
-    const session = this.#session;
-    const { writer } = session;
+    const { mailbox } = this;
+    const { writer, durable } = mailbox;
     const flags = retain ? PublishFlag.retain : 0;
     // The session has ended, and its subscriptions are still being removed from the router.
-    if (writer === null && !session.outlivesConnection) return;
-    const { durable } = session;
+    if (writer === null && !mailbox.outlivesConnection) return;
     // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
     const held = durable !== null && qos === 2;
     if (held || !this.canSendNow(subscription)) {
@@ -83,15 +71,15 @@ export class SendQueue {
       if (writer?.holdLive?.(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
       if (writer?.congested === true || this.waiting !== null) writer?.pumpLater();
-      else if (held && writer !== null) this.#context.pumpWhenCommitted(session);
+      else if (held && writer !== null) this.#context.pumpWhenCommitted(mailbox);
       return;
     }
-    const outbox = this.openOutbox();
+    const outbox = this.mailbox.openOutbox();
     // Keep the message only if it may be resent, redelivered to a shared group or passed to a hook.
-    const kept = this.#mustKeep(subscription) ? session.keepSent(publication) : null;
+    const kept = this.#mustKeep(subscription) ? mailbox.keepSent(publication) : null;
     if (durable !== null) {
       // Publishers of QoS 0 messages do not wait for the commit, so their writes can be batched.
-      durable.describe(qos, retain, publication.qos === 0 || session.acknowledgesQuickly);
+      durable.describe(qos, retain, publication.qos === 0 || mailbox.acknowledgesQuickly);
       durable.recordSent(outbox, publication, subscription, kept);
     }
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
@@ -99,20 +87,15 @@ export class SendQueue {
 
   /** Call when the connection has ended. */
   disconnected(): void {
-    this.#order?.dropWaiting();
-  }
-
-  /** See {@link Outbox.rewind}. */
-  rewind(): void {
-    this.#outbox?.rewind();
+    this.waiting?.dropStale(Infinity);
+    this.#order?.emptied();
   }
 
   canSendNow({ group }: Subscription): boolean {
-    const { writer, unloaded } = this.#session;
-    const outbox = this.#outbox;
+    const { writer, unloaded, outbox } = this.mailbox;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
     if (writer === null || unloaded > 0) return false;
-    if (outbox !== null && (outbox.queued > 0 || this.isWindowFull())) return false;
+    if (outbox !== null && (outbox.queued > 0 || this.mailbox.isWindowFull())) return false;
     if ((outbox === null ? writer.sendQuota : outbox.room(writer)) <= 0 || writer.congested) return false;
     if (this.waiting !== null && this.waiting.oldest < Infinity) return false;
     return this.#context.order.backlogs.size === 0 || group !== null || !this.order.yieldsToJob(Infinity);
@@ -120,52 +103,45 @@ export class SendQueue {
 
   /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
   #insertJob(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const session = this.#session;
+    const { mailbox } = this;
     const { offered } = this.#context.order;
     const place = this.order.placeOfJob(offered);
     if (place < 0) return false;
     this.backlog.insert(place, publication, subscription, retain);
     this.order.queued(publication, subscription, "ahead");
     // A job that stayed in the queue would use up the room for the client's own messages.
-    if (session.writer?.congested === false) this.#sendOldest(session.writer, this.openOutbox());
+    if (mailbox.writer?.congested === false) this.#sendOldest(mailbox.writer, this.mailbox.openOutbox());
     this.account();
-    session.writer?.pumpLater();
+    mailbox.writer?.pumpLater();
     return true;
-  }
-
-  /** See `QueueAccount.isWindowFull`. An in-process client, which raises the QoS, has its own window. */
-  isWindowFull(): boolean {
-    const outbox = this.#outbox;
-    if (outbox === null || outbox.sentBytes <= this.#context.statistics.memory.allowanceBytes) return false;
-    return this.#session.qosMin === 0 && this.#session.usage.isWindowFull(outbox.sentBytes);
   }
 
   /** Queues a message if the admission policy lets it in, and drops the message otherwise. */
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
-    const session = this.#session;
-    const key = newestValueKey(this.#session, publication, subscription);
+    const { mailbox } = this;
+    const key = newestValueKey(this.mailbox, publication, subscription);
     this.#order?.preventOverflow();
-    const admission = admitOrDrop(session, { publication, subscription }, key);
+    const admission = admitOrDrop(mailbox, this, { publication, subscription }, key);
     if (admission === "fits") this.put(publication, subscription, retain, key);
     if (admission !== "provisional") return;
-    const { queued, queuedBytes } = session;
+    const { queued, queuedBytes } = mailbox;
     const { last } = this.backlog;
     this.put(publication, subscription, retain, key);
     const { overflow } = this.#context;
     this.policies.trim(
-      overflow.excessOf(publication, last, session.queued - queued, session.queuedBytes - queuedBytes),
+      overflow.excessOf(publication, last, mailbox.queued - queued, mailbox.queuedBytes - queuedBytes),
     );
   }
 
   /** Queues a message regardless of all limits. @param key the result of {@link newestValueKey} */
   put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null = null): void {
-    const session = this.#session;
+    const { mailbox } = this;
     const isAdded =
       key === null && publication.messageExpiryInterval < 0
         ? this.backlog.add(publication, subscription, retain)
         : this.policies.put(publication, subscription, retain, key);
-    if (!isAdded) return session.drop(DropReason.storeRefused, publication);
-    session.usage.noteTopic(publication.topic.name);
+    if (!isAdded) return mailbox.drop(DropReason.storeRefused, publication);
+    mailbox.usage.noteTopic(publication.topic.name);
     this.#order?.queued(publication, subscription, "last");
     return this.account();
   }
@@ -177,26 +153,26 @@ export class SendQueue {
 
   /** Call after a restart or a handoff. Reads the queue only if that cannot wait for its next message. */
   restored(): void {
-    const session = this.#session;
+    const { mailbox } = this;
     this.account();
     // A queue beyond its limits may have no room for provisional messages.
-    const isOverfull = session.queued > session.queuedMessagesMax || !session.hasRoomFor(0);
+    const isOverfull = mailbox.queued > mailbox.queuedMessagesMax || !mailbox.hasRoomFor(0);
     if (this.#refusesAll() || isOverfull) this.reclaim();
   }
 
   #refusesAll(): boolean {
-    const session = this.#session;
-    if (!this.#context.overflow.mayRefuse || session.qosMin > 0) return false;
-    return session.queued > 0 && exceededLimit(session, 1, 1) !== null;
+    const { mailbox } = this;
+    if (!this.#context.overflow.mayRefuse || mailbox.qosMin > 0) return false;
+    return mailbox.queued > 0 && exceededLimit(mailbox, 1, 1) !== null;
   }
 
   /** Removes the next message, which the caller records in another queue in this turn. */
   shift(): void {
-    const outbox = this.openOutbox();
+    const outbox = this.mailbox.openOutbox();
     const { next } = outbox;
     this.order.shifted(outbox.arrival(next));
-    this.#session.durable?.log.requireWrite();
-    this.#session.removing(outbox, next);
+    this.mailbox.durable?.log.requireWrite();
+    this.mailbox.removing(outbox, next);
     this.#policies?.dequeued(outbox.sequence(next));
     outbox.remove(next);
     this.account();
@@ -208,40 +184,40 @@ export class SendQueue {
    * @returns the packet identifier; 0 at QoS 0; null if the client cannot receive the message
    */
   sendDirectly(publication: Publication, subscription: Subscription): number | null {
-    const session = this.#session;
+    const { mailbox } = this;
     const retain = publication.retain && subscription.retainAsPublished;
     let packetId = 0;
-    if (subscription.qos > 0 && session.queued > 0) {
-      const outbox = this.openOutbox();
+    if (subscription.qos > 0 && mailbox.queued > 0) {
+      const outbox = this.mailbox.openOutbox();
       const passed = outbox.sequence(outbox.next);
-      session.durable?.sendingAhead(outbox);
+      mailbox.durable?.sendingAhead(outbox);
       outbox.enqueue(publication, subscription, 1, retain);
       outbox.moveLastBefore(passed);
       packetId = outbox.sendNext(this.#context.hooks.acknowledged !== null);
     } else if (subscription.qos > 0) {
-      const outbox = this.openOutbox();
-      session.durable?.recordSent(outbox, publication, subscription, null);
+      const outbox = this.mailbox.openOutbox();
+      mailbox.durable?.recordSent(outbox, publication, subscription, null);
       packetId = outbox.begin(this.#context.hooks.acknowledged === null ? null : publication, subscription, 1, retain);
     }
     const flags = (packetId === 0 ? 0 : PublishFlag.qos1) | (retain ? PublishFlag.retain : 0);
-    const result = (session.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
-    if (result === SendResult.sent) session.sent(result, publication);
+    const result = (mailbox.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
+    if (result === SendResult.sent) mailbox.sent(result, publication);
     else if (packetId > 0) this.abandon(packetId);
     return result === SendResult.sent ? packetId : null;
   }
 
   /** The number of QoS 1 messages that {@link sendDirectly} can send now: one at a time beside a queue. */
   get directRoom(): number {
-    const { queued, sendRoom, writer } = this.#session;
+    const { queued, sendRoom, writer } = this.mailbox;
     if (queued === 0) return sendRoom;
     const hasTurn = writer?.consumers?.inflight === 0;
-    return hasTurn && this.backlog.hasPlaceBefore(this.#outbox?.next ?? -1) ? Math.min(1, sendRoom) : 0;
+    return hasTurn && this.backlog.hasPlaceBefore(this.mailbox.outbox?.next ?? -1) ? Math.min(1, sendRoom) : 0;
   }
 
   /** Frees a packet identifier from {@link sendDirectly}. */
   abandon(packetId: number): void {
-    const position = this.#outbox?.find(packetId) ?? -1;
-    if (position >= 0) this.#outbox?.finish(position);
+    const position = this.mailbox.outbox?.find(packetId) ?? -1;
+    if (position >= 0) this.mailbox.outbox?.finish(position);
   }
 
   /**
@@ -249,17 +225,17 @@ export class SendQueue {
    * @returns true if it stopped early to let other sessions run
    */
   pump(): boolean {
-    const { writer, durable, queued } = this.#session;
-    if (writer === null || (this.#outbox === null && this.waiting === null && queued === 0)) return false;
-    const outbox = this.openOutbox();
+    const { writer, durable, queued } = this.mailbox;
+    if (writer === null || (this.mailbox.outbox === null && this.waiting === null && queued === 0)) return false;
+    const outbox = this.mailbox.openOutbox();
     // New QoS 0 messages join the waiting messages, so a fixed budget would never catch up with a fast publisher.
     let left = pumpedMax + 2 * (this.waiting?.takeAdded() ?? 0);
     // Sending may close the connection.
-    while (left > 0 && this.#session.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
-    if (durable !== null && durable.messages > 0 && this.#session.writer === writer) {
+    while (left > 0 && this.mailbox.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
+    if (durable !== null && durable.messages > 0 && this.mailbox.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
       const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.waiting !== null) && !writer.congested;
-      if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this.#session);
+      if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this);
     }
     this.account();
     return left === 0 && (outbox.queued > 0 || this.waiting !== null);
@@ -278,12 +254,12 @@ export class SendQueue {
     const position = outbox.next;
     if (position < 0 || (outbox.room(writer) <= 0 && outbox.qos(position) > 0)) return false;
     if (outbox.state(position) !== OutState.queued) return this.#resend(writer, outbox, position);
-    const isMember = this.#session.subscriptions.hasShared;
+    const isMember = this.mailbox.subscriptions.hasShared;
     if (isMember) {
       const arrival = outbox.arrival(position);
       if (this.order.placeOfJob(arrival - 1) === position && this.order.yieldsToJob(arrival)) return false;
       // A queued QoS 0 message needs no room, but must not pass the jobs that wait for room.
-      if (outbox.room(writer) <= 0 && this.#context.order.hasJobBefore(this.#session, arrival)) return false;
+      if (outbox.room(writer) <= 0 && this.#context.order.hasJobBefore(this.mailbox, arrival)) return false;
     }
     // Unused places let the packet identifiers wrap early. Only the derived identifier is known after a restart.
     if (outbox.qos(position) === 2 && (isMember || writer.consumers) && outbox.isIdTaken(position)) return false;
@@ -295,76 +271,76 @@ export class SendQueue {
     if (rivals && this.backlog.hasPlaceBefore(position) && rivals.claimsTurn()) return false;
     if (!isUncommitted) return this.#sendFirst(writer, outbox, position);
     this.#policies?.pin(outbox.sequence(position));
-    this.#context.pumpWhenCommitted(this.#session);
+    this.#context.pumpWhenCommitted(this.mailbox);
     return false;
   }
 
-  /** Takes the result of `DurableQueue.load`: empty if the messages are uncommitted or lost, null to read again. */
-  loaded(durable: DurableQueue, messages: readonly LoadedMessage[] | null): void {
-    const session = this.#session;
+  /** Takes the result of `DurableQueue.load`: empty if the messages are uncommitted or lost. */
+  loaded(durable: DurableQueue, messages: readonly LoadedMessage[]): void {
+    const { mailbox } = this;
     let lost = 0;
-    for (const read of messages ?? []) {
+    for (const read of messages) {
       const message = durable.current(read);
       if (message === "outdated") break;
       if (message === "removed") continue;
       if (message.isLost) lost++;
       this.#take(durable, message);
     }
-    dropDamaged(this.#context, session.clientId, lost);
+    dropDamaged(this.#context, mailbox.clientId, lost);
     this.account();
-    if (messages?.length !== 0) return session.writer?.pumpLater();
-    this.#dropLost(durable).catch((error) => this.#context.onUnreadable(session, error));
-    return this.#context.pumpWhenCommitted(session);
+    if (messages.length !== 0) return mailbox.writer?.pumpLater();
+    this.#dropLost(durable).catch((error) => this.#context.onUnreadable(mailbox, error));
+    return this.#context.pumpWhenCommitted(mailbox);
   }
 
   async #dropLost(durable: DurableQueue): Promise<void> {
     const lost = await durable.forgetLost();
-    if (lost === 0 || durable !== this.#session.durable) return;
-    dropDamaged(this.#context, this.#session.clientId, lost);
-    this.#session.accountQueuedBytes();
-    this.#session.writer?.pumpLater();
+    if (lost === 0 || durable !== this.mailbox.durable) return;
+    dropDamaged(this.#context, this.mailbox.clientId, lost);
+    this.account();
+    this.mailbox.writer?.pumpLater();
   }
 
   /** Puts a message that was read from the store at the end of the outbox. */
   #take(durable: DurableQueue, message: LoadedMessage): void {
-    const outbox = this.openOutbox();
+    const outbox = this.mailbox.openOutbox();
     const { publication, qos, retain } = message;
     const state = durable.take(message, outbox);
     if (state !== "unsent") this.#policies?.forget(message.sequence);
-    if (state === "spent") this.#session.drop(DropReason.slowConsumer, publication);
+    if (state === "spent") this.mailbox.drop(DropReason.slowConsumer, publication);
     if (state === "spent" || state === "lost") return;
-    const options = deliveryOptionsOf(this.#session, message);
+    const options = deliveryOptionsOf(this.mailbox, message);
     if (state === "sent" || publication === null) return outbox.resume(publication, options, qos, retain);
     outbox.enqueue(publication, options, qos, retain);
     // A newest value may be in the place of an older value.
-    const body = newestValueKey(this.#session, publication, options) === null ? message.body : 0;
+    const body = newestValueKey(this.mailbox, publication, options) === null ? message.body : 0;
     return outbox.arrived(this.order.storedArrival(message.sequence, body));
   }
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
   #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): boolean {
-    const session = this.#session;
-    if (outbox.qos(position) > 0 && this.isWindowFull()) return false;
+    const { mailbox } = this;
+    if (outbox.qos(position) > 0 && this.mailbox.isWindowFull()) return false;
     const publication = outbox.publication(position) as Publication;
     const subscription = outbox.subscription(position);
     // [MQTT-3.3.2-5]
     const expired = publication.secondsLeft(this.#context.now()) === 0;
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
-    const maySend = !expired && this.#session.maySend(writer, publication, 1);
+    const maySend = !expired && this.mailbox.maySend(writer, publication, 1);
     if (maySend === null) return false;
     this.#policies?.dequeued(outbox.sequence(position));
     this.#order?.dequeued(subscription, outbox.arrival(position));
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend || outbox.qos(position) === 0) {
-      session.removing(outbox, position);
+      mailbox.removing(outbox, position);
       outbox.remove(position);
       if (isReturned) return true;
-      if (maySend) session.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
-      else session.drop(expired ? DropReason.expired : DropReason.denied, publication);
+      if (maySend) mailbox.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
+      else mailbox.drop(expired ? DropReason.expired : DropReason.denied, publication);
       return true;
     }
-    if (session.durable?.sending(outbox.sequence(position)) === true) flags |= PublishFlag.dup;
+    if (mailbox.durable?.sending(outbox.sequence(position)) === true) flags |= PublishFlag.dup;
     const packetId = outbox.sendNext(this.#mustKeep(subscription));
     this.#transmit(publication, subscription, flags, packetId);
     return true;
@@ -376,7 +352,7 @@ export class SendQueue {
    */
   #resend(writer: ClientWriter, outbox: Outbox, position: number): boolean {
     const publication = outbox.publication(position);
-    const maySend = publication === null || this.#session.maySend(writer, publication, 1);
+    const maySend = publication === null || this.mailbox.maySend(writer, publication, 1);
     if (maySend === null) return false;
     const packetId = outbox.sendNext(true);
     if (publication === null) {
@@ -386,8 +362,8 @@ export class SendQueue {
     // [MQTT-4.8.2-5] A QoS 2 message that was sent never goes to another member.
     const isReturned = outbox.qos(position) === 1 && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend) {
-      if (!isReturned) this.#session.drop(DropReason.denied, publication);
-      this.#finish(outbox, outbox.find(packetId));
+      if (!isReturned) this.mailbox.drop(DropReason.denied, publication);
+      this.mailbox.finish(outbox, outbox.find(packetId));
       return true;
     }
     // [MQTT-3.3.1-1] [MQTT-4.3.3-7] Message expiry applies only before the first send.
@@ -402,61 +378,61 @@ export class SendQueue {
     if (options.group === null) return false;
     const publication = outbox.publication(position) as Publication;
     const fits = writer.canSend?.(publication, options, outbox.qos(position)) !== false;
-    if (fits && this.#session.maySend(writer, publication, 1) !== false) return false;
-    return this.#context.sessions.groups.returns.undeliverable(this.#session, options.group, publication, "unable");
+    if (fits && this.mailbox.maySend(writer, publication, 1) !== false) return false;
+    return this.#context.sessions.groups.returns.undeliverable(this.mailbox, options.group, publication, "unable");
   }
 
   #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {
-    const result = (this.#session.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
-    this.#session.sent(result, publication);
+    const result = (this.mailbox.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
+    this.mailbox.sent(result, publication);
     if (result === SendResult.sent) return;
     // [MQTT-3.1.2-25] A message that is too large for the client counts as delivered.
-    if (this.#outbox !== null) this.#finish(this.#outbox, this.#outbox.find(packetId));
+    if (this.mailbox.outbox !== null) this.mailbox.finish(this.mailbox.outbox, this.mailbox.outbox.find(packetId));
   }
 
   /** Returns true if a sent message may be needed again: for a resend, another group member or a hook. */
   #mustKeep({ group }: Pick<DeliveryOptions, "group">): boolean {
-    return this.#session.outlivesConnection || group !== null || this.#context.hooks.acknowledged !== null;
+    return this.mailbox.outlivesConnection || group !== null || this.#context.hooks.acknowledged !== null;
   }
 
   /** PUBACK from the client, with any reason code: a failure ends the exchange as well [MQTT-4.4.0-2]. */
   puback(packetId: number, reasonCode: number = ReasonCode.success): void {
-    const outbox = this.#outbox;
+    const { outbox } = this.mailbox;
     const position = this.#findAcknowledged(packetId, OutState.awaitsPuback);
     if (outbox === null || position < 0) return;
     this.#acknowledged(outbox, position, 1, reasonCode);
-    this.#session.durable?.awaitedAcks?.settle(outbox.sequence(position), "confirmed");
-    this.#finish(outbox, position);
+    this.mailbox.durable?.awaitedAcks?.settle(outbox.sequence(position), "confirmed");
+    this.mailbox.finish(outbox, position);
   }
 
   /** Handles PUBREC. Returns the reason code for PUBREL, or null if no PUBREL is sent [MQTT-4.3.3-4]. */
   pubrec(packetId: number, reasonCode: number): ReasonCode | null {
     const failed = isFailure(reasonCode);
-    const outbox = this.#outbox;
+    const { outbox } = this.mailbox;
     const position = this.#findAcknowledged(packetId, OutState.awaitsPubrec, OutState.awaitsPubcomp);
     const state = outbox === null || position < 0 ? OutState.done : outbox.state(position);
     if (outbox !== null && state === OutState.awaitsPubrec) {
       this.#acknowledged(outbox, position, 2, reasonCode);
       if (failed) {
-        this.#finish(outbox, position);
+        this.mailbox.finish(outbox, position);
         return null;
       }
-      this.#session.durable?.acknowledged(outbox, position);
+      this.mailbox.durable?.acknowledged(outbox, position);
       outbox.received(position);
       return ReasonCode.success;
     }
     // The identifier may belong to a message that is not loaded from the store yet.
-    if (failed || this.#session.unloaded > 0) return null;
+    if (failed || this.mailbox.unloaded > 0) return null;
     // A duplicate PUBREC gets another PUBREL. An unknown identifier gets an error code (section 3.6.2.1).
     return state === OutState.awaitsPubcomp ? ReasonCode.success : ReasonCode.packetIdentifierNotFound;
   }
 
   /** PUBCOMP from the client. */
   pubcomp(packetId: number): void {
-    const outbox = this.#outbox;
+    const { outbox } = this.mailbox;
     const position = this.#findAcknowledged(packetId, OutState.awaitsPubcomp);
     if (outbox === null || position < 0) return;
-    this.#finish(outbox, position);
+    this.mailbox.finish(outbox, position);
   }
 
   /**
@@ -464,8 +440,8 @@ export class SendQueue {
    * @throws ProtocolError 0x82 if the acknowledgement type does not match the message [MQTT-4.8.0-1 of 3.1.1]
    */
   #findAcknowledged(packetId: number, valid: OutState, alsoValid: OutState = valid): number {
-    const position = this.#outbox?.find(packetId) ?? -1;
-    const state = position < 0 ? valid : this.#outbox?.state(position);
+    const position = this.mailbox.outbox?.find(packetId) ?? -1;
+    const state = position < 0 ? valid : this.mailbox.outbox?.state(position);
     if (state === valid || state === alsoValid) return position;
     const reason = "unexpected acknowledgement type for this packet identifier";
     throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.13.1-1", reason);
@@ -478,13 +454,7 @@ export class SendQueue {
     const message = publication === null ? null : new HookMessage(publication, null);
     // The codec has already validated the reason code.
     const ack = { packetId: outbox.packetId(position), qos, reasonCode: reasonCode as ReasonCode, message };
-    hooks.observe(hooks.acknowledged, { ...clientFields(this.#session.clientId), ...ack }, message);
-  }
-
-  #finish(outbox: Outbox, position: number): void {
-    this.#session.removing(outbox, position);
-    outbox.finish(position);
-    this.#session.releaseSent(outbox.sentBytes);
+    hooks.observe(hooks.acknowledged, { ...clientFields(this.mailbox.clientId), ...ack }, message);
   }
 
   /**
@@ -492,65 +462,56 @@ export class SendQueue {
    * QoS 2 message that was already sent stays with this client [MQTT-4.8.2-4] [MQTT-4.8.2-5].
    */
   takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent"): ExtractedMessage[] {
-    const outbox = this.#outbox;
+    const { outbox } = this.mailbox;
     if (outbox === null) return [];
     const taken = outbox.extract((position) => {
       const group = outbox.subscription(position).group;
       if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
       if (which === "unsent" && outbox.state(position) !== OutState.queued) return false;
-      this.#session.durable?.log.requireWrite();
-      this.#session.removing(outbox, position);
+      this.mailbox.durable?.log.requireWrite();
+      this.mailbox.removing(outbox, position);
       return true;
     });
     this.account();
     return taken;
   }
 
-  /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
-  evict(kept: number): void {
-    if (this.#session.durable === null || this.#outbox === null) return;
-    this.#outbox.rewind();
-    this.#session.durable.evict(this.#outbox, kept);
-    if (this.#outbox.queued === 0) this.#outbox = null;
-    this.account();
-  }
-
   /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
   account(): void {
-    const session = this.#session;
-    const outbox = this.#outbox;
+    const { mailbox } = this;
+    const { outbox } = mailbox;
     const policies = this.#policies;
-    const otherBytes = (policies?.memoryBytes ?? 0) + (session.durable?.tailBytes ?? 0);
+    const otherBytes = (policies?.memoryBytes ?? 0) + (mailbox.durable?.tailBytes ?? 0);
     // The cost of a connection includes these objects. A session that has ended would never release a charge.
-    const isFree = session.online || (session.heapBytes === 0 && session.queued === 0);
+    const isFree = mailbox.online || (mailbox.heapBytes === 0 && mailbox.queued === 0);
     const ownBytes = isFree ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
-    session.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
-    if (session.qosMin === 0) session.usage.updateSent(outbox?.sentBytes ?? 0);
-    if (session.queued === 0) this.#order?.emptied();
-    if (this.#isInherited && session.queued === 0) this.#isInherited = false;
-    const isLong = session.qosMin === 0 && this.#context.statistics.memory.stopsQueue(session.usage.memoryBytes);
-    const isFull = this.#refusesAll() || (isLong && heapForMessage(session) > 0);
-    this.#context.dispatcher.fullSessions.note(session, isFull ? "full" : "open");
+    mailbox.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
+    if (mailbox.qosMin === 0) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
+    if (mailbox.queued === 0) this.#order?.emptied();
+    if (this.#isInherited && mailbox.queued === 0) this.#isInherited = false;
+    const isLong = mailbox.qosMin === 0 && this.#context.statistics.memory.stopsQueue(mailbox.usage.memoryBytes);
+    const isFull = this.#refusesAll() || (isLong && heapForMessage(mailbox) > 0);
+    this.#context.dispatcher.fullSessions.note(this, isFull ? "full" : "open");
   }
 
   /** Gives up the indexes of an offline client's queue if it can, and returns when the next sweep is due. */
   release(): { readonly sweepAt: number; readonly needsNoIndex: boolean } | "busy" | "needed" {
-    if ((this.#outbox?.queued ?? 0) > 0 || this.#refusesAll()) return "needed";
-    if (this.#policies?.isIdle === false || this.#session.durable?.loading === true) return "busy";
+    if ((this.mailbox.outbox?.queued ?? 0) > 0 || this.#refusesAll()) return "needed";
+    if (this.#policies?.isIdle === false || this.mailbox.durable?.loading === true) return "busy";
     const sweepAt = this.#policies?.deadline ?? Infinity;
     this.#policies?.close();
+    this.#context.dispatcher.fullSessions.note(this, "open");
     return { sweepAt, needsNoIndex: this.#policies?.needsNoIndex === true };
   }
 
-  /** Replaces the messages in memory, after a handoff or at the end of the session. */
-  adopt(outbox: Outbox | null): void {
+  /** Call when the outbox has been replaced, after a handoff or at the end of the session. */
+  reset(): void {
     this.disconnected();
-    this.#outbox = outbox;
     this.#policies?.close();
     this.#policies = null;
-    this.#isInherited = this.#session.queued > 0;
-    this.#order = this.#isInherited ? new QueueOrder(this.#session, "moved") : null;
+    this.#isInherited = this.mailbox.queued > 0;
+    this.#order = this.#isInherited ? new QueueOrder(this.backlog, "moved") : null;
     this.restored();
   }
 }

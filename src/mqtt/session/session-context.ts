@@ -5,7 +5,7 @@ import { type Journal, messageMemoryBytes } from "../../storage/store/mod.ts";
 import type { OverflowPolicy } from "./overflow-policy.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import type { SendOrder } from "./send-order.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import type { SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
 import type { StoredName } from "./outbox.ts";
@@ -38,7 +38,7 @@ export interface SessionContext extends RegistryDependencies {
   /** The sum of `QueueAccount.excessSentBytes` over the shard's sessions. */
   readonly totals: { excessSentBytes: number };
   /** Pumps the session after the next commit. */
-  readonly pumpWhenCommitted: (session: Session) => void;
+  readonly pumpWhenCommitted: (mailbox: Mailbox) => void;
   readonly sweeps: SweepScheduler;
   /** Receives the store's keys for a message that enters no outbox. */
   readonly storeOnly: { readonly name: StoredName };

@@ -252,7 +252,8 @@ test("a policy never removes an older message in the place of an inserted job", 
   const broker = new TestBroker();
   const { session } = connected(broker, 1);
   for (const text of ["sent", "older", "younger"]) broker.publish("a", text);
-  const { backlog, outbox } = session.queue;
+  const { outbox } = session;
+  const { backlog } = session.queue;
   const [subscription] = session.subscriptions;
   assert.ok(outbox !== null && subscription !== undefined);
   backlog.insert(outbox.last, publicationOf("a", "job", 1), subscription, false);

@@ -5,7 +5,7 @@ import { type BacklogEntry, type BacklogPage, type BacklogRange, type DeferredRe
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import type { Arrival } from "./newest-values.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { Limit } from "./statistics.ts";
 import { scannedBytes, windowOf } from "./window-sizes.ts";
 
@@ -19,8 +19,8 @@ export class StoredBacklog extends Backlog {
   /** `SendOrder.jobs` when this queue last left places for jobs. */
   #jobsSeen = -Infinity;
 
-  constructor(session: Session, durable: DurableQueue) {
-    super(session);
+  constructor(mailbox: Mailbox, durable: DurableQueue) {
+    super(mailbox);
     this.#durable = durable;
   }
 
@@ -29,25 +29,25 @@ export class StoredBacklog extends Backlog {
   }
 
   override add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const { session } = this;
+    const { mailbox } = this;
     const durable = this.#durable;
     const bytes = publication.queuedBytes(subscription.identifiers);
-    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
-    const hasMemory = session.hasMemoryFor(bytes);
-    if (!hasMemory) this.session.context.statistics.reached(Limit.queuedBytes);
-    const window = windowOf(session, publication.durable || qos === 2 ? "stored" : "transient");
+    const qos = deliveryQos(publication.qos, subscription.qos, mailbox.qosMin);
+    const hasMemory = mailbox.hasMemoryFor(bytes);
+    if (!hasMemory) mailbox.context.statistics.reached(Limit.queuedBytes);
+    const window = windowOf(mailbox, publication.durable || qos === 2 ? "stored" : "transient");
     // A message whose publisher waits for this session must not be written, and has limits of its own.
     const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
     // A job that was read back from the store would have a new arrival number, and QoS 0 messages would pass it.
-    const offered = subscription.group === null ? Infinity : session.context.order.offered;
-    const isDueJob = offered < Infinity && session.queued < session.sendRoom;
-    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && (isDueJob || session.queued < window)));
+    const offered = subscription.group === null ? Infinity : mailbox.context.order.offered;
+    const isDueJob = offered < Infinity && mailbox.queued < mailbox.sendRoom;
+    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && (isDueJob || mailbox.queued < window)));
     // The message is not durable, so it may be dropped.
-    if (!inMemory && !publication.durable && this.session.context.journal.admit("buffer") !== "admitted") return false;
+    if (!inMemory && !publication.durable && this.mailbox.context.journal.admit("buffer") !== "admitted") return false;
     durable.describe(qos, retain, false);
-    if (subscription.group === null && session.subscriptions.hasShared) this.#leavePlacesForJobs();
-    if (session.writer?.consumers) durable.continueAfter(this.last + 1);
-    const holder = inMemory ? this.outbox : this.session.context.storeOnly;
+    if (subscription.group === null && mailbox.subscriptions.hasShared) this.#leavePlacesForJobs();
+    if (mailbox.writer?.consumers) durable.continueAfter(this.last + 1);
+    const holder = inMemory ? this.outbox : this.mailbox.context.storeOnly;
     durable.record(holder, publication, subscription, !inMemory);
     if (inMemory) return super.add(publication, subscription, retain);
     durable.copyToTail(holder, hasMemory ? publication : null);
@@ -57,13 +57,13 @@ export class StoredBacklog extends Backlog {
   /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
   #leavePlacesForJobs(): void {
     let places = 0;
-    for (const { group } of this.session.subscriptions.shared) {
-      const backlog = this.session.context.sessions.groups.backlogs.get(group as SharedGroup);
+    for (const { group } of this.mailbox.subscriptions.shared) {
+      const backlog = this.mailbox.context.sessions.groups.backlogs.get(group as SharedGroup);
       if (backlog === null) continue;
       // A backlog on another shard has an unknown size, and gets every other place.
       places += backlog.size + 1;
     }
-    const { jobs } = this.session.context.order;
+    const { jobs } = this.mailbox.context.order;
     // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
     this.#durable.continueAfter(this.last + Math.min(places, jobs - this.#jobsSeen + 1));
     this.#jobsSeen = jobs;
@@ -82,14 +82,14 @@ export class StoredBacklog extends Backlog {
 
   override replace(entry: BacklogEntry, arrival: Arrival): boolean {
     const { publication, subscription, retain } = arrival;
-    const { session } = this;
+    const { mailbox } = this;
     const durable = this.#durable;
     const { sequence } = entry;
     const bytes = publication.queuedBytes(subscription.identifiers);
     const inMemory = sequence <= durable.loadedTo;
-    if (inMemory && bytes > entry.storedBytes && !session.hasMemoryFor(bytes - entry.storedBytes)) return false;
-    if (!inMemory && !publication.durable && this.session.context.journal.admit("buffer") !== "admitted") return false;
-    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
+    if (inMemory && bytes > entry.storedBytes && !mailbox.hasMemoryFor(bytes - entry.storedBytes)) return false;
+    if (!inMemory && !publication.durable && this.mailbox.context.journal.admit("buffer") !== "admitted") return false;
+    const qos = deliveryQos(publication.qos, subscription.qos, mailbox.qosMin);
     durable.describe(qos, retain, false);
     durable.rewrite(entry, this.#holderOf(sequence), publication, subscription);
     if (inMemory) return super.replace(entry, arrival);
@@ -102,8 +102,8 @@ export class StoredBacklog extends Backlog {
     return { sequence, handle, body, storedBytes };
   }
 
-  #holderOf(sequence: number): Session["context"]["storeOnly"] {
-    return sequence <= this.#durable.loadedTo ? this.outbox : this.session.context.storeOnly;
+  #holderOf(sequence: number): Mailbox["context"]["storeOnly"] {
+    return sequence <= this.#durable.loadedTo ? this.outbox : this.mailbox.context.storeOnly;
   }
 
   override remove(entry: BacklogEntry): void {
@@ -152,7 +152,7 @@ export class StoredBacklog extends Backlog {
       const change = changed?.get(sequence);
       if (change === null || publication === null || sequence > last || sequence <= durable.sentTo) continue;
       const isShared = shared !== "";
-      const options = deliveryOptionsOf(this.session, read);
+      const options = deliveryOptionsOf(this.mailbox, read);
       const message = { sequence, handle: durableHandle, body, storedBytes, publication, options, isShared };
       messages.push(change === undefined ? message : { ...message, ...change, publication: null });
     }
@@ -163,10 +163,10 @@ export class StoredBacklog extends Backlog {
 const ownOptions: DeliveryOptions = { identifiers: null, group: null, retainAsPublished: false };
 
 /** Returns the delivery options of a stored message. Its shared group may no longer exist. */
-export function deliveryOptionsOf(session: Session, message: StoredMessage): DeliveryOptions {
+export function deliveryOptionsOf(mailbox: Mailbox, message: StoredMessage): DeliveryOptions {
   const { identifiers, shared, retainAsPublished } = message;
   if (identifiers === null && shared === "" && !retainAsPublished) return ownOptions;
   const target = shared === "" ? null : parseFilter(shared);
-  const group = target === null ? null : (session.subscriptions.get(target)?.group ?? null);
+  const group = target === null ? null : (mailbox.subscriptions.get(target)?.group ?? null);
   return { identifiers, group, retainAsPublished };
 }

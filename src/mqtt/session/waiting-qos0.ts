@@ -3,8 +3,9 @@ import { heapCost } from "../../foundation/base/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { type ClientWriter, PublishFlag } from "./client-writer.ts";
-import type { Session } from "./session.ts";
+import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "./statistics.ts";
+import type { QueueOrder } from "./queue-order.ts";
 
 /** A message that has waited this long is dropped, unless it is a will or part of a retained replay. */
 const ageMillisecondsMax = 5000;
@@ -45,14 +46,16 @@ interface Lane {
 export class WaitingQos0 {
   /** Total `Publication.keptBytes`. */
   bytes = 0;
-  readonly #session: Session;
+  readonly #mailbox: Mailbox;
+  readonly #order: QueueOrder;
   readonly #lanes = new Set<Lane>();
   readonly #lastOf = new Map<string, Waiting>();
   #added = 0;
   #taken = 0;
 
-  constructor(session: Session) {
-    this.#session = session;
+  constructor(mailbox: Mailbox, order: QueueOrder) {
+    this.#order = order;
+    this.#mailbox = mailbox;
   }
 
   /** Returns what a new message has to follow here, or null. */
@@ -62,10 +65,10 @@ export class WaitingQos0 {
 
   add(message: Publication, subscription: Subscription, retain: boolean, obstruction: Obstruction): void {
     const { behind, after, isAgeless = false } = obstruction;
-    const { order, now, sessions, waitingQos0 } = this.#session.context;
+    const { order, now, sessions, waitingQos0 } = this.#mailbox.context;
     const { publisherId } = message;
     // A will that a replay has held back can no longer be recognized.
-    const isReplayed = (retain && !subscription.retainAsPublished) || Boolean(this.#session.writer?.live);
+    const isReplayed = (retain && !subscription.retainAsPublished) || Boolean(this.#mailbox.writer?.live);
     const isKept = isAgeless || isReplayed || sessions.wills.gate.isClosed(publisherId);
     const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
     const previous = this.#lastOf.get(publisherId) ?? null;
@@ -75,15 +78,15 @@ export class WaitingQos0 {
     const waiting = { publication, subscription, retain, arrival, serial, behind, after, staleAt, previous };
     if (this.bytes === 0) waitingQos0.add(this);
     this.bytes += publication.keptBytes;
-    this.#session.context.statistics.memory.charge(heapCost.message);
+    this.#mailbox.context.statistics.memory.charge(heapCost.message);
     this.#lastOf.set(publisherId, waiting);
     this.#append(waiting);
   }
 
   /** Call when a queue has learned its publishers. Releases the messages of all other publishers. */
   reconsider(): void {
-    const session = this.#session;
-    const queues = [session.queue.order, ...this.#session.context.order.backlogsOf(session)];
+    const mailbox = this.#mailbox;
+    const queues = [this.#order, ...this.#mailbox.context.order.backlogsOf(mailbox)];
     const all: Waiting[] = [];
     for (const { first } of this.#lanes)
       for (let each: Waiting | null = first; each; each = each.next ?? null) all.push(each);
@@ -93,7 +96,7 @@ export class WaitingQos0 {
       if (queues.every((queue) => queue.lastArrivalOf(publisherId) < 0)) waiting.behind = "output";
       this.#append(waiting);
     }
-    session.writer?.pumpLater();
+    mailbox.writer?.pumpLater();
   }
 
   #append(waiting: Waiting): void {
@@ -130,26 +133,25 @@ export class WaitingQos0 {
 
   #isObstructed(waiting: Waiting): boolean {
     const { behind, after, subscription } = waiting;
-    const { order } = this.#session.queue;
     const previous = previousOf(waiting);
-    if (behind !== "output" && order.oldest <= after) return true;
+    if (behind !== "output" && this.#order.oldest <= after) return true;
     if (behind !== "jobs") return previous !== null;
-    if (subscription.group === null && order.passesJobs(after)) return previous?.subscription.group === null;
-    return previous !== null || this.#session.context.order.hasJobBefore(this.#session, after + 1);
+    if (subscription.group === null && this.#order.passesJobs(after)) return previous?.subscription.group === null;
+    return previous !== null || this.#mailbox.context.order.hasJobBefore(this.#mailbox, after + 1);
   }
 
   /** Sends or drops the {@link oldest} message. Returns false while its receive right is being looked up. */
   sendOldest(writer: ClientWriter): boolean {
-    const session = this.#session;
+    const mailbox = this.#mailbox;
     const lane = this.#nextLane() as Lane;
     const { subscription, retain } = lane.first;
-    const isAllowed = session.maySend(writer, lane.first.publication as Publication, 0);
+    const isAllowed = mailbox.maySend(writer, lane.first.publication as Publication, 0);
     if (isAllowed === null) return false;
     const publication = this.#shift(lane);
     // [MQTT-3.3.2-5]
-    if (publication.secondsLeft(this.#session.context.now()) === 0) session.drop(DropReason.expired, publication);
-    else if (!isAllowed) session.drop(DropReason.denied, publication);
-    else session.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
+    if (publication.secondsLeft(this.#mailbox.context.now()) === 0) mailbox.drop(DropReason.expired, publication);
+    else if (!isAllowed) mailbox.drop(DropReason.denied, publication);
+    else mailbox.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
     return true;
   }
 
@@ -157,8 +159,8 @@ export class WaitingQos0 {
   dropStale(now: number): void {
     for (const lane of this.#lanes) {
       while (lane.first.staleAt <= now && lane.first.publication !== null) {
-        this.#session.drop(DropReason.slowConsumer, this.#shift(lane));
-        this.#session.writer?.pumpLater();
+        this.#mailbox.drop(DropReason.slowConsumer, this.#shift(lane));
+        this.#mailbox.writer?.pumpLater();
       }
     }
   }
@@ -175,8 +177,8 @@ export class WaitingQos0 {
     if (last === first && previous !== null) this.#lastOf.set(publication.publisherId, previous);
     else if (last === first) this.#lastOf.delete(publication.publisherId);
     this.bytes -= publication.keptBytes;
-    this.#session.context.statistics.memory.charge(-heapCost.message);
-    if (this.bytes === 0) this.#session.context.waitingQos0.delete(this);
+    this.#mailbox.context.statistics.memory.charge(-heapCost.message);
+    if (this.bytes === 0) this.#mailbox.context.waitingQos0.delete(this);
     return publication;
   }
 }

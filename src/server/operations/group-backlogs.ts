@@ -19,7 +19,8 @@ export interface GroupBacklogReport {
 /** Returns this shard's part of the longest backlogs. */
 export function listGroupBacklogs({ context }: OperationShard, { tenant }: TenantArgs): readonly GroupBacklogReport[] {
   const reports: GroupBacklogReport[] = [];
-  for (const { name, size, queues, local, crossShard } of context.dependencies.sessions.groups.backlogs.all()) {
+  const { backlogs } = context.dependencies.sessions.groups;
+  for (const { name, size, queues, local, crossShard } of backlogs.all.values()) {
     if (size === 0 || !isSelected(tenant, name.filter)) continue;
     reports.push({
       filter: filterText({ filter: localName(name.filter), shareName: name.shareName }),

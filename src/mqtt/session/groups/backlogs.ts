@@ -17,8 +17,9 @@ export class Backlogs {
   /** Null with a single shard. */
   exchange: BacklogExchange | null = null;
   readonly #context: SessionContext;
-  /** By `GroupName.key`. */
+  /** By `GroupName.key`. A backlog may be empty. */
   readonly #all = new Map<string, GroupBacklog>();
+  readonly all: ReadonlyMap<string, GroupBacklog> = this.#all;
   /** The backlogs to drain in the next step. */
   readonly #due = new Set<GroupBacklog>();
   /** The backlogs to visit in the next tick. A backlog that only waits for a member to connect is not visited. */
@@ -36,16 +37,6 @@ export class Backlogs {
   /** Connects the backlogs to the other shards. */
   extend(shards: RemoteShards, peers: BacklogPeers): void {
     this.exchange = new BacklogExchange(shards, peers, this.#context.loop.now);
-  }
-
-  /** Iterates over the queues of all backlogs. */
-  *queues(): Generator<BacklogQueue> {
-    for (const backlog of this.#all.values()) yield* backlog.queues;
-  }
-
-  /** Iterates over all backlogs, which may be empty. */
-  all(): Iterable<GroupBacklog> {
-    return this.#all.values();
   }
 
   get(group: GroupName): GroupBacklog | null {

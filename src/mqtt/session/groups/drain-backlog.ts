@@ -78,9 +78,10 @@ function give(
   { backlog, queue }: Head,
   publication: Publication,
   asked: readonly GroupBacklog[],
-  { dispatcher: { choice }, order }: SessionContext,
+  { dispatcher: { choice }, order, sessions }: SessionContext,
 ): boolean {
-  const { local, crossShard, exchange } = backlog;
+  const { local, crossShard } = backlog;
+  const { exchange } = sessions.groups.backlogs;
   // A single member blocks no other member's keys, so its jobs can wait here for their turn.
   const isBound = hasAffinity(choice.strategy) && (crossShard ?? local)?.onlineCount !== 1;
   const bound = isBound ? (crossShard?.choose(choice, publication, queue.excluded) ?? null) : null;
@@ -113,9 +114,10 @@ function give(
 function skip(
   { backlog, queue }: Head,
   publication: Publication,
-  { dispatcher: { choice }, order }: SessionContext,
+  { dispatcher: { choice }, order, sessions }: SessionContext,
 ): boolean {
-  const { local, exchange } = backlog;
+  const { local } = backlog;
+  const { exchange } = sessions.groups.backlogs;
   if (local === null || !local.isBlockedBy(publication)) return false;
   let { excluded } = queue;
   if (local.find(publication, Readiness.full) === null) {

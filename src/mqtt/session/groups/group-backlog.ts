@@ -10,6 +10,7 @@ import { Session } from "../session.ts";
 import { neverExpires, type QueueLimits } from "../settings.ts";
 import { BacklogQueue, type QueueKind, queueKinds } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
+import type { Mailbox } from "../mailbox.ts";
 
 /** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
 const queuesMax = 32;
@@ -50,10 +51,6 @@ export class GroupBacklog {
     this.membersChanged();
   }
 
-  get exchange(): Backlogs["exchange"] {
-    return this.#all.exchange;
-  }
-
   get size(): number {
     let size = 0;
     for (const queue of this.queues) size += queue.queued;
@@ -86,11 +83,11 @@ export class GroupBacklog {
   get awaitsOlder(): boolean {
     // Two shards without connected members would wait for each other.
     if (this.returning > 0) return true;
-    return this.crossShard !== null && this.isAttended && this.exchange?.hasOlder(this.crossShard) === true;
+    return this.crossShard !== null && this.isAttended && this.#all.exchange?.hasOlder(this.crossShard) === true;
   }
 
   /** Returns true if a job that the member may get comes before this arrival number. */
-  hasJobBefore(session: Session, arrival: number): boolean {
+  hasJobBefore(session: Mailbox, arrival: number): boolean {
     for (const queue of this.queues) {
       if (queue.rank >= arrival) continue;
       const { writer } = session;

@@ -10,6 +10,7 @@ import type { Session } from "../session.ts";
 import { subscribeSession, unsubscribeSession } from "../subscribe-session.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { counterpartOf, isKept, isReservation } from "./reservation.ts";
+import type { Mailbox } from "../mailbox.ts";
 
 /** The messages to return. A QoS 2 message that may have been sent always stays [MQTT-4.8.2-4] [MQTT-4.8.2-5]. */
 interface Selection {
@@ -63,7 +64,7 @@ export class MemberReturns {
    * Takes a message that a member's queue is about to drop. Returns false if no other member could get the message.
    * @param cause `unable` if the member's new connection cannot receive the message
    */
-  undeliverable(session: Session, group: SharedGroup, publication: Publication, cause: "overflow" | "unable"): boolean {
+  undeliverable(session: Mailbox, group: SharedGroup, publication: Publication, cause: "overflow" | "unable"): boolean {
     const hasOther =
       cause === "unable"
         ? group.size + (group.crossShard?.remoteCount ?? 0) > 1
