@@ -230,7 +230,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
       abortConnect(connection, "too much data before authentication");
   }
 
-  /** See `ClientWriter.pollInput`. */
+  /** See `ClientWriter.input`. */
   poll(done: () => void): boolean {
     if (this.mayHaveMessages) return false;
     // A hold may have kept the input in the socket. The next read pauses the channel again.

@@ -252,10 +252,6 @@ export class Connection implements ChannelOwner, ClientWriter {
     return isCounting;
   }
 
-  pollInput(done: () => void): boolean {
-    return this.input.poll(done);
-  }
-
   beforeTakeover({ cleanStart, isLate }: Successor): void {
     const { session, context, input } = this;
     const isResumed = !cleanStart && session?.outlivesConnection === true;

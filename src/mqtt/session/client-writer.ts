@@ -64,8 +64,8 @@ export interface ClientWriter {
   readonly isUncounted?: boolean;
   /** When the client was accepted, in milliseconds since 1970. */
   readonly connectedAt?: number;
-  /** Reads what is in the socket now, and then calls `done`. Returns false instead if a takeover would read it. */
-  pollInput?(done: () => void): boolean;
+  /** `poll` reads the socket now, and then calls `done`. Returns false instead if a takeover would read it. */
+  readonly input?: { poll(done: () => void): boolean };
   /** Call directly before a takeover, so that the messages that the client has already sent are still published. */
   beforeTakeover?(by: Successor): void;
   /** After {@link beforeTakeover}, holds the will that follows those messages. */

@@ -137,11 +137,6 @@ export class LocalClient implements ClientWriter {
     this.#dependencies.journal.begin();
   }
 
-  /** Starts delivery, beginning with the queued messages. */
-  begin(): void {
-    this.pumpLater();
-  }
-
   /** Moves the oldest message out of the window without acknowledging it, and returns it. */
   setAside(): Publication {
     const { outbox } = this.session;
@@ -229,6 +224,7 @@ export class LocalClient implements ClientWriter {
     return SendResult.sent;
   }
 
+  /** Starts or continues delivery, beginning with the queued messages. */
   pumpLater(): void {
     if (this.#pumping) return;
     this.#pumping = true;

@@ -42,7 +42,7 @@ function open(broker: MemoryBroker, options: Options = {}): Taken {
     },
   });
   client.subscribe(["plant/+/reading" as TopicFilter]);
-  client.begin();
+  client.pumpLater();
   return { client, payloads, numbers };
 }
 

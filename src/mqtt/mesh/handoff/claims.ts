@@ -233,7 +233,7 @@ export class Claims {
     const isLate = pauses.isLate(from) && session?.persistent !== true;
     // The claim may have overtaken the old connection's last messages and its DISCONNECT.
     const afterPolling = (): void => this.#claimed(from, { ...claim, hasPolled: true });
-    if (!isLate && claim.hasPolled !== true && session?.writer?.pollInput?.(afterPolling) === true) return undefined;
+    if (!isLate && claim.hasPolled !== true && session?.writer?.input?.poll(afterPolling) === true) return undefined;
     if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
     const mustRemember = claimant !== null || this.#mesh.carrier.isDistributed;
     if (mustRemember && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);

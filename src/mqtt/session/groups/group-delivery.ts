@@ -80,7 +80,8 @@ export class GroupDelivery {
       // The other shards have passed the message on for a member that has left meanwhile.
       this.#backlogs.obtain(group).add(publication, "returned");
     } else {
-      this.#drop(group.local?.hasOnline === true ? DropReason.denied : DropReason.sessionEnded, null, publication);
+      const reason = group.local?.hasOnline === true ? DropReason.denied : DropReason.sessionEnded;
+      dropMessage(this.#context, reason, null, publication);
     }
   }
 
@@ -88,11 +89,12 @@ export class GroupDelivery {
   takeBack(name: GroupName, publication: Publication, clientId: string | null): void {
     const { router, now, allShardsReady } = this.#context;
     // [MQTT-3.3.2-5]
-    if (publication.secondsLeft(now()) === 0) return this.#drop(DropReason.expired, clientId, publication);
+    if (publication.secondsLeft(now()) === 0)
+      return dropMessage(this.#context, DropReason.expired, clientId, publication);
     const local = router.sharedGroup(name.filter, name.shareName);
     const crossShard = router.remote?.named(name.filter, name.shareName) ?? null;
     if (!isKept(router, name) && allShardsReady()) {
-      return this.#drop(DropReason.sessionEnded, clientId, publication);
+      return dropMessage(this.#context, DropReason.sessionEnded, clientId, publication);
     }
     if (!this.#backlogs.hasPriority(name)) {
       const progress: GroupProgress = { kind: "online", position: -1, tried: [], rounds: 0 };
@@ -232,9 +234,5 @@ export class GroupDelivery {
     const member = local.choose(this.#choice, publication, position, worst);
     if (member !== null) deliverTo(member, publication);
     return member !== null;
-  }
-
-  #drop(reason: DropReason, clientId: string | null, publication: Publication): void {
-    dropMessage(this.#context, reason, clientId, publication);
   }
 }

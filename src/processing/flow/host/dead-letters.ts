@@ -127,7 +127,7 @@ export class DeadLetters {
       client.close();
       resolve();
     };
-    client.begin();
+    client.pumpLater();
     await promise;
     client.close();
     return visited;

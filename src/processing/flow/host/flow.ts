@@ -266,7 +266,7 @@ export class Flow implements WaitingFlow {
 
   /** Starts writing. */
   begin(): void {
-    this.#client.begin();
+    this.#client.pumpLater();
   }
 
   read(): FlowStatus {

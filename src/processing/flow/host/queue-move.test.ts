@@ -74,7 +74,7 @@ for (const phase of ["merge", "return"] as const) {
     await advanceUntil(broker, () => !local.has("$flow/new/from/old"));
     await publish(broker, sent, 10);
     const received: string[] = [];
-    open(broker, "new", received).begin();
+    open(broker, "new", received).pumpLater();
     await advanceUntil(broker, () => local.get("$flow/new")?.queued === 0 && received.length >= sent.length);
     assert.deepEqual(received, sent);
     assert.equal(local.has("$flow/old"), false);

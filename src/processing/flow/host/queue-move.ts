@@ -121,7 +121,7 @@ export class QueueMove {
    * another message can arrive. Resolves to false if the move was stopped.
    */
   async #drain(queues: readonly LocalClient[], step: () => number, onEmpty: () => void): Promise<boolean> {
-    for (const queue of queues) queue.begin();
+    for (const queue of queues) queue.pumpLater();
     while (!this.#isStopped) {
       const moved = step();
       const isEmpty = queues.every(({ session }) => session.load === 0);

@@ -70,7 +70,7 @@ export class StoredBirths {
     const hasGap = this.#unread + queue.load > 0 && filters.some((filter) => !previous.includes(filter));
     if (isUsed && hasGap) this.#append(queue, previous);
     if (isUsed) this.#addRetainedBirths(this.#unread === 0 ? [] : previous);
-    this.#client.begin();
+    this.#client.pumpLater();
     if (this.#unread === 0) this.#finishLoading();
   }
 
