@@ -24,3 +24,11 @@ export function writeShortText(target: Buffer, at: number, text: string): number
   }
   return at + length;
 }
+
+/** True if `source[start..end)` equals `known`. For a short range, a loop is faster than a call into the runtime. */
+export function equalsRange(known: Buffer, source: Buffer, start: number, end: number): boolean {
+  let index = end - start;
+  if (known.length !== index) return false;
+  while (index > 0 && known[index - 1] === source[start + index - 1]) index--;
+  return index === 0;
+}

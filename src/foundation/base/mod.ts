@@ -4,7 +4,7 @@ export { BackgroundWork } from "./background-work.ts";
 export { addChild, type Branch, type ChildTable, isLeaf, removeChild } from "./branch.ts";
 export { cannotListen, type ListenHints } from "./cannot-listen.ts";
 export { coalesced } from "./coalesced.ts";
-export { copyBytes, writeShortText } from "./copy-bytes.ts";
+export { copyBytes, equalsRange, writeShortText } from "./copy-bytes.ts";
 export { csvLine } from "./csv-line.ts";
 export { type Clock, type MachineUptime, ManualClock, pause, repeat, systemClock, type Timer } from "./clock.ts";
 export { ExactNumber, isObject, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";

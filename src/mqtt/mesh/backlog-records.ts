@@ -1,24 +1,22 @@
 // The records with which shards drain each other's backlogs of shared groups.
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
 import { GroupName } from "../router/mod.ts";
-import type { BacklogPeers, Backlogs, BacklogStatus } from "../session/mod.ts";
+import type { BacklogPeers, BacklogStatus } from "../session/mod.ts";
 import type { BatchReader } from "./link/batch-reader.ts";
 import type { BatchWriter } from "./link/batch-writer.ts";
-import type { Link } from "./link/link.ts";
 import { Record } from "./link/record.ts";
+import type { Mesh } from "./mesh.ts";
 
 /** Writes and reads the records. */
 export class BacklogRecords implements BacklogPeers {
-  readonly #links: ReadonlyMap<number, Link>;
-  readonly #backlogs: Backlogs;
+  readonly #mesh: Mesh;
 
-  constructor(links: ReadonlyMap<number, Link>, backlogs: Backlogs) {
-    this.#links = links;
-    this.#backlogs = backlogs;
+  constructor(mesh: Mesh) {
+    this.#mesh = mesh;
   }
 
   get shards(): Iterable<number> {
-    return this.#links.keys();
+    return this.#mesh.links.keys();
   }
 
   report(shard: number, group: GroupName, status: BacklogStatus): void {
@@ -33,14 +31,15 @@ export class BacklogRecords implements BacklogPeers {
   }
 
   receive(record: Record, from: number, reader: BatchReader): void {
+    const { backlogs } = this.#mesh.sessions.groups;
     const name = new GroupName(reader.text(), reader.text() as TopicFilter);
-    if (record === Record.backlogRequest) return this.#backlogs.requested(from, name, reader.word());
+    if (record === Record.backlogRequest) return backlogs.requested(from, name, reader.word());
     const status = { group: reader.word(), isAvailable: reader.byte() === 1, moved: reader.word() };
-    return this.#backlogs.reported(from, name, status);
+    return backlogs.reported(from, name, status);
   }
 
   #begin(shard: number, record: Record, { shareName, filter }: GroupName): BatchWriter | undefined {
-    const writer = this.#links.get(shard)?.begin(record);
+    const writer = this.#mesh.links.get(shard)?.begin(record);
     writer?.text(shareName);
     writer?.text(filter);
     return writer;

@@ -108,7 +108,7 @@ export class Mesh implements SessionClaims {
   readonly buffers: ReorderBuffers = new ReorderBuffers(this);
   readonly #forwarder: Forwarder;
   readonly #receiver = new MeshReceiver(this);
-  readonly #backlogs: BacklogRecords;
+  readonly #backlogs = new BacklogRecords(this);
 
   // Session handoff.
   readonly claimClock: ClaimClock;
@@ -148,7 +148,6 @@ export class Mesh implements SessionClaims {
     this.unstored = new UnstoredForwarding(this);
     this.replication = new RetainedReplication(this, dependencies.clock);
     this.#forwarder = new Forwarder(this);
-    this.#backlogs = new BacklogRecords(this.links, sessions.groups.backlogs);
     this.claimClock = new ClaimClock(carrier.shard, loop.wallTime);
     this.pauses = new PauseGuard({ loop, roundTrip: () => this.announcements.roundTrip() });
 
@@ -182,9 +181,7 @@ export class Mesh implements SessionClaims {
     return this.#forwarder.drained(clientId) ?? this.backPressure.drained();
   }
 
-  delivered(): Promise<void> {
-    return new Promise((resolve) => this.buffers.afterWaiting(resolve));
-  }
+  readonly delivered: SessionClaims["delivered"] = () => this.buffers.delivered();
 
   pendingShards(): Promise<void> | null {
     this.#checkAllReady();
@@ -286,7 +283,7 @@ export class Mesh implements SessionClaims {
 
   #gone(shard: number, end?: ShardEnd): void {
     const link = this.#links.get(shard);
-    if (link !== undefined) this.sender.close(link);
+    link?.bundle?.links.delete(link);
     this.#links.delete(shard);
     this.#restored.delete(shard);
     if (this.forwarding === null) {
@@ -297,7 +294,6 @@ export class Mesh implements SessionClaims {
     }
     this.replication.gone(shard);
     this.unswitched.gone(shard);
-    this.pauses.gone(shard);
     this.wills.gone(shard);
     this.claims.gone(shard);
     this.sessions.groups.backlogs.peerChanged(shard);
@@ -331,7 +327,7 @@ export class Mesh implements SessionClaims {
   #receive(from: number, batch: Uint8Array<ArrayBuffer>): void {
     const link = this.#links.get(from);
     if (link === undefined) return;
-    if (this.carrier.isDistributed && this.carrier.isRemote(from)) this.pauses.heard(from);
+    if (this.carrier.isDistributed && this.carrier.isRemote(from)) this.pauses.heard(link);
     const reader = new BatchReader(batch, link.staged);
     link.heardUpTo = reader.number();
     this.meshClock.saw(link.heardUpTo);

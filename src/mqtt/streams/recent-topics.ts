@@ -1,4 +1,4 @@
-import { copyBytes } from "../../foundation/base/mod.ts";
+import { copyBytes, equalsRange } from "../../foundation/base/mod.ts";
 import { LastTopic, type Publication } from "../../storage/store/mod.ts";
 
 /** The cache starts over when it has this many topics, or when their bytes fill its buffer. */
@@ -28,7 +28,7 @@ export class RecentTopics {
     // V8 stores integers of 30 bits without allocating.
     hash >>>= 2;
     const known = this.#topics.get(hash);
-    if (known !== undefined && equals(known.bytes, source, start, end)) return known;
+    if (known !== undefined && equalsRange(known.bytes, source, start, end)) return known;
     const { name } = this.#decoder.read(source, start, end);
     if (this.#topics.size === topicsMax || this.#used + end - start > this.#buffer.length) {
       this.#topics.clear();
@@ -41,11 +41,4 @@ export class RecentTopics {
     this.#topics.set(hash, topic);
     return topic;
   }
-}
-
-/** For short ranges, a loop is faster than `Buffer.compare`. */
-function equals(bytes: Buffer, source: Buffer, start: number, end: number): boolean {
-  if (bytes.length !== end - start) return false;
-  for (let index = 0; index < bytes.length; index++) if (bytes[index] !== source[start + index]) return false;
-  return true;
 }

@@ -209,7 +209,8 @@ export class Claims {
     const { sessions, links, pauses, loop } = this.#mesh;
     const { clientId, timestamp, cleanStart, claimant } = claim;
     // The claiming shard may have crashed while its claim was queued here.
-    if (!links.has(from)) return;
+    const link = links.get(from);
+    if (link === undefined) return;
     if (this.#isForeign(clientId, claimant)) return this.#answer(from, claim, ClaimAnswer.foreign);
     if (this.#takeovers.latest(clientId, loop.now()) > timestamp)
       return this.#answer(from, claim, ClaimAnswer.superseded);
@@ -230,11 +231,11 @@ export class Claims {
       return active instanceof OwnClaim ? active.supersede() : undefined;
     }
     // The new connection of a stored session waits for this shard, however late the claim is.
-    const isLate = pauses.isLate(from) && session?.persistent !== true;
+    const isLate = pauses.isLate(link) && session?.persistent !== true;
     // The claim may have overtaken the old connection's last messages and its DISCONNECT.
     const afterPolling = (): void => this.#claimed(from, { ...claim, hasPolled: true });
     if (!isLate && claim.hasPolled !== true && session?.writer?.input?.poll(afterPolling) === true) return undefined;
-    if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
+    if (pauses.isLate(link)) this.#dropRetainedWill(clientId);
     const mustRemember = claimant !== null || this.#mesh.carrier.isDistributed;
     if (mustRemember && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
     session?.writer?.beforeTakeover?.({ cleanStart, isLate });

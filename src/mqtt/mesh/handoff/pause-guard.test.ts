@@ -33,17 +33,19 @@ test("a shard that is paused again while it catches up waits for a second round 
 
 test("only the batches of a shard that was silent count as late, and only for a short time", () => {
   const { clock, guard } = tickingGuard();
-  const tick = (times: number, ...shards: number[]): void => {
+  const silent = { heardAt: Infinity, lateUntil: -Infinity };
+  const steady = { ...silent };
+  const tick = (times: number, ...shards: (typeof silent)[]): void => {
     for (let count = 0; count < times; count++) {
       clock.advance(100);
       guard.onTick();
       for (const shard of shards) guard.heard(shard);
     }
   };
-  tick(1, 1, 2);
-  tick(5, 2);
-  tick(1, 1, 2);
-  assert.deepEqual([guard.isLate(1), guard.isLate(2)], [true, false]);
-  tick(3, 1, 2);
-  assert.equal(guard.isLate(1), false);
+  tick(1, silent, steady);
+  tick(5, steady);
+  tick(1, silent, steady);
+  assert.deepEqual([guard.isLate(silent), guard.isLate(steady)], [true, false]);
+  tick(3, silent, steady);
+  assert.equal(guard.isLate(silent), false);
 });

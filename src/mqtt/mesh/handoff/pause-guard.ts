@@ -1,4 +1,5 @@
 import type { Loop } from "../../../foundation/base/mod.ts";
+import type { Link } from "../link/link.ts";
 import { timeouts } from "../timing.ts";
 
 /** Dependencies of {@link PauseGuard}. */
@@ -18,8 +19,6 @@ export class PauseGuard {
   /** The time at which this shard counts as paused unless it ticks before; infinity outside a cluster. */
   #deadline = Infinity;
   #catchingUp: Promise<void> | null = null;
-  /** For each remote shard: when its last batch arrived, and until when its batches count as late. */
-  readonly #shards = new Map<number, { heardAt: number; lateUntil: number }>();
 
   constructor(dependencies: PauseGuardDependencies) {
     this.#dependencies = dependencies;
@@ -50,21 +49,14 @@ export class PauseGuard {
   }
 
   /** Call for each batch from a remote shard. */
-  heard(shard: number): void {
+  heard(link: Pick<Link, "heardAt" | "lateUntil">): void {
     const now = this.#dependencies.loop.now();
-    const known = this.#shards.get(shard);
-    if (known === undefined) return void this.#shards.set(shard, { heardAt: now, lateUntil: -Infinity });
-    if (now - known.heardAt > timeouts.pause) known.lateUntil = now + timeouts.pause;
-    known.heardAt = now;
+    if (now - link.heardAt > timeouts.pause) link.lateUntil = now + timeouts.pause;
+    link.heardAt = now;
   }
 
   /** True if the shard's current batch may be so old that the shard has stopped waiting for a response. */
-  isLate(shard: number): boolean {
-    const lateUntil = this.#shards.get(shard)?.lateUntil ?? -Infinity;
+  isLate({ lateUntil }: Pick<Link, "lateUntil">): boolean {
     return this.caughtUp() !== null || this.#dependencies.loop.now() < lateUntil;
-  }
-
-  gone(shard: number): void {
-    this.#shards.delete(shard);
   }
 }

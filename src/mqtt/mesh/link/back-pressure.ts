@@ -6,9 +6,8 @@ import { timeouts } from "../timing.ts";
 
 /** The state of a congested shard: one with more bytes in transit to it than allowed. */
 interface CongestedShard {
-  /** Bytes that were in transit when it became congested, plus those sent since. */
-  given: number;
-  /** How many of these it had accepted at the last check. */
+  readonly link: Link;
+  /** The bytes of the link that it had accepted at the last check. */
   taken: number;
   /** `Carrier.progress` at the last check. */
   progress: number | undefined;
@@ -52,20 +51,17 @@ export class BackPressure {
   /** True if a shard is congested and accepts nothing. */
   isStuck(shard: number): boolean {
     const congested = this.#congested.get(shard);
-    return congested !== undefined && this.#isStuck(congested);
+    return congested !== undefined && this.#mesh.loop.now() - congested.movedAt >= timeouts.response;
   }
 
   /** Accounts for a sent batch. */
-  sent({ shard }: Link, bytes: number): void {
+  sent(link: Link): void {
     const { carrier, loop } = this.#mesh;
-    const congested = this.#congested.get(shard);
-    if (congested !== undefined) {
-      congested.given += bytes;
-      return;
-    }
-    const given = carrier.waiting(shard);
-    if (given <= this.#waitingBytesMax) return;
-    this.#congested.set(shard, { given, taken: 0, progress: carrier.progress?.(shard), movedAt: loop.now() });
+    const { shard, sentBytes } = link;
+    const bytes = carrier.waiting(shard);
+    if (bytes <= this.#waitingBytesMax || this.#congested.has(shard)) return;
+    const progress = carrier.progress?.(shard);
+    this.#congested.set(shard, { link, taken: sentBytes - bytes, progress, movedAt: loop.now() });
     this.#drained ??= Promise.withResolvers();
   }
 
@@ -76,21 +72,17 @@ export class BackPressure {
     let wait = false;
     for (const [shard, congested] of this.#congested) {
       const bytes = carrier.waiting(shard);
-      const taken = congested.given - bytes;
+      const taken = congested.link.sentBytes - bytes;
       const progress = carrier.progress?.(shard);
       if (taken > congested.taken || progress !== congested.progress) congested.movedAt = loop.now();
       congested.progress = progress;
       congested.taken = taken;
       // Resume at half the limit, so that publishers are not paused again immediately.
       if (!links.has(shard) || bytes <= this.#waitingBytesMax / 2) this.#congested.delete(shard);
-      else if (!this.#isStuck(congested)) wait = true;
+      else if (!this.isStuck(shard)) wait = true;
     }
     if (wait || this.#drained === null) return;
     this.#drained.resolve();
     this.#drained = null;
-  }
-
-  #isStuck({ movedAt }: CongestedShard): boolean {
-    return this.#mesh.loop.now() - movedAt >= timeouts.response;
   }
 }

@@ -12,8 +12,6 @@ const batchBytesMax = 1024 * 1024;
 export class BatchSender {
   readonly spare: SpareBatches = new SpareBatches();
   readonly #mesh: Mesh;
-  /** By node index. */
-  readonly #bundles = new Map<number, Bundle>();
   /** Starts a turn that sends the coalesced batches; null if no batch is being held back. */
   #coalescing: Timer | null = null;
 
@@ -23,9 +21,10 @@ export class BatchSender {
 
   /** Creates the link to a shard that has joined. */
   open(shard: number): Link {
-    const { carrier, loop } = this.#mesh;
+    const { carrier, links, loop } = this.#mesh;
     const node = carrier.nodeOf(shard);
-    const bundle = node === null ? null : (this.#bundles.get(node) ?? new Bundle(node));
+    const sibling = [...links.values()].find((other) => other.bundle?.node === node);
+    const bundle = node === null ? null : (sibling?.bundle ?? new Bundle(node));
     const link = new Link(shard, {
       isRemote: carrier.isRemote(shard),
       bundle,
@@ -33,16 +32,8 @@ export class BatchSender {
       spare: this.spare,
       onBegun: () => loop.wake(),
     });
-    if (bundle !== null) this.#bundles.set(bundle.node, bundle);
     bundle?.links.add(link);
     return link;
-  }
-
-  /** Call when a link's shard has ended. */
-  close(link: Link): void {
-    const { bundle } = link;
-    bundle?.links.delete(link);
-    if (bundle?.links.size === 0) this.#bundles.delete(bundle.node);
   }
 
   /** Sends the batches of this turn, except for those that wait for more messages. */
@@ -76,15 +67,13 @@ export class BatchSender {
     const { carrier, links, meshClock, backPressure, loop } = this.#mesh;
     const { bundle } = link;
     if (bundle === null || !bundle.isInUse) {
-      const batch = link.take(meshClock.latest, loop.now());
-      const bytes = batch.length;
-      carrier.send(link.shard, batch);
-      backPressure.sent(link, bytes);
+      carrier.send(link.shard, link.take(meshClock.latest, loop.now()));
+      backPressure.sent(link);
       return;
     }
     const bytes = bundle.take(meshClock.latest, loop.now());
     const parts = partsOf(bytes);
     carrier.sendBundle(bundle.node, bytes, parts);
-    for (const { shard, size } of parts) backPressure.sent(links.get(shard) as Link, size);
+    for (const { shard } of parts) backPressure.sent(links.get(shard) as Link);
   }
 }

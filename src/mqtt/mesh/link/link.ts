@@ -38,6 +38,9 @@ export class Link {
   readyAt: number = Infinity;
   /** The mesh clock timestamp of the latest batch from the shard. */
   heardUpTo = 0;
+  /** For a remote shard: when its last batch arrived, and until when its batches count as late; see `PauseGuard`. */
+  heardAt: number = Infinity;
+  lateUntil: number = -Infinity;
   /** True if the shard may send durable messages over the mesh, according to its latest heartbeat. */
   mayBypassInbox = false;
   /** Bytes of all batches so far. */
@@ -58,7 +61,6 @@ export class Link {
   /** Where the bundle's shared records belong in the batch; null until the first insertion. */
   #insertions: BatchWriter | null = null;
   #insertedBytes = 0;
-  #begun = false;
   /** True if the batch contains a record that must not be delayed. */
   #isUrgent = false;
 
@@ -73,7 +75,7 @@ export class Link {
 
   /** True if there is a batch to send. */
   get begun(): boolean {
-    return this.#begun;
+    return this.writer.at > 0;
   }
 
   /** Size of the batch so far, including its shared records. */
@@ -84,8 +86,7 @@ export class Link {
   /** Begins a record; null only makes sure that a batch, perhaps empty, is sent. */
   begin(record: Record | null): BatchWriter {
     const { writer } = this;
-    if (!this.#begun) {
-      this.#begun = true;
+    if (!this.begun) {
       writer.reserve(headBytes);
       writer.at = headBytes;
       this.#onBegun();
@@ -143,7 +144,6 @@ export class Link {
 
   #finish(timestamp: number, now: number): void {
     this.sentBytes += this.size;
-    this.#begun = false;
     this.#isUrgent = false;
     this.#coalescing?.sent(now);
     this.writer.bytes.writeDoubleLE(timestamp, 0);

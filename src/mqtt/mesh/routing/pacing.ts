@@ -42,10 +42,9 @@ export class Pacing {
   readonly #mesh: Mesh;
   /** The links to other nodes. */
   #links: readonly Link[] = [];
-  /** By node. */
+  /** By node. A timer runs while there are any. */
   readonly #queues = new Map<number | null, Queue>();
   #hasFullLink = false;
-  #isScheduled = false;
 
   constructor(mesh: Mesh) {
     this.#mesh = mesh;
@@ -80,11 +79,11 @@ export class Pacing {
         const { promise, resolve } = Promise.withResolvers<void>();
         const queue = this.#queues.get(node) ?? { waiters: [], since: loop.now(), gapEndsAt: null };
         queue.waiters.push({ links: ofNode, size, mayWait, resolve });
+        if (this.#queues.size === 0) this.#serveLater(0);
         this.#queues.set(node, queue);
         return promise;
       },
     );
-    this.#serveLater(0);
     await Promise.all(waits);
     if (publication.qos > 0 && mayWait === undefined) await reachability.reachable(topic);
   }
@@ -146,10 +145,7 @@ export class Pacing {
 
   #serveLater(milliseconds: number): void {
     const { loop } = this.#mesh;
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
     loop.after(milliseconds, () => {
-      this.#isScheduled = false;
       loop.wake();
       for (const [node, queue] of this.#queues) {
         this.#serve(queue, loop.now());

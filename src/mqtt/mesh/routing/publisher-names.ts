@@ -1,3 +1,5 @@
+import { equalsRange } from "../../../foundation/base/mod.ts";
+
 /** Cache size. On most brokers, fewer publishers than this are active within one second. */
 const slotCount = 4096;
 
@@ -17,15 +19,9 @@ export class PublisherNames {
     for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
     const slot = (hash ^ (hash >>> 15)) & (slotCount - 1);
     const known = this.#slots[slot];
-    if (known !== undefined && isSame(known.bytes, bytes, start, end)) return known.name;
+    if (known !== undefined && equalsRange(known.bytes, bytes, start, end)) return known.name;
     const name = bytes.toString("utf8", start, end);
     this.#slots[slot] = { bytes: Buffer.from(bytes.subarray(start, end)), name };
     return name;
   }
-}
-
-function isSame(own: Buffer, bytes: Buffer, start: number, end: number): boolean {
-  if (own.length !== end - start) return false;
-  for (let index = 0; index < own.length; index++) if (own[index] !== bytes[start + index]) return false;
-  return true;
 }

@@ -55,12 +55,10 @@ export class ReorderBuffers {
     if (isFull || this.#mesh.journal.admit("replace") !== "admitted") this.#giveUp(shard, buffer);
   }
 
-  /** Calls `run` after the messages of all shards that are waiting now. */
-  afterWaiting(run: () => void): void {
-    let missing = this.#buffers.size + 1;
-    const done = (): void => (--missing === 0 ? run() : undefined);
-    for (const buffer of this.#buffers.values()) buffer.afterWaiting(done);
-    done();
+  /** Resolves after the messages of all shards that are waiting now. */
+  async delivered(): Promise<void> {
+    const buffers = [...this.#buffers.values()];
+    await Promise.all(buffers.map((buffer) => new Promise<void>((done) => buffer.afterWaiting(done))));
   }
 
   /** Call about ten times per second, unless {@link isIdle} is true. */

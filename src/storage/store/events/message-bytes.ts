@@ -1,4 +1,4 @@
-import { copyBytes, writeShortText } from "../../../foundation/base/mod.ts";
+import { copyBytes, equalsRange, writeShortText } from "../../../foundation/base/mod.ts";
 import { checkText, copyForwarded } from "../../../foundation/codec/mod.ts";
 import { isStoredTopicName, type Qos } from "../../../foundation/protocol/mod.ts";
 import {
@@ -103,7 +103,7 @@ export class LastTopic {
   /** Returns the topic at `start`. @throws AkasaError `store_damaged` */
   read(source: Buffer, start: number, end: number): Publication["topic"] {
     const last = this.#topic;
-    if (last !== null && isSame(last.bytes, source, start, end)) return last;
+    if (last !== null && equalsRange(last.bytes, source, start, end)) return last;
     const { name, bytes } = topicOf(source, start, end);
     // Copy the bytes: a view would keep the whole source buffer alive.
     this.#topic = { name, bytes: Buffer.from(bytes) };
@@ -170,14 +170,6 @@ export function readMessage(
 /** Returns the topic of the stored message at `at`, without validating it. */
 export function topicAt(source: Buffer, at: number): Buffer {
   return source.subarray(at + layout.topic, at + layout.topic + source.readUInt16BE(at + layout.topicLength));
-}
-
-/** For a short range, a loop is faster than a call into the runtime. */
-function isSame(known: Buffer, source: Buffer, start: number, end: number): boolean {
-  let index = end - start;
-  if (known.length !== index) return false;
-  while (index > 0 && known[index - 1] === source[start + index - 1]) index--;
-  return index === 0;
 }
 
 /** Consecutive messages often have one publisher, and then share its string. */
