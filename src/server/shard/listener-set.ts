@@ -33,6 +33,8 @@ export interface ListenerSetDependencies extends Pick<ListenerDependencies, Shar
   readonly authorizer: RuleAuthorizer;
 }
 
+const reopenMilliseconds = 3000;
+
 interface Entry {
   readonly client: ClientListener;
   readonly open: OpenListener;
@@ -58,6 +60,7 @@ export class ListenerSet {
   /** The listeners whose sockets {@link setSuspended} has closed; null unless suspended. */
   #suspended: Set<OpenListener> | null = null;
   readonly #suspensions = new Set<"drain" | "isolation">();
+  #retryAt = Infinity;
 
   constructor(dependencies: ListenerSetDependencies) {
     this.#dependencies = dependencies;
@@ -95,9 +98,10 @@ export class ListenerSet {
   /**
    * Closes the configured listeners' sockets while any cause applies. A load balancer can retry a refused connection
    * on another node, but not a connection that was accepted and then closed. Afterwards, reopens the sockets on their
-   * previous ports. A listener that fails to open is logged.
+   * previous ports. A listener that fails to open is logged, and a later call retries it.
    */
   setSuspended(cause: "drain" | "isolation", applies: boolean): Promise<void> {
+    const { clock } = this.#dependencies;
     if (applies) this.#suspensions.add(cause);
     else this.#suspensions.delete(cause);
     return this.#changes.run(async () => {
@@ -106,9 +110,11 @@ export class ListenerSet {
       for (const entry of closed) await this.#remove(entry);
       this.#suspended = null;
       const config = this.#config;
-      if (config === null || this.#closed || closed.length === 0) return;
+      if (config === null || this.#closed || (closed.length === 0 && clock.now() < this.#retryAt)) return;
       for (const { client, open } of closed) await this.#openOrReport(client, config, open.listener.port);
       await this.#apply(config);
+      const isOpen = clientListeners(config.listeners).every(({ name }) => this.#entries.has(name));
+      this.#retryAt = isOpen ? Infinity : clock.now() + reopenMilliseconds;
     });
   }
 
