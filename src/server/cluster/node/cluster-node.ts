@@ -13,6 +13,7 @@ import {
   type ThreadsOptions,
 } from "../../threads/mod.ts";
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
+import { leaderOf } from "../etcd/etcd-members.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { ClusterDrain, type ClusterDrainOptions, drainTargets } from "../lifecycle/cluster-drain.ts";
 import { ClusterRebalance } from "../lifecycle/cluster-rebalance.ts";
@@ -329,6 +330,7 @@ export class ClusterNode implements ClusterPeers {
       try {
         // Load the bans now, so that banned clients cannot connect before the first reconcile pass.
         await retryUntilAvailable(this.#options, this.bans.read);
+        this.#status.leader ??= await leaderOf(this.#options.client).catch(() => null);
         // A user that was removed while this node was down must never log in.
         await waitUntilJoinable(this.#options, () => retryUntilAvailable(this.#options, synchronize));
         const run = await Incarnation.enter({ ...this.#options, backoffUntil: this.#disk.backoffUntil });

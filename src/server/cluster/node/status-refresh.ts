@@ -14,7 +14,7 @@ export class StatusRefresh {
   clients = 0;
   readonly #options: Pick<IncarnationOptions, "client" | "clock">;
   readonly #etcd: ManagedEtcd | null;
-  #refreshedAt = 0;
+  #refreshedAt = -Infinity;
 
   /** @param etcd null if the cluster uses an external etcd */
   constructor(options: Pick<IncarnationOptions, "client" | "clock">, etcd: ManagedEtcd | null) {
