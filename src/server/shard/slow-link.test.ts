@@ -322,6 +322,23 @@ for (const [kind, confirmation, refusal] of [
   }
 }
 
+for (const retain of [false, true]) {
+  for (const isLost of [false, true]) {
+    test(`a resent large QoS 2 message arrives once (retain: ${retain}, lost by the link: ${isLost})`, async (t) => {
+      await using site = await slowLink();
+      const device = await site.cluster.persistent(1, "device");
+      if (isLost) t.mock.method(site.cluster.network.carrier(1), "send", () => {});
+      device.publish("a", large, { qos: 2, packetId: 7, retain });
+      await site.elapse(4);
+      site.cluster.crash(1);
+      const resumed = await site.cluster.persistent(await site.cluster.replace(), "device");
+      resumed.publish("a", large, { qos: 2, packetId: 7, retain, dup: true });
+      await site.elapse(4);
+      assert.deepEqual([resumed.take().at(-1)?.type, sizesAt(site)], ["pubrec", [large.length]]);
+    });
+  }
+}
+
 test("a SUBACK waits behind a large frame, and times out only when the frame stops moving", async () => {
   await using site = await slowLink();
   await behindLargeFrame(site, () => site.bystander.subscribe("b", { qos: 0 }));

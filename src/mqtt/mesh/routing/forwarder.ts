@@ -6,6 +6,7 @@ import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import { writeGroupProgress } from "./group-progress-record.ts";
 import { writeMessage } from "./message-record.ts";
+import { smallBytesMax } from "./pacing.ts";
 import { writeAfter } from "./receipts.ts";
 import type { Mesh } from "../mesh.ts";
 
@@ -38,12 +39,19 @@ export class Forwarder implements RemoteShards {
       this.#sendOverMesh(publication, persistent.length === 0 ? shards : passing);
       return;
     }
-    if (forwarding === null || persistent.length === 0 || !forwarding.takesNew(publication)) {
+    const stored = this.#needsInbox(publication) ? shards : persistent;
+    if (forwarding === null || stored.length === 0 || !forwarding.takesNew(publication)) {
       this.#sendOverMesh(publication, shards);
       return;
     }
-    forwarding.forward(publication, persistent);
-    if (passing.length > 0) this.#sendOverMesh(publication, passing);
+    forwarding.forward(publication, stored);
+    if (stored !== shards && passing.length > 0) this.#sendOverMesh(publication, passing);
+  }
+
+  /** Once its packet identifier is stored, a resend cannot replace a large QoS 2 message that a link has lost. */
+  #needsInbox(publication: Publication): boolean {
+    if (publication.qos !== 2 || publication.payloadEnd - publication.payloadStart <= smallBytesMax) return false;
+    return this.#mesh.carrier.isDistributed && this.#mesh.sessions.get(publication.publisherId)?.persistent === true;
   }
 
   forwardEvent(event: Publication, { direct, remote }: Route): boolean {
@@ -127,7 +135,8 @@ export class Forwarder implements RemoteShards {
   #inboxReceiversOf(publication: Publication): readonly number[] {
     const { forwarding, router } = this.#mesh;
     if (forwarding === null || !forwarding.takesNew(publication)) return [];
-    return router.route(router.topics.findName(publication.topic.name)).remote?.persistent ?? [];
+    const { remote } = router.route(router.topics.findName(publication.topic.name));
+    return (this.#needsInbox(publication) ? remote?.shards : remote?.persistent) ?? [];
   }
 
   #sendUnstored(publication: Publication, shard: number, tracker: AckTracker): void {

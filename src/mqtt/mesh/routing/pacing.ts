@@ -8,7 +8,7 @@ import type { Mesh } from "../mesh.ts";
 import { timeouts } from "../timing.ts";
 
 /** A larger payload is *large*: it can occupy a slow link for a noticeable time. */
-const smallBytesMax = 512 * 1024;
+export const smallBytesMax: number = 512 * 1024;
 
 /** The part of its waiting time for which a large message then leaves the link free, so that handoffs can finish. */
 const gapShare = 0.1;
