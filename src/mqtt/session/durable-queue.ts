@@ -398,10 +398,14 @@ export class DurableQueue {
   /** Marks the client or session as gone. Returns the new {@link absences} count, used to cancel stale work. */
   leave(): number {
     this.stopReading();
-    // A client that returns during a read has to wait for the end of that read.
-    if (!this.loading) this.#reader = null;
+    this.releaseReader();
     this.#changes = null;
     return ++this.absences;
+  }
+
+  /** Frees a stopped reader and its send queue, except during a read: a returning client has to wait for its end. */
+  releaseReader(): void {
+    if (!this.loading) this.#reader = null;
   }
 
   /** Deletes a store-only message that was redelivered to another session or is a duplicate. */

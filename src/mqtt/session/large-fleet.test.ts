@@ -168,3 +168,21 @@ test("a full offline queue that was trimmed before reads only the message that i
     [1],
   );
 });
+
+test("a dormant queue frees its send queue, even if its client left during a read", async () => {
+  using folder = testFolder();
+  await using broker = await DurableBroker.start(folder.path);
+  addDevices(broker, 1);
+  await broker.actions.publish({ topic: "all", payload: "update", qos: 1 });
+  await broker.stored();
+  const session = broker.shard.sessions.get("device-0") ?? assert.fail();
+  const durable = session.durable ?? assert.fail();
+  const queue = new WeakRef(session.queue);
+  durable.load(session.queue);
+  durable.leave();
+  do await broker.settled();
+  while (durable.loading);
+  assert.equal(session.rest(), "released");
+  collectGarbage();
+  assert.ok(queue.deref() === undefined, "the send queue is still referenced");
+});

@@ -204,6 +204,7 @@ export class Session extends Mailbox implements Receiver {
     this.#isDormantKnown = result.needsNoIndex;
     this.#queue = null;
     this.replaceOutbox(null);
+    this.durable?.releaseReader();
     this.usage.update();
     return "released";
   }
