@@ -361,12 +361,12 @@ handoff("another publisher's QoS 0 job does not reorder a backlog that moves", {
 
 handoff("moved jobs keep their turns when a member of another group returns a job", {}, [
   subscriber("a", "$share/other/job/0", { slow: true }),
-  publish("job/0"),
+  repeat(3, publish("job/0")),
   settle,
   absentWorker,
   [publish("job/1"), publish("t/0"), settle],
-  connect("w", { receiveMaximum: 2 }),
-  { do: "disconnect", client: "a" },
+  [{ do: "disconnect", client: "a" }, settle],
+  connect("w", { receiveMaximum: 1 }),
 ]);
 
 const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {

@@ -45,11 +45,6 @@ export class LocalSession extends Session {
     return 1;
   }
 
-  /** The client acknowledges only after a sink has accepted the message or an operator has handled it. */
-  override get acknowledgesQuickly(): boolean {
-    return false;
-  }
-
   /** See `Subscriber.isInternal`. */
   isInternal = false;
   /** Number of dropped messages, by {@link DropReason}. */
@@ -219,11 +214,6 @@ export class LocalSession extends Session {
 
   override keep(publication: Publication): Publication {
     return publication.keepBriefly(this.#slab);
-  }
-
-  /** The client reads each message from the outbox, so packing it would only add a copy. */
-  override keepSent(publication: Publication): Publication {
-    return this.keep(publication);
   }
 
   override deliver(routed: Publication, subscription: Subscription, retain: boolean): void {

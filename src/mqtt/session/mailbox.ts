@@ -1,7 +1,7 @@
 import type { Permissions } from "../../security/authentication/mod.ts";
 import { MemoryUse } from "../../foundation/base/mod.ts";
 import type { Qos, TopicFilter, TopicName } from "../../foundation/protocol/mod.ts";
-import type { KeptMessage, Publication } from "../../storage/store/mod.ts";
+import type { Publication } from "../../storage/store/mod.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { countUnread, dropMessage } from "./drop-message.ts";
 import { Outbox } from "./outbox.ts";
@@ -67,7 +67,7 @@ export class Mailbox {
     return this.writer !== null;
   }
 
-  /** Minimum delivery QoS. */
+  /** Minimum delivery QoS: 0 for a network client, and 1 for an in-process client. */
   get qosMin(): Qos {
     return 0;
   }
@@ -114,22 +114,9 @@ export class Mailbox {
     return (this.#outbox?.queued ?? 0) + this.unloaded;
   }
 
-  /**
-   * True if the client may acknowledge a message before it is written. The store then briefly delays the write, and
-   * with it the publisher's acknowledgement.
-   */
-  get acknowledgesQuickly(): boolean {
-    return true;
-  }
-
   /** Returns a form of the message that stays valid until the client acknowledges it. */
   keep(publication: Publication): Publication {
     return this.persistent ? publication.keepPooled() : publication.keep();
-  }
-
-  /** Like {@link keep}, for a message that is sent immediately. A network client needs it again only for a resend. */
-  keepSent(publication: Publication): KeptMessage {
-    return publication.pack();
   }
 
   /** Remaining queue capacity, in messages. */

@@ -75,11 +75,13 @@ export class SendQueue {
       return;
     }
     const outbox = this.mailbox.openOutbox();
-    // Keep the message only if it may be resent, redelivered to a shared group or passed to a hook.
-    const kept = this.#mustKeep(subscription) ? mailbox.keepSent(publication) : null;
+    // An in-process client reads each message from the outbox, so packing it would only add a copy.
+    const isLocal = mailbox.qosMin > 0;
+    const kept = this.#mustKeep(subscription) ? (isLocal ? mailbox.keep(publication) : publication.pack()) : null;
     if (durable !== null) {
-      // Publishers of QoS 0 messages do not wait for the commit, so their writes can be batched.
-      durable.describe(qos, retain, publication.qos === 0 || mailbox.acknowledgesQuickly);
+      // The store briefly delays the write if no publisher waits for it, or if the client may acknowledge the message
+      // first. An in-process client acknowledges only after a sink or an operator has handled the message.
+      durable.describe(qos, retain, publication.qos === 0 || !isLocal);
       durable.recordSent(outbox, publication, subscription, kept);
     }
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));

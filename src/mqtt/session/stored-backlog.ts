@@ -9,6 +9,9 @@ import type { Mailbox } from "./mailbox.ts";
 import { Limit } from "./statistics.ts";
 import { scannedBytes, windowOf } from "./window-sizes.ts";
 
+/** Unused places use up packet identifiers. */
+const spareMax = 4096;
+
 /** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
 export class StoredBacklog extends Backlog {
   readonly #durable: DurableQueue;
@@ -56,16 +59,21 @@ export class StoredBacklog extends Backlog {
 
   /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
   #leavePlacesForJobs(): void {
+    const { subscriptions, context, online, queued } = this.mailbox;
     let places = 0;
-    for (const { group } of this.mailbox.subscriptions.shared) {
-      const backlog = this.mailbox.context.sessions.groups.backlogs.get(group as SharedGroup);
+    let otherMembers = 0;
+    for (const { group } of subscriptions.shared) {
+      otherMembers += (group as SharedGroup).size - 1 + (group?.crossShard?.remoteCount ?? 0);
+      const backlog = context.sessions.groups.backlogs.get(group as SharedGroup);
       if (backlog === null) continue;
       // A backlog on another shard has an unknown size, and gets every other place.
       places += backlog.size + 1;
     }
-    const { jobs } = this.mailbox.context.order;
+    const { jobs } = context.order;
+    // The jobs that other members return during the client's absence go first, and must not use up those places.
+    const spare = online || queued > 0 ? 0 : Math.min(spareMax, otherMembers * context.settings.sharedInflightMax);
     // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
-    this.#durable.continueAfter(this.last + Math.min(places, jobs - this.#jobsSeen + 1));
+    this.#durable.continueAfter(this.last + spare + Math.min(places, jobs - this.#jobsSeen + 1));
     this.#jobsSeen = jobs;
   }
 
