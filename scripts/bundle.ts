@@ -2,6 +2,7 @@ import { globSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { dirname, isAbsolute, join } from "node:path";
 import { build } from "vite";
 import { constantBindings } from "./constant-bindings.ts";
+import { ordinaryMethods } from "./ordinary-methods.ts";
 
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
@@ -29,7 +30,7 @@ export async function bundle(): Promise<void> {
     root,
     publicDir: false,
     logLevel: "warn",
-    plugins: [constantBindings()],
+    plugins: [ordinaryMethods(), constantBindings()],
     build: {
       ssr: true,
       outDir: made,
