@@ -242,7 +242,7 @@ for (const [name, isCommitted] of [
     await broker.settled();
     await connected(broker, "c", 100);
     if (isCommitted) journal.finish();
-    else broker.clock.advance(1500);
+    else broker.clock.advance(900);
     await broker.settled();
     assert.deepEqual(first.words(), [...(isCommitted ? ["puback #1 0x10"] : []), "disconnect 0x8e"]);
   });

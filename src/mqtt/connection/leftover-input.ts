@@ -118,7 +118,8 @@ export class LeftoverInput extends ConnectionTimer {
     const state: State = { name: "probing" };
     this.connection.context.afterPolling(() => {
       if (this.#state !== state || this.connection.isOver) return;
-      const left = this.#takenOverAt + readingMillisecondsMax - this.connection.context.turn.now;
+      // The other half is for the will, which `publishWill` has to publish within that time.
+      const left = this.#takenOverAt + readingMillisecondsMax / 2 - this.connection.context.turn.now;
       if (this.connection.acksWait && left > 0) this.wakeIn(left);
       else guarded(this.connection, () => this.endInput());
     });
