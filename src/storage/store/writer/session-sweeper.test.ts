@@ -80,4 +80,16 @@ describe("the sweeper of ended sessions", () => {
     await sweeper.settled();
     assert.equal(sweeper.size, 0);
   });
+
+  it("continues within seconds after a stall of a minute during a sweep", async () => {
+    await using swept = await openSwept();
+    const { clock, sweeper } = swept;
+    sweeper.add([1]);
+    clock.advance(60_000);
+    await sweeper.settled();
+    sweeper.add([2]);
+    clock.advance(3000);
+    await sweeper.settled();
+    assert.equal(sweeper.size, 0);
+  });
 });

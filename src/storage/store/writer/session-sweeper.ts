@@ -16,6 +16,9 @@ const retryMilliseconds = 10_000;
 /** The pause is also at least this multiple of the last sweep's duration. */
 const restFactor = 10;
 
+/** A longer sweep has mostly waited, for example for a stalled disk, so it does not lengthen the pause. */
+const sweepMillisecondsMax = 300;
+
 /** Key spaces with session data that the `ended` event does not delete itself. */
 const spaces = [KeySpace.subscription, KeySpace.received, KeySpace.queued, KeySpace.record] as const;
 
@@ -66,7 +69,8 @@ export class SessionSweeper {
     this.#running = this.#run().then(
       () => {
         this.#running = null;
-        this.#restFor(Math.max(restMilliseconds, restFactor * (pace.now() - startedAt)));
+        const duration = Math.min(pace.now() - startedAt, sweepMillisecondsMax);
+        this.#restFor(Math.max(restMilliseconds, restFactor * duration));
       },
       (error: unknown) => {
         this.#running = null;
