@@ -195,7 +195,9 @@ async function run(words: Words): Promise<number> {
     settings: { shards, max_packet_size_server: 16_000_000, ...streamSettings },
     clusterSettings: links === undefined ? {} : { bind_address: bindAddress },
   });
-  await using balancer = words.hasBalancer ? await startLoadBalancer("haproxy", site) : undefined;
+  // An isolated node still listens, so only the readiness check keeps clients away from it.
+  const httpPorts = deployment.apis.map((api) => Number(api.split(":").at(-1)));
+  await using balancer = words.hasBalancer ? await startLoadBalancer("haproxy", site, httpPorts) : undefined;
   const world: World = {
     machines,
     deployment,
