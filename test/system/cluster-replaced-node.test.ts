@@ -141,7 +141,7 @@ scenario(
 );
 
 scenario(
-  "the files of a standalone broker win over those of a newly initialized node that is listed first",
+  "a new cluster imports a standalone broker's files, although a newly initialized node is listed first",
   async () => {
     using site = new Site();
     await (await site.start()).program.stop();
