@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { createInterface, type Interface } from "node:readline";
 import { describe, it } from "node:test";
@@ -86,16 +86,32 @@ async function answers(socket: Socket, text: string): Promise<boolean> {
   return data !== null && String(data[0]) === text;
 }
 
-/** Milliseconds from a question of all sockets to the last answer, as most often: a machine may have its own delays. */
-async function medianRound(sockets: readonly Socket[]): Promise<number> {
-  const rounds: number[] = [];
-  for (let round = 0; round < 500; round++) {
-    const began = performance.now();
+/** Milliseconds for which a process's main thread has run, or has waited for a core. */
+function awakeMilliseconds(pid: number | undefined): number {
+  const [running = 0, queued = 0] = readFileSync(`/proc/${pid}/schedstat`, "latin1").split(" ").map(Number);
+  return (running + queued) / 1e6;
+}
+
+/**
+ * Has clients send a byte each and wait for all responses, repeatedly. Returns the number of rounds in which both
+ * processes slept for at least `milliseconds`. A busy machine delays them, but does not make them sleep.
+ */
+async function stalledRounds(
+  echo: EchoProcess,
+  clients: number,
+  rounds: number,
+  milliseconds: number,
+): Promise<number> {
+  const sockets = await Promise.all(Array.from({ length: clients }, () => open(echo.port)));
+  const asleep = (): number => performance.now() - awakeMilliseconds(process.pid) - awakeMilliseconds(echo.child.pid);
+  let stalled = 0;
+  for (let round = 0; round < rounds; round++) {
+    const before = asleep();
     const answered = await Promise.all(sockets.map((socket) => answers(socket, "x")));
     assert.ok(answered.every(Boolean));
-    rounds.push(performance.now() - began);
+    if (asleep() - before >= milliseconds) stalled++;
   }
-  return rounds.toSorted((one, other) => one - other)[rounds.length / 2] as number;
+  return stalled;
 }
 
 for (const backend of ["epoll", "io_uring"] as const) {
@@ -126,21 +142,18 @@ for (const backend of ["epoll", "io_uring"] as const) {
 
     it("responds immediately to a single client", async () => {
       await using echo = await startEcho({ backend, gatherMicroseconds: 200 });
-      const alone = [await open(echo.port)];
-      // Of what io_uring defers some kernels tell the loop 10 ms late and more: each time, and not only on a busy
-      // machine.
-      let milliseconds = Infinity;
-      for (let attempt = 0; attempt < 10 && milliseconds >= 5; attempt++) milliseconds = await medianRound(alone);
-      assert.ok(milliseconds < 5);
+      // Some kernels report deferred io_uring work to the loop 10 ms late or more, in every round.
+      const stalled = await stalledRounds(echo, 1, 500, 5);
+      assert.ok(stalled < 250, `${stalled} rounds`);
     });
 
     const waits = backend === "epoll" ? "epoll waits for the clock alone" : false;
     it("learns that clients that wait for a response send nothing before they have it", { skip: waits }, async () => {
       const milliseconds = 10;
-      await using echo = await startEcho({ backend, gatherMicroseconds: milliseconds * 1000 });
-      const sockets = await Promise.all(Array.from({ length: 4 }, () => open(echo.port)));
-      // The least that a round takes in which they are waited for.
-      assert.ok((await medianRound(sockets)) < milliseconds);
+      // Only a busy thread waits for more input. Without the backoff, about 40 rounds stall.
+      await using echo = await startEcho({ backend, gatherMicroseconds: milliseconds * 1000, workMicroseconds: 400 });
+      const stalled = await stalledRounds(echo, 4, 500, milliseconds);
+      assert.ok(stalled < 25, `${stalled} rounds`);
     });
 
     it("runs in several threads that share a port, and ends with a thread that is ended abruptly", async () => {

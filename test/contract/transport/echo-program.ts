@@ -14,6 +14,8 @@ interface Wanted {
   readonly port: number;
   /** Default 0. */
   readonly gatherMicroseconds?: number;
+  /** Time that each input keeps the thread busy. Default 0. */
+  readonly workMicroseconds?: number;
   /** A received byte with this value makes the owner throw. */
   readonly throwsAt?: number;
 }
@@ -36,6 +38,8 @@ function countWakeUp(): void {
 function echo(channel: Channel, bytes: Buffer): void {
   countWakeUp();
   if (bytes[0] === wanted.throwsAt) throw new Error("an owner that throws");
+  const end = performance.now() + (wanted.workMicroseconds ?? 0) / 1000;
+  while (performance.now() < end);
   fanOut(turn, [channel], Buffer.from(bytes));
 }
 
