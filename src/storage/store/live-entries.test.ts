@@ -102,13 +102,18 @@ test("while subscribers work through earlier messages, a message waits 20 ms at 
   assert.equal(journal.pace.now(), 20);
 });
 
-/** Returns the milliseconds until an unacknowledged message is written, after prompt traffic from these publishers. */
-function waitAfter(sessions: Sessions, publishers: number, onTick: () => void = () => {}): number {
-  const { journal } = sessions;
+/** Sends a message after prompt traffic from these publishers. */
+function sendAfter(sessions: Sessions, publishers: number): Sent {
   for (let count = 0; count < 100; count++) {
     sessions.acknowledge(sessions.record({ publication: message(10, `p${count % publishers}`) }));
   }
-  sessions.send();
+  return sessions.send();
+}
+
+/** Returns the milliseconds until an unacknowledged message is written, after prompt traffic from these publishers. */
+function waitAfter(sessions: Sessions, publishers: number, onTick: () => void = () => {}): number {
+  const { journal } = sessions;
+  sendAfter(sessions, publishers);
   const began = journal.pace.now();
   while (journal.sink.writing === null && journal.pace.now() < began + 100) {
     journal.pace.advance(1);
@@ -133,6 +138,42 @@ test("in steady traffic, the end of a turn starts the write after 2 ms", () => {
 test("if steady traffic stalls on a slow subscriber, only the first write waits 20 ms", () => {
   const sessions = new Sessions();
   assert.deepEqual([waitAfter(sessions, 10), waitAfter(sessions, 10), waitAfter(sessions, 10)], [20, 2, 2]);
+});
+
+/** Pauses the broker, and ends a turn that has read no acknowledgement. Returns true if a write has started. */
+function writesAfterPause({ journal }: Sessions, milliseconds: number): boolean {
+  journal.pace.standStill(milliseconds);
+  journal.commit();
+  return journal.sink.writing !== null;
+}
+
+test("in steady traffic, a pause of the broker does not write a message whose acknowledgement is unread", () => {
+  const sessions = new Sessions();
+  for (let round = 0; round < 3; round++) {
+    const sent = sendAfter(sessions, 10);
+    assert.equal(writesAfterPause(sessions, 5), false);
+    sessions.acknowledge(sent);
+    sessions.journal.commit();
+    assert.ok(sent.ticket <= sessions.journal.committed);
+  }
+});
+
+test("after a pause of the broker, a subscriber gets another 2 ms only once", () => {
+  const sessions = new Sessions();
+  sendAfter(sessions, 10);
+  assert.deepEqual([writesAfterPause(sessions, 5), writesAfterPause(sessions, 2)], [false, true]);
+});
+
+test("a pause of the broker does not extend the wait beyond 20 ms", () => {
+  const sessions = new Sessions();
+  sendAfter(sessions, 10);
+  assert.equal(writesAfterPause(sessions, 20), true);
+});
+
+test("a pause of the broker does not extend the wait of a single publisher", () => {
+  const sessions = new Sessions();
+  sendAfter(sessions, 1);
+  assert.equal(writesAfterPause(sessions, 5), true);
 });
 
 test("a message for an offline session is written without a wait", () => {

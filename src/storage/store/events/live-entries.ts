@@ -74,6 +74,8 @@ export class LiveEntries {
   /** The head at the last call of {@link dueAt}, and the time at which it became the head. */
   #timedHead = -1;
   #headSince = -Infinity;
+  /** Calls of {@link dueAt} since the call that found this head. */
+  #headChecks = 0;
   #lastPublisherId = "";
   /** Changes of the publisher since an entry was last encoded, up to {@link steadyChanges}. */
   #publisherChanges = 0;
@@ -156,13 +158,16 @@ export class LiveEntries {
       this.#at(position).since = now;
     }
     this.#timedEnd = this.#tail;
-    if (this.#timedHead !== this.#head) {
-      this.#timedHead = this.#head;
-      this.#headSince = now;
-    }
-    const due = Math.min(this.#headSince + stalledMilliseconds, this.#at(this.#head).since + waitMillisecondsMax);
+    this.#headChecks = this.#timedHead === this.#head ? this.#headChecks + 1 : 0;
+    this.#timedHead = this.#head;
+    const limit = this.#at(this.#head).since + waitMillisecondsMax;
+    // Steady traffic has frequent turns. If one gap fills the whole wait, the broker itself has probably paused, and a
+    // write would only prolong the pause.
+    const hasPaused = this.#headChecks === 1 && now >= this.#headSince + stalledMilliseconds && this.#isSteady(now);
+    if (this.#headChecks === 0 || (hasPaused && now < limit)) this.#headSince = now;
+    const due = Math.min(this.#headSince + stalledMilliseconds, limit);
     // No turn ended in time, for example because all publishers wait for their acknowledgements.
-    if (now > due + stalledMilliseconds) this.#steadyFrom = now + unsteadyMilliseconds;
+    if (now > due + stalledMilliseconds && this.#isSteady(now)) this.#steadyFrom = now + unsteadyMilliseconds;
     return due;
   }
 
@@ -172,8 +177,11 @@ export class LiveEntries {
    * timer for every sleep, which in a virtual machine adds a tenth to the cost of a message.
    */
   timerAt(due: number): number {
-    const isSteady = this.size > 0 && this.#publisherChanges === steadyChanges && due >= this.#steadyFrom;
-    return isSteady ? this.#at(this.#head).since + waitMillisecondsMax : due;
+    return this.size > 0 && this.#isSteady(due) ? this.#at(this.#head).since + waitMillisecondsMax : due;
+  }
+
+  #isSteady(time: number): boolean {
+    return this.#publisherChanges === steadyChanges && time >= this.#steadyFrom;
   }
 
   #at(position: number): LiveEntry {
