@@ -67,7 +67,7 @@ export const connectionGates: number = (1 << gates.length) - 1 - hooksBit;
 
 /** Returns the set of gates that may stop the connection's next message. The shard's hooks arm their own gate. */
 export function armedGates(connection: Connection): number {
-  return connection.input.gates | (Number(connection.context.dependencies.hooks.publishes) * hooksBit);
+  return connection.input.gates | (connection.context.dependencies.hooks.publishes ? hooksBit : 0);
 }
 
 /** Takes the shard's current PUBLISH, whose first byte is `first`, through the armed gates, and publishes it. */

@@ -14,9 +14,10 @@ const streaming = { messages: 16, milliseconds: 2 } as const;
 /**
  * A client is *periodic* if its intervals vary less than the times from a PUBACK to its next message. It sends by a
  * timer, so it can wait for half an interval. Its score sums these differences, in steps too small for one pause of the
- * broker to decide it. A negative score recovers with time, because only a delay shows the difference.
+ * broker to decide it. A negative score recovers by one point per millisecond, because only a delay shows the
+ * difference. The score is an integer: a fraction would make V8 recompile the publish path.
  */
-const periodic = { millisecondsMin: 8, scoreMax: 16, stepMax: 3, recoveryMilliseconds: 100 } as const;
+const periodic = { millisecondsMin: 8, pointsPerMillisecond: 100, scoreMax: 1600, stepMax: 300 } as const;
 
 /** With this many unacknowledged messages, a client's window may be full. Common clients allow 10 or more. */
 const unacknowledgedMax = 8;
@@ -64,8 +65,9 @@ export class PublisherPace {
   #delayAfter(interval: number, idle: number): number {
     const period = Math.min(interval, this.#interval);
     const difference = idle > interval ? 0 : Math.abs(idle - this.#idle) - Math.abs(interval - this.#interval);
-    if (this.#score <= 0) this.#score = Math.min(1, this.#score + interval / periodic.recoveryMilliseconds);
-    this.#score = within(periodic.scoreMax, this.#score + within(periodic.stepMax, difference));
+    if (this.#score <= 0) this.#score = Math.min(periodic.pointsPerMillisecond, this.#score + interval);
+    const step = within(periodic.stepMax, difference * periodic.pointsPerMillisecond);
+    this.#score = within(periodic.scoreMax, this.#score + step);
     this.#interval = interval;
     this.#idle = Math.min(idle, interval);
     const isPeriodic = this.#score > 0 && period >= periodic.millisecondsMin;
