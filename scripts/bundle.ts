@@ -1,11 +1,13 @@
 import { globSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
-import { build } from "vite";
+import { build, type Rolldown } from "vite";
 import { constantBindings } from "./constant-bindings.ts";
+import { layerChunks } from "./layer-chunks.ts";
 import { ordinaryMethods } from "./ordinary-methods.ts";
 
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
+const made = join(dist, ".bundle");
 
 /** Entry points: files that are run directly or imported from the package. Other code goes into a few shared chunks. */
 const entries = { main: "admin/cli/main.js", library: "mod.js", sink: "sink.js" };
@@ -18,21 +20,19 @@ function threadPrograms(): [name: string, file: string][] {
   });
 }
 
-/**
- * Bundles the compiler's output into a few files, because each file costs Node.js about 0.25 ms and several kilobytes.
- * The bundles keep the directory depth of the original files, so that relative paths stay valid.
- */
-export async function bundle(): Promise<void> {
-  const made = join(dist, ".bundle");
+/** Returns the chunks of a build. Without the `names` of chunks, the build is a draft, which is not written. */
+async function buildChunks(names: ReadonlyMap<string, string> | null): Promise<Rolldown.OutputChunk[]> {
+  const isDraft = names === null;
   const inputs = [...Object.entries(entries), ...threadPrograms()];
-  await build({
+  const result = await build({
     configFile: false,
     root,
     publicDir: false,
     logLevel: "warn",
-    plugins: [ordinaryMethods(), constantBindings()],
+    plugins: isDraft ? [] : [ordinaryMethods(), constantBindings()],
     build: {
       ssr: true,
+      write: !isDraft,
       outDir: made,
       emptyOutDir: true,
       minify: false,
@@ -43,6 +43,11 @@ export async function bundle(): Promise<void> {
         output: {
           entryFileNames: "[name].js",
           chunkFileNames: "[name]-[hash].js",
+          codeSplitting: {
+            groups: [
+              { debugName: "layers", name: (id) => names?.get(id) ?? null, includeDependenciesRecursively: false },
+            ],
+          },
           // Vite's default turns every top-level `const` into a `var`, which V8 cannot fold.
           topLevelVar: false,
           // Every thread keeps the source of its modules in memory, with two bytes per character if one of them is not
@@ -55,6 +60,15 @@ export async function bundle(): Promise<void> {
       },
     },
   });
+  return (result as Rolldown.RolldownOutput).output.filter((file) => file.type === "chunk");
+}
+
+/**
+ * Bundles the compiler's output into a few files, because each file costs Node.js about 0.25 ms and several kilobytes.
+ * The bundles keep the directory depth of the original files, so that relative paths stay valid.
+ */
+export async function bundle(): Promise<void> {
+  await buildChunks(layerChunks(await buildChunks(null), dist));
   const kept = ["required-node.js", "unbundled.js", "dashboard/**", ".bundle/**"];
   for (const file of globSync("**/*.js", { cwd: dist, exclude: kept })) rmSync(join(dist, file));
   for (const name of readdirSync(made)) renameSync(join(made, name), join(dist, "admin/cli", name));
