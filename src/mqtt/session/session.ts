@@ -38,8 +38,8 @@ export class Session extends Mailbox implements Receiver {
   #sweep: DeferredSweep | null = null;
   /** True if it is known that no message of the dormant queue expires or can be replaced. */
   #isDormantKnown = false;
-  /** QoS 2 identifiers that await PUBREL. A connection's quota counts only its own identifiers (section 4.9). */
-  #received: { readonly all: Set<number>; readonly current: Set<number> } | null = null;
+  /** QoS 2 identifiers that await PUBREL, each in one set. A connection's quota counts only `current` (section 4.9). */
+  #received: { readonly earlier: Set<number>; readonly current: Set<number> } | null = null;
   #will: ArmedWill | null = null;
   /** Claim clock timestamp at which this shard claimed the session; 0 with a single shard. */
   claimedAt = 0;
@@ -302,7 +302,7 @@ export class Session extends Mailbox implements Receiver {
 
   /** Packet identifiers of all QoS 2 messages that wait for their PUBREL. */
   unreleasedIds(): number[] {
-    return [...(this.#received?.all ?? [])];
+    return this.#received === null ? [] : [...this.#received.earlier, ...this.#received.current];
   }
 
   /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
@@ -319,12 +319,13 @@ export class Session extends Mailbox implements Receiver {
   /** Marks all unacknowledged messages for resending after a reconnect. */
   rewind(): void {
     this.outbox?.rewind();
-    this.#received?.current.clear();
+    this.#received?.current.forEach((packetId) => this.receivedBefore(packetId));
   }
 
-  /** Restores the packet identifier of a QoS 2 message received before the process started. */
+  /** Notes the packet identifier of a QoS 2 message from an earlier connection. */
   receivedBefore(packetId: number): void {
-    (this.#received ??= { all: new Set(), current: new Set() }).all.add(packetId);
+    (this.#received ??= { earlier: new Set(), current: new Set() }).earlier.add(packetId);
+    this.#received.current.delete(packetId);
   }
 
   /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
@@ -363,21 +364,21 @@ export class Session extends Mailbox implements Receiver {
   /** Records a QoS 2 PUBLISH. Returns false for a duplicate, whose identifier awaits PUBREL [MQTT-4.3.3-10]. */
   receive(packetId: number): boolean {
     if (this.hasReceived(packetId)) return false;
-    this.receivedBefore(packetId);
-    this.#received?.current.add(packetId);
+    (this.#received ??= { earlier: new Set(), current: new Set() }).current.add(packetId);
     this.durable?.log.taken(this.durable.session, packetId);
     return true;
   }
 
   /** True if a QoS 2 PUBLISH with this identifier waits for its PUBREL. */
   hasReceived(packetId: number): boolean {
-    return this.#received?.all.has(packetId) === true;
+    const ids = this.#received;
+    return ids !== null && (ids.current.has(packetId) || (ids.earlier.size > 0 && ids.earlier.has(packetId)));
   }
 
   /** Frees a packet identifier after PUBREL, or after we sent a failure PUBREC. Returns false if it was unknown. */
   release(packetId: number): boolean {
-    this.#received?.current.delete(packetId);
-    const known = this.#received?.all.delete(packetId) === true;
+    const ids = this.#received;
+    const known = ids !== null && (ids.current.delete(packetId) || ids.earlier.delete(packetId));
     if (known) this.durable?.log.released(this.durable.session, packetId);
     return known;
   }
