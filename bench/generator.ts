@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -12,6 +12,8 @@ export interface GeneratorRun {
   readonly options: Readonly<Record<string, number>>;
   /** Called when the measured time begins and when it ends. */
   readonly onMark?: (mark: "begin" | "end") => void;
+  /** Called with the generator's process. */
+  readonly onSpawn?: (child: ChildProcess) => void;
 }
 
 const sources = fileURLToPath(new URL("generator/", import.meta.url));
@@ -68,6 +70,9 @@ export async function runGenerator(run: GeneratorRun): Promise<Measurement> {
     stdio: ["ignore", "pipe", "pipe"],
     timeout: runMilliseconds,
   });
+  const abandon = (): void => void child.kill("SIGKILL");
+  process.once("exit", abandon);
+  run.onSpawn?.(child);
   let output = "";
   let complaint = "";
   child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
@@ -76,7 +81,7 @@ export async function runGenerator(run: GeneratorRun): Promise<Measurement> {
     complaint += text;
     for (const mark of ["begin", "end"] as const) if (text.includes(`mark ${mark}\n`)) run.onMark?.(mark);
   });
-  await once(child, "close");
+  await once(child, "close").finally(() => process.off("exit", abandon));
   if (child.exitCode !== 0) throw new Error(complaint.trim() || `the generator was stopped by ${child.signalCode}`);
   const measurement: unknown = JSON.parse(output);
   if (!isMeasurement(measurement)) throw new Error(`the generator printed ${output}`);

@@ -1,5 +1,5 @@
-import { startBroker } from "./broker-process.ts";
-import { type Measurement, runGenerator } from "./generator.ts";
+import { type BrokerProcess, startBroker } from "./broker-process.ts";
+import { type GeneratorRun, type Measurement, runGenerator } from "./generator.ts";
 import type { Peer } from "./peers.ts";
 import type { Workload } from "./workload.ts";
 
@@ -7,22 +7,30 @@ import type { Workload } from "./workload.ts";
 const carrierNumbers = { tls: 1, ws: 2 } as const;
 
 /** Warm-up lets the JIT compiler optimize the code before the measurement. */
-const warmupSeconds = 2;
+export const warmupSeconds = 2;
 /** A broker without a JIT compiler only has to grow its buffers. */
 const compiledWarmupSeconds = 0.5;
+
+/** Runs a workload against a running broker. @param options all options of the generator, including its times */
+export async function loadBroker(
+  { port, pid }: BrokerProcess,
+  workload: Workload,
+  options: Readonly<Record<string, number>>,
+  onSpawn: GeneratorRun["onSpawn"] = () => {},
+): Promise<Measurement> {
+  const carrier = workload.carrier === undefined ? 0 : carrierNumbers[workload.carrier];
+  const all = { ...options, port, broker: pid, version: workload.protocol, carrier };
+  return derive(await runGenerator({ workload: workload.generator, options: all, onSpawn }), workload.unit);
+}
 
 async function runOnce(
   workload: Workload,
   options: Readonly<Record<string, number>>,
   peer: Peer,
 ): Promise<Measurement> {
-  const carrier = workload.carrier === undefined ? 0 : carrierNumbers[workload.carrier];
   const broker = await startBroker(peer, { onAllCores: peer.onAllCores === true });
   try {
-    return await runGenerator({
-      workload: workload.generator,
-      options: { ...options, port: broker.port, broker: broker.pid, version: workload.protocol, carrier },
-    });
+    return await loadBroker(broker, workload, options);
   } finally {
     await broker.stop();
   }
@@ -49,10 +57,10 @@ function derive(measured: Measurement, unit: Workload["unit"]): Measurement {
 export async function measure(workload: Workload, peer: Peer, seconds: number): Promise<Measurement> {
   const warmup = peer.compiled === true ? compiledWarmupSeconds : warmupSeconds;
   const options = { milliseconds: seconds * 1000, warmup: warmup * 1000, ...workload.options };
-  if (workload.baseline === undefined) return derive(await runOnce(workload, options, peer), workload.unit);
+  if (workload.baseline === undefined) return runOnce(workload, options, peer);
   const baseline = await runOnce(workload, { ...options, ...workload.baseline }, peer);
   const measured = await runOnce(workload, options, peer);
   const before = baseline["latency_p99_us"] ?? 0;
   const now = measured["latency_p99_us"] ?? 0;
-  return { ...derive(measured, workload.unit), baseline_latency_p99_us: before, p99_ratio: now / before };
+  return { ...measured, baseline_latency_p99_us: before, p99_ratio: now / before };
 }
