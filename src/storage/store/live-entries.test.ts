@@ -170,6 +170,15 @@ test("a pause of the broker does not extend the wait beyond 20 ms", () => {
   assert.equal(writesAfterPause(sessions, 20), true);
 });
 
+test("if the timer for the 20 ms fires early, the next write still waits only 2 ms", () => {
+  const sessions = new Sessions();
+  sendAfter(sessions, 10);
+  writesAfterPause(sessions, 19);
+  sessions.journal.pace.advance(1);
+  sessions.journal.sink.finish();
+  assert.equal(waitAfter(sessions, 10), 2);
+});
+
 test("a pause of the broker does not extend the wait of a single publisher", () => {
   const sessions = new Sessions();
   sendAfter(sessions, 1);

@@ -164,7 +164,9 @@ export class LiveEntries {
     // Steady traffic has frequent turns. If one gap fills the whole wait, the broker itself has probably paused, and a
     // write would only prolong the pause.
     const hasPaused = this.#headChecks === 1 && now >= this.#headSince + stalledMilliseconds && this.#isSteady(now);
-    if (this.#headChecks === 0 || (hasPaused && now < limit)) this.#headSince = now;
+    // Near the limit, the gap may be the wait for the timer of `timerAt`, which can fire early.
+    const restarts = hasPaused && now + 2 * stalledMilliseconds < limit;
+    if (this.#headChecks === 0 || restarts) this.#headSince = now;
     const due = Math.min(this.#headSince + stalledMilliseconds, limit);
     // No turn ended in time, for example because all publishers wait for their acknowledgements.
     if (now > due + stalledMilliseconds && this.#isSteady(now)) this.#steadyFrom = now + unsteadyMilliseconds;
