@@ -127,6 +127,13 @@ describe("a damaged store", () => {
     await assert.rejects(openLocal(copy.path), isDamage(log));
   });
 
+  it("reports a corrupt record once if the path of the data directory is not normalized", async () => {
+    using copy = copyOf(killed);
+    const log = logOf(copy.path);
+    flipBit(log, "payload of t/1");
+    await assert.rejects(openLocal(`${copy.path}/.`), ({ message: text }: Error) => text.startsWith(`${log}: `));
+  });
+
   it("loses only the interrupted write at the end of its log", async () => {
     using copy = copyOf(killed);
     const log = logOf(copy.path);

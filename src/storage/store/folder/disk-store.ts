@@ -1,7 +1,7 @@
 // The store in a data directory: creates, locks, upgrades and opens it, and replaces its data on a cluster node.
 import { existsSync } from "node:fs";
 import { access, constants, mkdir, rm, rmdir } from "node:fs/promises";
-import { join } from "node:path";
+import { join, normalize } from "node:path";
 import { AkasaError, errorDetail, type Logger, silentLogger, systemReason } from "../../../foundation/base/mod.ts";
 import { checkpointFile } from "../engine/checkpoint-database.ts";
 import { CheckpointHost, type DamagePolicy } from "../engine/checkpoint-host.ts";
@@ -188,7 +188,8 @@ export function corruptionReporter(path: string, { logger = silentLogger }: Disk
 /** Returns the error for a store that cannot be opened, with the cause and the remedy. */
 export function openingError(path: string, error: unknown): AkasaError {
   if (error instanceof AkasaError) {
-    const lacksPath = error.code === "store_damaged" && !error.message.startsWith(path);
+    const hasPath = error.message.startsWith(path) || error.message.startsWith(normalize(path));
+    const lacksPath = error.code === "store_damaged" && !hasPath;
     return lacksPath ? damagedStore(join(path, storeFolder), error.message, error) : error;
   }
   const problem = isOutOfSpace(error)
