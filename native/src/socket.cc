@@ -48,12 +48,17 @@ void watchIdlePeers(int fd) {
   setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, probesMax);
 }
 
+// Unsent bytes in the kernel can neither be dropped for their age nor be passed by PINGRESP. By default, Linux takes up
+// to 4 MB of them, which a slow client reads for minutes. Bytes in flight do not count, so fast links stay full.
+constexpr int unsentBytesMax = 128 * 1024;
+
 int openTcpSocket(int family, bool reusePort) {
   const int fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return -errno;
   setOption(fd, SOL_SOCKET, SO_REUSEADDR);
   // Accepted sockets inherit these.
   setOption(fd, IPPROTO_TCP, TCP_NODELAY);
+  setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsentBytesMax);
   watchIdlePeers(fd);
   if (reusePort) setOption(fd, SOL_SOCKET, SO_REUSEPORT);
   return fd;

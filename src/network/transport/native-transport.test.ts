@@ -156,6 +156,18 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.ok(stalled < 25, `${stalled} rounds`);
     });
 
+    it("leaves less than a megabyte in the kernel for a client that does not read", async () => {
+      await using wire = await openSockets(loopback, openNative({ backend }));
+      const { channel, peer } = await wire.connect();
+      peer.stopReading();
+      let bytes = 0;
+      for (; channel.waitingBytes === 0; bytes += 50_000) {
+        fanOut(wire.turn, [channel], patterned(50_000, 1));
+        await turnsOver();
+      }
+      assert.ok(bytes < 1_000_000, `${bytes} bytes`);
+    });
+
     it("runs in several threads that share a port, and ends with a thread that is ended abruptly", async () => {
       await using first = await startEcho({ backend });
       const { port } = first;
