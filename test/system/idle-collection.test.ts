@@ -12,6 +12,9 @@ const command = fileURLToPath(new URL("../../bin/akasa.js", import.meta.url));
 /** The options of `npm start`, plus a line on standard output for every collection. */
 const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1", "--trace-gc"];
 
+/** The reducer starts at the latest 100 s after a full collection, but a small broker may not need one for minutes. */
+const collectsAtStart = ["--expose-gc", "--import", "data:text/javascript,gc()"];
+
 /** The broker disconnects an idle client after 1.5 times this, which is longer than the reducer's 8 s delay. */
 const keepAliveSeconds = 8;
 
@@ -23,7 +26,8 @@ scenario(
     const folder = temporaryFolder("idle");
     const file = join(folder, "akasa.yaml");
     writeFileSync(file, `listeners: { mqtt: { addr: "127.0.0.1:0" } }\ndata_dir: ${join(folder, "data")}\n`);
-    const argv = ["AKASA_DURABILITY=local", process.execPath, ...nodeOptions, command, "start", "--config", file];
+    const node = [process.execPath, ...nodeOptions, ...collectsAtStart];
+    const argv = ["AKASA_DURABILITY=local", ...node, command, "start", "--config", file];
     // V8 writes its trace through the C library, which buffers a pipe unless stdbuf asks for lines.
     await using broker = run("stdbuf", ["-oL", "env", ...argv], { within });
     const port = Number(/127\.0\.0\.1:(\d+)/.exec(await broker.line(/listening.*127\.0\.0\.1:\d+/))?.[1]);
