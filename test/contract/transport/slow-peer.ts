@@ -6,18 +6,38 @@ import { drainReportedAbove } from "../../../src/network/transport/channel.ts";
 import { fanOut, patterned } from "./packets.ts";
 import { type Stream, turnsOver, type Wire, type WireKind } from "./wire.ts";
 
-/** Sends to a peer that does not read until the kernel's buffers are full. Returns what was sent. */
-async function stall(wire: Wire, { channel, peer }: Stream, atLeast: number): Promise<Buffer[]> {
+/**
+ * Sends to a peer that does not read until more than `atLeast` bytes wait. Returns what was sent.
+ * The kernel may take more bytes some milliseconds after it has refused them, until the peer's receive buffer is full.
+ */
+async function stall(wire: Wire, { channel, owner, peer }: Stream, atLeast: number): Promise<Buffer[]> {
   const sent: Buffer[] = [];
   peer.stopReading();
   await turnsOver();
   while (channel.waitingBytes <= atLeast) {
     const packet = patterned(50_000, sent.length);
     sent.push(packet);
+    const waiting = channel.waitingBytes;
     fanOut(wire.turn, [channel], packet);
     await turnsOver();
+    // The stall starts again if the kernel has taken waiting bytes, which may have drained the channel.
+    if (waiting > 0 && channel.waitingBytes < waiting + packet.length) owner.drained = 0;
   }
   return sent;
+}
+
+/** Stalls the peer and sends 500 packets of 100 bytes. Returns the growth of the waiting bytes and of all buffers. */
+async function trickleIntoStall(wire: Wire, stream: Stream): Promise<{ counted: number; grown: number }> {
+  await stall(wire, stream, 0);
+  const waiting = stream.channel.waitingBytes;
+  collectGarbage();
+  const before = process.memoryUsage().arrayBuffers;
+  for (let count = 0; count < 500; count++) {
+    fanOut(wire.turn, [stream.channel], patterned(100, count));
+    await turnsOver();
+  }
+  collectGarbage();
+  return { counted: stream.channel.waitingBytes - waiting, grown: process.memoryUsage().arrayBuffers - before };
 }
 
 /** Contract tests for stalled and slow peers. */
@@ -51,17 +71,11 @@ export function bearsSlowPeers(kind: WireKind): void {
   it("holds little more for a stalled peer than the bytes that wait", async () => {
     await using wire = await kind.open();
     const stream = await wire.connect();
-    await stall(wire, stream, 0);
-    const waiting = stream.channel.waitingBytes;
-    collectGarbage();
-    const before = process.memoryUsage().arrayBuffers;
-    for (let count = 0; count < 500; count++) {
-      fanOut(wire.turn, [stream.channel], patterned(100, count));
-      await turnsOver();
+    let { counted, grown } = await trickleIntoStall(wire, stream);
+    // If the kernel took some of the bytes, the peer's receive buffer was not full yet.
+    for (let retry = 0; counted < 50_000 && retry < 10; retry++) {
+      ({ counted, grown } = await trickleIntoStall(wire, stream));
     }
-    collectGarbage();
-    const grown = process.memoryUsage().arrayBuffers - before;
-    const counted = stream.channel.waitingBytes - waiting;
     assert.ok(counted >= 50_000 && counted <= 50_000 + 500 * (kind.framingBytes ?? 0), `${counted} bytes wait`);
     // A chunk of the arena for each turn would be 32 MB.
     assert.ok(grown < 2_000_000, `${grown} bytes are held for 50,000 that wait`);
