@@ -109,7 +109,7 @@ scenario(
   async () => {
     using site = new Site();
     await site.akasa("init", "--mutual-tls", ...onLoopback, "--mqtts-port", "0");
-    await site.akasa("ca", "revoke", "stolen");
+    await site.akasa("ca", "revoke", "stolen", "--yes");
     mkdirSync(dirname(site.managed(0)), { recursive: true });
     renameSync(join(site.path, "akasa-data/managed"), site.managed(0));
     const flows = {

@@ -237,7 +237,7 @@ scenario(
       /undoes all revocations after/,
     );
     const revoke = ["ca", "revoke", "--data-dir", "new/akasa-data"];
-    const { errors } = await site.spawn([...revoke, "newer"]).finished;
+    const { errors } = await site.spawn([...revoke, "newer", "--yes"]).finished;
     assert.match(errors, /removed the password of newer\n.*newer is revoked, but no listed certificate matches/);
     await using broker = await site.start(["--config", "new/akasa.yaml"], []);
     const port = await broker.portOf("mqtts");
@@ -258,7 +258,7 @@ scenario(
     await using broker = await site.start(start, []);
     await broker.program.line(/device certificates are due for renewal count=3/);
     await eventually(async () => assert.match(await currentProblems(site), /deviceCertificatesExpiring/));
-    await site.akasa("users", "remove", "m-3");
+    await site.akasa("users", "remove", "m-3", "--yes");
     const key = site.read("devices/m-1.key");
     assert.match(await site.akasa("ca", "issue", "m-", "--count", "4"), /Wrote 3 certificates.*2 renewals/);
     assert.equal(site.read("devices/m-1.key"), key);
@@ -270,6 +270,24 @@ scenario(
       "m-4",
     ]);
     await eventually(async () => assert.doesNotMatch(await currentProblems(site), /deviceCertificatesExpiring/));
+  },
+  within,
+);
+
+scenario(
+  "a script needs --yes to revoke an unlisted name, or to remove a user that has only certificates",
+  async () => {
+    using site = new Site();
+    await site.init();
+    await site.akasa("ca", "issue", "pump-3");
+    const expectRefusals = async (...target: string[]): Promise<void> => {
+      await site.refuses(/did you mean pump-3.*--yes/, "ca", "revoke", "Pump-3");
+      await site.refuses(/revokes its device certificates; add --yes/, "users", "remove", "pump-3", ...target);
+    };
+    await expectRefusals("--path", "akasa-data/managed/passwords");
+    await using broker = await site.start(start, []);
+    await expectRefusals();
+    assert.equal(await site.publishes(await broker.portOf("mqtts"), "devices/pump-3"), true);
   },
   within,
 );

@@ -53,11 +53,14 @@ scenario(
     await using direct = await site.connect(unlisted);
     await using browser = await site.connect(unlisted, { protocol: "wss" });
     await using bystander = await site.connect(await site.sign(userName, { by: site.otherCa }));
-    await Promise.all([direct.closed(), browser.closed(), site.revoke({ userNames: [userName] })]);
+    await Promise.all([direct.closed(), browser.closed(), site.revoke({ userNames: [userName], confirm: true })]);
     await withPassword.expectDisconnect(0x87);
     await using later = await site.connect(await site.issue(userName));
     await assert.rejects(site.connect(unlisted));
-    await Promise.all([later.closed(), site.request(`/users/${encodeURIComponent(userName)}`, { method: "DELETE" })]);
+    await Promise.all([
+      later.closed(),
+      site.request(`/users/${encodeURIComponent(userName)}?confirm=true`, { method: "DELETE" }),
+    ]);
     await bystander.client.publishAsync("t", "still connected", { qos: 1 });
   },
   within,

@@ -24,7 +24,7 @@ scenario(
       body: { users: [{ userName: "b" }, { userName: "c", tenant: "acme" }] },
     });
     for (const name of ["a", "b", "b", "c", "gone"]) await site.issue(name);
-    assert.equal((await site.request("/users/gone", { method: "DELETE" })).status, 204);
+    assert.equal((await site.request("/users/gone?confirm=true", { method: "DELETE" })).status, 204);
     const users: ApiSchemas["User"][] = [];
     for (let after: unknown = "0"; typeof after === "string";) {
       const page = await site.json(`/users?limit=1&after=${encodeURIComponent(after)}`);
@@ -74,7 +74,8 @@ scenario(
     writeFileSync(file, before);
     for (const name of ["one", "two"]) {
       const certificate = await site.issue(name);
-      assert.equal((await site.request(`/users/${name}`, { method: "DELETE" })).status, 204);
+      assert.equal((await site.request(`/users/${name}`, { method: "DELETE" })).status, 409);
+      assert.equal((await site.request(`/users/${name}?confirm=true`, { method: "DELETE" })).status, 204);
       await assert.rejects(site.connect(certificate));
     }
     assert.equal((await site.request("/users/declared", { method: "DELETE" })).ok, false);
@@ -142,6 +143,7 @@ scenario(
     assert.match(verify(stolen), /OK/);
     await site.revoke({
       userNames: ["stolen"],
+      confirm: true,
       serials: Array.from({ length: 3500 }, (_, at) => (at + 1).toString(16)),
     });
     assert.match(verify(stolen), /certificate revoked/);
@@ -189,6 +191,28 @@ scenario(
     writeFileSync(secret, "cam:a,b:#ü");
     await Promise.all([door.closed(), folder.akasa("reload")]);
     for (const { client } of kept) await client.publishAsync("t", "still connected", { qos: 1 });
+  },
+  within,
+);
+
+scenario(
+  "a revocation with an unlisted name or serial number changes nothing",
+  async () => {
+    await using site = await startDeviceSite();
+    const certificate = await site.issue("pump-3");
+    for (const [body, hint] of [
+      [{ userNames: [certificate.serial] }, /use --serial/],
+      [{ userNames: ["devices/pump-3.crt"] }, /did you mean pump-3\?/],
+      [{ userNames: ["pump-3", "Pump-3"] }, /did you mean pump-3\?/],
+      [{ serials: [certificate.serial.slice(0, -1)] }, /no listed certificate has the serial number/],
+    ] as const) {
+      const { status, detail } = await site.revoke(body);
+      assert.equal(status, 409);
+      assert.match(String(detail), hint);
+    }
+    await using device = await site.connect(certificate);
+    const asOpenSslPrints = `00${certificate.serial.toUpperCase().replaceAll(/../g, ":$&")}`;
+    await Promise.all([device.closed(), site.revoke({ serials: [asOpenSslPrints] })]);
   },
   within,
 );

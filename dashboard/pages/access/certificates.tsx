@@ -47,9 +47,9 @@ export function CertificateBadge({ user }: { user: User }) {
 export function RevokeUnlisted({ userName }: { userName: string }) {
   const labels = texts().certificates;
   const revoke = async (): Promise<void> => {
-    const question = { title: labels.reallyRevokeAll(userName), message: texts().removalEffect, action: labels.revoke };
+    const question = { title: labels.reallyRevokeAll(userName), message: labels.unlistedEffect, action: labels.revoke };
     if (await confirm(question))
-      await perform(call("certificates/revoke", "POST", { userNames: [userName] }), labels.revoked);
+      await perform(call("certificates/revoke", "POST", { userNames: [userName], confirm: true }), labels.revoked);
   };
   return <Button onClick={revoke}>{labels.revokeUnlisted}</Button>;
 }

@@ -57,6 +57,8 @@ export const texts = defineTexts({
       once: "Download the files now, and install them on the device. The broker keeps no copy.",
       done: "Done",
       revoke: "Revoke",
+      unlistedEffect:
+        "No listed certificate has this name. Only a device with exactly this user name loses its access.",
       revokeUnlisted: "Revoke unlisted certificates",
       reallyRevoke: "Revoke this certificate?",
       reallyRevokeAll: (name: string) => `Revoke all certificates of ${name}?`,
@@ -238,6 +240,7 @@ export const texts = defineTexts({
       once: "请立即下载这些文件并安装到设备上。服务器不保留副本。",
       done: "完成",
       revoke: "吊销",
+      unlistedEffect: "列表中没有该名称的证书。只有用户名与之完全一致的设备才会失去访问权限。",
       revokeUnlisted: "吊销未列出的证书",
       reallyRevoke: "吊销此证书？",
       reallyRevokeAll: (name) => `吊销 ${name} 的所有证书？`,

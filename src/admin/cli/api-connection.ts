@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { type Command, Option } from "commander";
 import { AkasaError, errorDetail, systemReason, withoutUrlCredentials } from "../../foundation/base/mod.ts";
+import { UnconfirmedError } from "./confirm.ts";
 import { ExitCode } from "./exit-code.ts";
 import { fetchLocal, findLocalBroker, type LocalBroker, localDirectories } from "./local-broker.ts";
 import { warnOfUnapplied } from "./output/warn-of-unapplied.ts";
@@ -168,7 +169,7 @@ export async function callApi(
   }
   warnOfUnapplied(response.headers.get("akasa-unapplied-nodes") ?? "");
   if (response.ok) return response;
-  throw new CommandError(ExitCode.failure, await explanationOf(response));
+  throw await errorOf(response);
 }
 
 /** A file as the body of a request. @throws AkasaError `file_unreadable` */
@@ -207,12 +208,18 @@ function apiAddress(url: string, path: string): URL {
   return new URL(`${url.replace(/\/+$/, "")}/api/v1${path}`);
 }
 
-async function explanationOf(response: Response): Promise<string> {
+async function errorOf(response: Response): Promise<CommandError> {
   const text = await response.text();
   if (!(response.headers.get("content-type") ?? "").startsWith("application/problem+json")) {
-    return `the broker has no API here (status ${response.status}): does listeners.http.keys_file name a file?`;
+    return new CommandError(
+      ExitCode.failure,
+      `the broker has no API here (status ${response.status}): does listeners.http.keys_file name a file?`,
+    );
   }
-  return (JSON.parse(text) as { readonly detail: string }).detail;
+  const { type, detail } = JSON.parse(text) as { readonly type?: string; readonly detail: string };
+  return type?.endsWith("#needs-confirmation") === true
+    ? new UnconfirmedError(detail)
+    : new CommandError(ExitCode.failure, detail);
 }
 
 /** Iterates over a paginated list. */

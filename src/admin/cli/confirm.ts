@@ -1,6 +1,7 @@
 import { createInterface } from "node:readline";
 import { ExitCode } from "./exit-code.ts";
 import { CommandError } from "./report-error.ts";
+import { safeText } from "./safe-text.ts";
 
 /**
  * Asks on a terminal before data is deleted.
@@ -35,4 +36,29 @@ export async function confirmOnTerminal(
   if (yes === true || !process.stdin.isTTY) return;
   const effect = await effectOf();
   if (effect !== null) await confirm(effect);
+}
+
+/** The refusal of a change that needs confirmation. The message describes the effect of the change. */
+export class UnconfirmedError extends CommandError {
+  constructor(effect: string) {
+    super(ExitCode.failure, effect);
+  }
+}
+
+/**
+ * Makes a change, and repeats it with `confirm` if it fails with an {@link UnconfirmedError} and the user agrees. Even
+ * with `--yes`, the first attempt has no `confirm`, because earlier brokers reject that field.
+ * @throws CommandError as {@link confirm}
+ */
+export async function confirmIfNeeded<Result>(
+  { yes }: ConfirmOptions,
+  change: (confirmation: { readonly confirm?: true }) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await change({});
+  } catch (error) {
+    if (!(error instanceof UnconfirmedError)) throw error;
+    if (yes !== true) await confirm(safeText(error.message));
+    return change({ confirm: true });
+  }
 }

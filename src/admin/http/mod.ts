@@ -34,7 +34,13 @@ export { fileChanges } from "./files/file-changes.ts";
 export { Problem } from "./problem.ts";
 export type { RegisteredUser } from "./register/register-files.ts";
 export { type RegisterSources, registerSourcesOf, sourcesBeside } from "./register/register-sources.ts";
-export { type Register, removeAccess, revokeAccess, type RevokedAccess } from "./register/remove-access.ts";
+export {
+  type Confirmation,
+  type Register,
+  removeAccess,
+  revokeAccess,
+  type RevokedAccess,
+} from "./register/remove-access.ts";
 export type { JoinPlan } from "./join/join-plan.ts";
 export {
   joinAddressOf,

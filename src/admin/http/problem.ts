@@ -22,6 +22,7 @@ export const problemKinds = {
   "queue-not-found": { status: 404, title: "Queue not found" },
   "declared-in-configuration": { status: 409, title: "The configuration declares the stream or queue" },
   "not-empty": { status: 409, title: "The stream or queue holds messages; deleting it needs confirmation" },
+  "needs-confirmation": { status: 409, title: "The change needs `confirm`; nothing was changed" },
   "limit-reached": { status: 409, title: "The stream or queue would exceed a limit or quota" },
   "name-taken": { status: 409, title: "The name is already in use" },
   "read-only": { status: 409, title: "The file is read-only" },

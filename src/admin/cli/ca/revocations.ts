@@ -4,8 +4,9 @@ import { writeFileSync } from "node:fs";
 import { AkasaError, systemClock, systemReason } from "../../../foundation/base/mod.ts";
 import { deviceCaFolderOf } from "../../../foundation/config/mod.ts";
 import { currentCrl, loadSigning, readAuthority, type Revocation } from "../../../network/ca/mod.ts";
-import type { RevokedAccess } from "../../http/mod.ts";
+import type { Confirmation, RevokedAccess } from "../../http/mod.ts";
 import { callApi } from "../api-connection.ts";
+import { confirmIfNeeded, type ConfirmOptions } from "../confirm.ts";
 import { asOwnerOf } from "../data-owner.ts";
 import { findLocalBroker } from "../local-broker.ts";
 import { safeText } from "../safe-text.ts";
@@ -15,19 +16,19 @@ import { printCertificates } from "./device-certificates.ts";
 /** `akasa ca revoke` */
 export async function revokeDevices(
   given: readonly string[],
-  options: CaOptions & { readonly serial?: boolean },
+  options: CaOptions & ConfirmOptions & { readonly serial?: boolean },
 ): Promise<void> {
   const directory = dataDirectoryOf(options);
   const wanted = options.serial === true ? { names: [], serials: given } : { names: given, serials: [] };
-  const { items, unlisted, secretsRemoved, crlProblem } =
-    (await revokeByApi(directory, wanted)) ?? (await revokeInFiles(directory, wanted));
+  const { items, unlisted, secretsRemoved, crlProblem } = await confirmIfNeeded(options, async (confirmation) => {
+    const revocation = { ...wanted, ...confirmation };
+    return (await revokeByApi(directory, revocation)) ?? revokeInFiles(directory, revocation);
+  });
   if (items.length > 0) printCertificates(items, options);
-  const inCrl = options.serial === true ? "" : ". A proxy's CRL also needs akasa ca revoke --serial NUMBER";
+  const inCrl = options.serial === true ? "" : ". A proxy's CRL also needs akasa ca revoke --yes --serial NUMBER";
   const notes = [
     ...secretsRemoved.map((name) => `removed the password of ${name}`),
-    ...unlisted.map(
-      (text) => `warning: ${text} is revoked, but no listed certificate matches; check the spelling${inCrl}`,
-    ),
+    ...unlisted.map((text) => `warning: ${text} is revoked, but no listed certificate matches${inCrl}`),
     ...(crlProblem === null ? [] : [`warning: the CRL is outdated until akasa ca crl succeeds: ${crlProblem}`]),
   ];
   process.stderr.write(notes.map((note) => `akasa: ${safeText(note)}\n`).join(""));
@@ -51,7 +52,10 @@ export async function writeCrl(options: CaOptions & { readonly output?: string }
 }
 
 /** Only a running broker knows all its password files. Returns null if no broker has the route for revocations. */
-async function revokeByApi(dataDir: string, { names, serials }: Revocation): Promise<RevokedAccess | null> {
+async function revokeByApi(
+  dataDir: string,
+  { names, serials, ...confirmation }: Revocation & Confirmation,
+): Promise<RevokedAccess | null> {
   try {
     if (findLocalBroker(dataDir) === null) return null;
     await callApi({ dataDir }, "/ca").then((response) => response.text());
@@ -59,11 +63,11 @@ async function revokeByApi(dataDir: string, { names, serials }: Revocation): Pro
     // The broker was killed, has not joined its cluster yet, or is of an earlier release.
     return null;
   }
-  const json = names.length > 0 ? { userNames: names } : { serials };
+  const json = { ...(names.length > 0 ? { userNames: names } : { serials }), ...confirmation };
   return (await (await callApi({ dataDir }, "/certificates/revoke", { method: "POST", json })).json()) as RevokedAccess;
 }
 
-async function revokeInFiles(directory: string, wanted: Revocation): Promise<RevokedAccess> {
+async function revokeInFiles(directory: string, wanted: Revocation & Confirmation): Promise<RevokedAccess> {
   const { revokeAccess, sourcesOfStopped, withRegister } = await import("../users/local-register.ts");
   const onlyCa = { secrets: [], declared: [], listeners: [], deviceCa: deviceCaFolderOf(directory) };
   return withRegister(wanted.names.length === 0 ? onlyCa : sourcesOfStopped(directory), (register) =>

@@ -58,8 +58,9 @@ export function addCa(program: Command): void {
     .action(renew);
   add("list", "List the device certificates.").option("--expiring", `only ${expiring}`).action(listDevices);
   add("revoke", "Revoke all certificates and passwords of devices, and disconnect the devices.")
-    .argument("<names...>", "user names, even if akasa ca list does not show them")
+    .argument("<names...>", "user names, as akasa ca list shows them")
     .option("--serial", "the arguments are the serial numbers of single certificates; passwords stay")
+    .option("--yes", "also revoke names or serial numbers that are not listed, as after a restore")
     .action(revokeDevices);
   addSigning("crl", "Print the revocation list, for a proxy that terminates TLS.")
     .addOption(new Option("-o, --output <file>", "write it to this file").conflicts("json"))

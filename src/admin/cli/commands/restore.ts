@@ -85,7 +85,7 @@ async function restore(file: string, folder: string, options: RestoreOptions): P
   reportOmissions(manifest.omissions);
   process.stderr.write(
     `warning: the restore undoes all revocations after ${safeText(manifest.createdAt)}: certificates, passwords and ` +
-      "API keys that were revoked since then work again. Revoke them again; akasa ca revoke NAME works before the start\n",
+      "API keys that were revoked since then work again. Revoke them again; akasa ca revoke works before the start\n",
   );
   if (process.env["AKASA_DATA_DIR"] !== undefined) {
     process.stderr.write("warning: unset AKASA_DATA_DIR, or the broker ignores the restored data directory\n");

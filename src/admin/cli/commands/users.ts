@@ -25,7 +25,7 @@ import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "..
 import { askPassword } from "../ask-password.ts";
 import { printCertificates } from "../ca/device-certificates.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
-import { confirmOnTerminal } from "../confirm.ts";
+import { confirmIfNeeded, confirmOnTerminal, type ConfirmOptions } from "../confirm.ts";
 import { counted } from "../output/counted.ts";
 import { ExitCode } from "../exit-code.ts";
 import { addHashOptions, hashingOf, type HashOptions } from "../hash-options.ts";
@@ -120,7 +120,9 @@ export function addUsers(program: Command): void {
     .argument("<file>", "CSV with the header user_name,password[,tenant], or an export of EMQX; - is standard input")
     .option("--emqx-hash <hash>", "plain or pbkdf2,DIGEST,ITERATIONS, if EMQX used that and the file does not say so");
   addAdditionOptions(addHashOptions(imported)).action(importPasswords);
-  ofOne("remove", "Remove a user with its secrets and certificates, and disconnect its clients.").action(removeOne);
+  ofOne("remove", "Remove a user with its secrets and certificates, and disconnect its clients.")
+    .option("--yes", "also remove a user that has only certificates")
+    .action(removeOne);
   const anonymous = users
     .command("anonymous")
     .description("Show, allow or end anonymous access to a running broker.")
@@ -471,15 +473,20 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
   if (path === undefined) await printNewUserHints(api, { userName, ...attributes });
 }
 
-async function removeOne(userName: string, options: FileOptions): Promise<void> {
+async function removeOne(userName: string, options: FileOptions & ConfirmOptions): Promise<void> {
   const { path, json, tenant } = options;
   if (path === undefined) {
-    await callApi(options, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "DELETE" });
+    await confirmIfNeeded(options, ({ confirm }) => {
+      const target = apiPath(`/users/${nameInProxiedPath(userName)}`, options, confirm ? { confirm: "true" } : {});
+      return callApi(options, target, { method: "DELETE" });
+    });
   } else {
     const { removeAccess, sourcesOfFile, withRegister } = await import("../users/local-register.ts");
     const user = { userName, ...(tenant === undefined ? {} : { tenant }) };
-    if (!(await withRegister(sourcesOfFile(path), (register) => removeAccess(register, user))))
-      throw missingError(path, userName);
+    const isRemoved = await confirmIfNeeded(options, (confirmation) =>
+      withRegister(sourcesOfFile(path), (register) => removeAccess(register, { ...user, ...confirmation })),
+    );
+    if (!isRemoved) throw missingError(path, userName);
   }
   if (json !== true) process.stdout.write(`user "${safeText(userName)}" is removed\n`);
 }

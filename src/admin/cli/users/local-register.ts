@@ -14,6 +14,7 @@ import {
   sourcesBeside,
 } from "../../http/mod.ts";
 import { changeCredentials } from "../change-credentials.ts";
+import { UnconfirmedError } from "../confirm.ts";
 import { asOwnerOf } from "../data-owner.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
@@ -44,6 +45,7 @@ export async function withRegister<Result>(
   try {
     return await use({ sources, files: { call } });
   } catch (error) {
+    if (error instanceof Problem && error.kind === "needs-confirmation") throw new UnconfirmedError(error.message);
     throw error instanceof Problem ? new CommandError(ExitCode.failure, error.message) : error;
   }
 }

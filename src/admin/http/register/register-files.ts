@@ -1,6 +1,7 @@
 // Reads and changes the files of the register. The API runs these functions in its file thread.
 
 import { existsSync } from "node:fs";
+import { basename } from "node:path";
 import { noUsersLine, systemClock } from "../../../foundation/base/mod.ts";
 import {
   currentCrl,
@@ -15,6 +16,7 @@ import {
   type RevocationResult,
   updateCrl,
 } from "../../../network/ca/mod.ts";
+import { serialOfLine } from "../../../network/listener/mod.ts";
 import {
   changeUserFile,
   declaredNames,
@@ -99,6 +101,19 @@ function keyOfLine(line: string, { format, tenant }: SecretFile): string | null 
   return parsed === null || "wrong" in parsed ? null : userKey(parsed.userName, parsed.credential.tenant);
 }
 
+/** Recognizes a serial number, a file name or another spelling in place of a device's name. */
+function hintFor(given: string, records: readonly DeviceRecord[]): string {
+  const [asSerial, asName] = [
+    serialOfLine(given),
+    basename(given)
+      .replace(/\.(?:crt|key|pem)$/, "")
+      .toLowerCase(),
+  ];
+  if (records.some(({ serial }) => serial === asSerial)) return " (for a serial number, use --serial)";
+  const similar = records.find(({ name }) => name.toLowerCase() === asName);
+  return similar === undefined ? "" : ` (did you mean ${similar.name}?)`;
+}
+
 /** The operations on the register. Each operation that has a `path` reads or changes that file. */
 export const registerFiles = {
   listUsers: (query: UserQuery): { readonly items: RegisteredUser[]; readonly next: string | null } => {
@@ -127,6 +142,17 @@ export const registerFiles = {
     if (records?.knows(name) !== true) return null;
     const expiry = records.expiryOf(name);
     return expiry === null ? "revoked" : expiry < systemClock.wallTime() ? "expired" : "valid";
+  },
+
+  /** Describes the first name or serial number that no listed certificate has. Returns null if all are listed. */
+  findUnlisted: ({ sources, names, serials }: Revocation & { sources: RegisterSources }): string | null => {
+    const all = recordsOf(sources)?.all ?? [];
+    const listedNames = new Set(all.map((record) => record.name));
+    const listedSerials = new Set(all.map((record) => record.serial));
+    const name = names.find((each) => !listedNames.has(each));
+    if (name !== undefined) return `the name ${name}${hintFor(name, all)}`;
+    const serial = serials.find((each) => !listedSerials.has(each));
+    return serial === undefined ? null : `the serial number ${serial}`;
   },
 
   /** Returns the keys that the file had. A file without these users is not written, so it may be read-only. */

@@ -25,14 +25,20 @@ export interface RevokedAccess extends RevocationResult {
   readonly crlProblem: string | null;
 }
 
+/** Allows a change that is often a mistake. Without it, such a change fails with `needs-confirmation`. */
+export interface Confirmation {
+  readonly confirm?: boolean;
+}
+
 /** RFC 5280 section 4.1.2.2 allows 20 bytes. */
 const serialDigitsMax = 40;
 
 /**
- * Revokes single certificates by serial number, and all certificates and secrets of names.
+ * Revokes single certificates by serial number, and all certificates and secrets of names. A name or serial number
+ * that is not listed needs confirmation, because a misspelling would leave the device connected.
  * @throws AkasaError `usage`, and the errors of files; Problem if the configuration declares a user
  */
-export async function revokeAccess(register: Register, given: Revocation): Promise<RevokedAccess> {
+export async function revokeAccess(register: Register, given: Revocation & Confirmation): Promise<RevokedAccess> {
   const folder = register.sources.deviceCa;
   if (folder === null || !existsSync(folder)) throw refusal("there is no device CA");
   const names = [...new Set(given.names)];
@@ -45,6 +51,14 @@ export async function revokeAccess(register: Register, given: Revocation): Promi
     if (serial !== null && serial.length <= serialDigitsMax) return serial;
     throw refusal(`${JSON.stringify(text.slice(0, 100))} is not a serial number in hexadecimal`);
   });
+  if (given.confirm !== true) {
+    const unlisted = await register.files.call("findUnlisted", { sources: register.sources, names, serials });
+    if (unlisted !== null)
+      throw new Problem(
+        "needs-confirmation",
+        `no listed certificate has ${unlisted}, so revoking it may affect no device`,
+      );
+  }
   const result = await revokeCertificates(register, folder, { names, serials });
   const keys = certifiedTenants(register.sources).flatMap((tenant) => names.map((name) => userKey(name, tenant)));
   try {
@@ -58,10 +72,14 @@ export async function revokeAccess(register: Register, given: Revocation): Promi
 
 /**
  * Removes a user with all its credentials. Without a tenant, that is the user who has no tenant, or else the only user
- * of the name in the first password file. Returns false if the user does not exist.
+ * of the name in the first password file. Returns false if the user does not exist. A user that has only
+ * certificates needs confirmation, because scripts that synchronize passwords also find such users in the list.
  * @throws AkasaError `usage` if several tenants have the name, and the errors of files; Problem for a declared user
  */
-export async function removeAccess({ sources, files }: Register, user: WantedUser): Promise<boolean> {
+export async function removeAccess(
+  { sources, files }: Register,
+  { confirm, ...user }: WantedUser & Confirmation,
+): Promise<boolean> {
   const { userName: name } = user;
   const first = sources.secrets.find(({ format }) => format === "passwords");
   const others = { files, sources: { ...sources, secrets: sources.secrets.filter((file) => file !== first) } };
@@ -73,6 +91,12 @@ export async function removeAccess({ sources, files }: Register, user: WantedUse
       failures.push(error);
       return null;
     });
+  if (
+    confirm !== true &&
+    folder !== null &&
+    (await attempt(hasOnlyCertificates({ sources, files }, first?.path ?? null, user)))
+  )
+    throw new Problem("needs-confirmation", `${name} has no password, so removing it revokes its device certificates`);
   const keys = [userKey(name, user.tenant)];
   let exists = (await attempt(removeSecrets(others, keys)))?.length !== 0;
   if (first !== undefined && user.tenant === undefined && hasOtherUsers(sources))
@@ -95,6 +119,18 @@ export async function refuseDeclared({ sources, files }: Register, names: readon
   const found = sources.declared.length === 0 ? null : await files.call("findDeclared", { sources, names });
   if (found !== null)
     throw new Problem("read-only", `${found[1]} declares the user ${found[0]}; change or remove the user there`);
+}
+
+async function hasOnlyCertificates(
+  { sources, files }: Register,
+  path: string | null,
+  user: WantedUser,
+): Promise<boolean> {
+  if (!certifiedTenants(sources).includes(user.tenant)) return false;
+  const state = await files.call("certificateState", { sources, name: user.userName });
+  if (state === null || state === "revoked") return false;
+  const [listed] = (await files.call("listUsers", { ...user, path, sources, limit: 1 })).items;
+  return listed === undefined || listed.hasSecret === false;
 }
 
 /** True if a tenant has the name, and so has a user without a tenant, who may be missing from the password file. */

@@ -58,6 +58,7 @@ const revocation = Type.Object(
     serials: Type.Optional(
       Type.Array(Type.String({ maxLength: 100 }), { ...list, description: "Single certificates, in hexadecimal." }),
     ),
+    confirm: Type.Optional(Type.Boolean({ description: "Must be true if a name or serial number is not listed." })),
   },
   { additionalProperties: false },
 );
@@ -140,16 +141,16 @@ export function addCertificateRoutes(api: FastifyInstance, files: ConfiguredFile
       bodyLimit: 8 * 1024 * 1024,
       schema: {
         summary: "Revoke device certificates",
-        description: "Disconnects the devices. Also works for certificates that are not listed, as after a restore.",
+        description: "Disconnects the devices. With `confirm`, also revokes unlisted certificates, as after a restore.",
         body: revocation,
         response: { 200: revoked },
       },
     },
-    async ({ body: { userNames: names = [], serials = [] } }) => {
+    async ({ body: { userNames: names = [], serials = [], confirm = false } }) => {
       const all = [...names, ...serials];
       if (all.length === 0) throw wrongField("body", "userNames or serials");
       deviceCaOf(files);
-      const result = await revokeAccess(registerOf(files), { names, serials }).catch((error: unknown) => {
+      const result = await revokeAccess(registerOf(files), { names, serials, confirm }).catch((error: unknown) => {
         const isInvalid = error instanceof AkasaError && error.code === "usage";
         throw isInvalid ? wrongField("body", `valid names and serial numbers: ${error.message}`) : error;
       });

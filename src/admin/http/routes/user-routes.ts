@@ -62,7 +62,9 @@ const conditions = Type.Object({
 const ofTenant = Type.Optional(
   Type.String({ pattern: tenantNamePattern.source, description: "Only users in this tenant." }),
 );
-const removeQuery = Type.Object({ authenticator, tenant: ofTenant }, { additionalProperties: false });
+const showQuery = Type.Object({ authenticator, tenant: ofTenant }, { additionalProperties: false });
+const confirm = Type.Optional(Type.Boolean({ description: "Must be true if the user has only certificates." }));
+const removeQuery = Type.Object({ ...showQuery.properties, confirm }, { additionalProperties: false });
 const listQuery = Type.Object(
   { ...pageQuery, authenticator, search, tenant: ofTenant },
   { additionalProperties: false },
@@ -182,14 +184,14 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
 function addShowAndRemoveRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
   const { broker, thread } = files;
   const config = { role: "admin" } as const;
-  api.get<OfUser & { Querystring: Static<typeof removeQuery> }>(
+  api.get<OfUser & { Querystring: Static<typeof showQuery> }>(
     "/users/:userName",
     {
       config,
       schema: {
         summary: "Get a user and its certificates",
         params: userParameter,
-        querystring: removeQuery,
+        querystring: showQuery,
         response: { 200: Type.Ref("User") },
       },
     },
@@ -226,9 +228,14 @@ function addShowAndRemoveRoutes(api: FastifyInstance, files: ConfiguredFiles): v
       const [path, { sources }] = [optionalFileOf(files, query.authenticator), registerOf(files)];
       const secrets = sources.secrets.filter((file) => query.authenticator === undefined || file.path === path);
       const user = { userName, ...(query.tenant === undefined ? {} : { tenant: query.tenant }) };
-      const removal = removeAccess({ sources: { ...sources, secrets }, files: thread }, user);
+      const removal = removeAccess(
+        { sources: { ...sources, secrets }, files: thread },
+        { ...user, confirm: query.confirm === true },
+      );
       if (!(await changingFile(setting, removal))) {
-        const advice = existsSync(sources.deviceCa ?? "") ? "; akasa ca revoke also revokes unlisted certificates" : "";
+        const advice = existsSync(sources.deviceCa ?? "")
+          ? "; akasa ca revoke --yes also revokes unlisted certificates"
+          : "";
         throw new Problem("user-not-found", `${path ?? "the broker"} has no user ${userName}${advice}`);
       }
       await broker.reload();
