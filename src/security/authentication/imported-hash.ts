@@ -5,7 +5,7 @@ import { parseStoredHash } from "./stored-hash.ts";
 import { formatEntry, importedPrefix, parseEntry } from "./password-entry.ts";
 import { parseFileEntry } from "./password-line.ts";
 
-/** The beginnings of the hashes that Akasa and other programs write. */
+/** Text that the parser rejects is a damaged or unsupported hash if it begins like this. */
 const hashFormats = [
   // crypt(3), htpasswd, mosquitto, passlib and the PHC string format
   /^\$(?:[1-9]|2[abxy]|g?y|apr1|md5|sha1|[AHPS]|(?:argon2|scrypt|pbkdf2|bcrypt|scram)[\w-]*)\$/,
@@ -17,7 +17,7 @@ const hashFormats = [
   // MySQL
   /^\*[\dA-F]{40}$/,
   // Akasa
-  /^(?:generated|imported|sha(?:256|512)(?:-pbkdf2)?|scrypt|argon2id),/,
+  /^(?:generated|imported|sha(?:256|512)(?:-pkbdf2|-pbkdf2)?|scrypt|argon2id),/,
 ];
 
 /** No hash is shorter, so a password such as `$5$bills` stays a password. */
@@ -29,11 +29,13 @@ export type ImportedHash = { readonly passwordHash: string } | { readonly wrong:
 /** Converts a hash for a password file. Returns null if the text is a password. */
 export function importedHash(given: string): ImportedHash | null {
   const text = given.trim();
-  if (text.length < hashLengthMin || !hashFormats.some((format) => format.test(text))) return null;
-  if (/\s/.test(text)) return { wrong: "a hash has no spaces" };
   const bare = text.startsWith(importedPrefix) ? text.slice(importedPrefix.length) : text;
   const entry = parseStoredHash(bare, "base64");
-  if (typeof entry === "string") return { wrong: entry };
+  if (typeof entry === "string") {
+    const resemblesHash = text.length >= hashLengthMin && hashFormats.some((format) => format.test(text));
+    return resemblesHash ? { wrong: entry } : null;
+  }
+  if (/\s/.test(text)) return { wrong: "a hash has no spaces" };
   // Akasa's own format is preferred, because every release reads it.
   const own = entry.hashing.kind === "bcrypt" || entry.hashing.kind === "emqx" ? "" : formatEntry(entry);
   if ("entry" in parseEntry(own)) return { passwordHash: own };
