@@ -102,3 +102,20 @@ scenario("an outage of the service refuses requests, and delays QoS 1 deliveries
   isDown = false;
   assert.equal((await ann.receive()).topic, "open/late");
 });
+
+scenario("status 200 approves no login and no topic if the body states a denial", async () => {
+  // The service responds to a login with its password.
+  await using server = await startHttpServer(({ body }) => ({
+    body: (JSON.parse(body) as { password?: string }).password ?? '{"result":"deny"}',
+  }));
+  await using broker = await brokerFor(server);
+  const results = ["deny", "ignore", "deny_bad_credentials", false, { error: "not_allowed" }];
+  for (const password of [...results.map((result) => JSON.stringify({ result })), '\ufeff{"Ok":false}', "deny\r\n"]) {
+    const client = await RawClient.open(broker, 5);
+    assert.equal((await client.connect({ userName: "ann", password })).reasonCode, 0x86, password);
+  }
+  for (const password of ["OK", "{}", '{"result":"allow","is_superuser":false}', '{"ok":true,"error":""}']) {
+    const client = await RawClient.connected(broker, 5, { userName: "ann", password });
+    assert.equal((await client.publishAcked("t", "x", { qos: 1 })).reasonCode, 0x87);
+  }
+});

@@ -340,7 +340,8 @@ export const goAuthHttpKeys = {
   response_mode: {
     enum: ["status", "text", "json"],
     default: "status",
-    description: 'What an approval needs besides a 2xx status. status: nothing. text: the body ok. json: "ok": true.',
+    description:
+      'What an approval needs besides a 2xx status. status: no denial in the body. text: the body ok. json: "ok": true.',
   },
   user_agent: {
     type: "string",

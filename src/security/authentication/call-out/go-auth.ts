@@ -237,7 +237,7 @@ export class GoAuthHttpAuthenticator implements Authenticator {
     const { status, text } = response;
     if (status >= 500 || status === 408 || status === 429 || (status >= 300 && status < 400)) return `status ${status}`;
     if (status >= 400) return false;
-    if (this.#settings.response_mode === "status") return true;
+    if (this.#settings.response_mode === "status") return !statesDenial(text);
     if (this.#settings.response_mode === "text") return text === "ok";
     try {
       const body: unknown = JSON.parse(text);
@@ -248,4 +248,25 @@ export class GoAuthHttpAuthenticator implements Authenticator {
       return "a response that is not JSON";
     }
   }
+}
+
+/** The denials that services for EMQX, RabbitMQ and VerneMQ send with status 200. */
+const denialWord = /^(?:deny\w*|denied|ignore|next|false)$/i;
+const decisionMember = /^(?:result|ok|allow|allowed)$/i;
+
+/** True if a body contradicts its 2xx status, as with a service for another broker or another `response_mode`. */
+function statesDenial(text: string): boolean {
+  let body: unknown = text.trim().split(/\s/, 1)[0];
+  try {
+    body = JSON.parse(text.trim());
+  } catch {
+    // The first word of a plain text decides.
+  }
+  if (!isRecord(body)) return isDenial(body);
+  return Object.entries(body).some(([name, value]) => decisionMember.test(name) && isDenial(value));
+}
+
+function isDenial(value: unknown): boolean {
+  if (typeof value === "string") return denialWord.test(value);
+  return isRecord(value) ? Boolean(value["error"]) : value === false;
 }
