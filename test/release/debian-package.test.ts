@@ -116,6 +116,25 @@ scenario(
   withBuild,
 );
 
+scenario(
+  "the service starts from a backup that was restored with the commands of the guide",
+  async () => {
+    await using debian = await newDebian();
+    await install(debian, await released(/\.deb$/, "without-go"));
+    const guide = readFileSync(new URL("../../docs/guide/backup.md", import.meta.url), "utf8");
+    const commands = /## Restore the Debian service.*?```sh\n(.*?)sudo systemctl/s.exec(guide)?.[1] ?? assert.fail();
+    const script = [
+      "akasa backup --complete /tmp/akasa.backup --config /etc/akasa/akasa.yaml",
+      "rm -r /var/lib/akasa/*",
+      commands.replaceAll("sudo ", ""),
+    ].join("\n");
+    await servesFirstDevice(serviceOf(debian), () =>
+      outputOf(debian.spawn(["sh", "-ec", script], { directory: "/tmp" })),
+    );
+  },
+  withBuild,
+);
+
 async function purgeLeavesNothing(debian: IsolatedRoot): Promise<void> {
   await outputOf(debian.spawn(["dpkg", "--purge", "akasa"]));
   assert.equal(await outputOf(debian.spawn(["find", "/etc", "/usr", "/var", "-path", "*akasa*"])), "");

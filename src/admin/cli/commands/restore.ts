@@ -1,6 +1,6 @@
 // `akasa restore`: turns a complete backup into a folder from which a broker or a cluster node starts.
 
-import { join } from "node:path";
+import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
 import {
   BackupReader,
@@ -10,7 +10,14 @@ import {
   RestoreTarget,
 } from "../../../storage/archive/mod.ts";
 import { systemClock } from "../../../foundation/base/mod.ts";
-import { type Config, loadConfig, patchYaml, withPathsRelativeTo } from "../../../foundation/config/mod.ts";
+import {
+  type Config,
+  installed,
+  loadConfig,
+  patchYaml,
+  readYaml,
+  withPathsRelativeTo,
+} from "../../../foundation/config/mod.ts";
 import { withSettings } from "../with-settings.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { asConfigError } from "../config-error.ts";
@@ -141,8 +148,11 @@ function restoredConfig(
     ...withSettings(target.layout.withPaths(saved.values, saved.edits), set),
     data_dir: target.dataFolder,
   };
+  // A configuration that is kept apart from its data, as in /etc, is copied out of the restored folder.
+  const savedData = readYaml(saved.text).values["data_dir"];
+  const staysInFolder = !isForService(target) && !(typeof savedData === "string" && isAbsolute(savedData));
   const load = (wanted: Readonly<Record<string, unknown>>): ReturnType<typeof restoredConfig> => {
-    const isMovable = wanted["relative_paths"] === "config_file";
+    const isMovable = staysInFolder && wanted["relative_paths"] === "config_file";
     const text = patchYaml(saved.text, isMovable ? withPathsRelativeTo(target.configFile, wanted) : wanted);
     try {
       return { text, config: loadConfig({ file: target.configFile, text, env: {} }).config };
@@ -169,6 +179,10 @@ async function restoreStore(
   const fillStore = (folder: string): Promise<ImportedCounts> => importLines(folder, reader.store(), progress.add, 0);
   const node = { ...config, cluster, data_dir: stagedStore };
   return (await restoreCluster(node, { clock: systemClock, logger, fill: fillStore, bans })).result;
+}
+
+function isForService({ folder }: RestoreTarget): boolean {
+  return `${folder}/`.startsWith(`${installed.dataDirectory}/`);
 }
 
 function usage(message: string): CommandError {
