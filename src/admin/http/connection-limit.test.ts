@@ -68,3 +68,12 @@ it("connections that cannot wait get 503, and their log entries are rate-limited
   silent.destroy();
   assert.match(await responseOf(waiting), /served$/);
 });
+
+it("a health check is served even if no connection can wait", async (context) => {
+  const { open } = await start(context);
+  await open("");
+  await open(request);
+  assert.match(await responseOf(await open("GET /health/ready HTTP/1.0\r\n\r\n")), /served$/);
+  for (const other of ["GET /api/v1/retained/health HTTP/1.0\r\n\r\n", "GET /health HTTP/1.0\r\n"])
+    assert.match(await responseOf(await open(other)), /^HTTP\/1\.1 503 /);
+});

@@ -18,40 +18,55 @@ const checkMilliseconds = 1000;
 /** Time for a refused caller to read the response. Closing a socket with unread input would reset it. */
 const lingerMilliseconds = 2000;
 
+/** A complete request without a body. Probes send it in one write. */
+const probeRequest = /^(?:GET|HEAD) (\S*?)\/health(?:\/ready|\/live)?(?:\?\S*)? HTTP\/1\.[01]\r\n(?:.+\r\n)*\r\n$/;
+const probeBytesMax = 4096;
+
 /** Options of a {@link ConnectionLimit}. */
 export interface ConnectionLimitOptions {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** A prefix that the paths of health checks may have. Default: none. */
+  readonly basePath?: string;
   /** Default: one per 512 KiB of the V8 heap limit, from 1,024 to 10,000. */
   readonly waitingMax?: number;
 }
 
 /**
  * Passes connections to an HTTP server in order of arrival, as far as the limit allows. A connection that cannot wait
- * gets 503 and is logged, whereas `server.maxConnections` would close it silently.
+ * gets 503 and is logged, whereas `server.maxConnections` would close it silently. A health check never waits, so
+ * that slow callers cannot cause a failover.
  */
 export class ConnectionLimit {
   readonly #clock: Clock;
   readonly #denials: Denials;
   readonly #waitingMax: number;
-  readonly #serve: (socket: Socket) => void;
+  readonly #basePath: string;
+  readonly #passToServer: (socket: Socket) => void;
   /** The connections that count, each with the end of its last response; Infinity unless it is idle after one. */
   readonly #served = new Map<Socket, number>();
   readonly #exempt = new Set<Socket>();
   /** The waiting connections, each with its deadline. */
   readonly #waiting = new Map<Socket, number>();
+  /** Health checks beyond the limit. Each closes after its response. */
+  readonly #probes = new WeakSet<Socket>();
+  /** Connections that cannot wait, and get 503 unless they begin with a health check. */
   readonly #refused = new Set<Socket>();
   #servedMax = servedMax;
   #timer: Timer | null = null;
 
-  constructor(server: Server, { clock, logger, waitingMax = defaultWaitingMax }: ConnectionLimitOptions) {
+  constructor(
+    server: Server,
+    { clock, logger, basePath = "", waitingMax = defaultWaitingMax }: ConnectionLimitOptions,
+  ) {
     this.#clock = clock;
     this.#denials = new Denials(logger, () => clock.now());
     this.#waitingMax = waitingMax;
     const handlers = server.listeners("connection");
-    this.#serve = (socket) => {
-      this.#served.set(socket, Infinity);
+    this.#basePath = basePath;
+    this.#passToServer = (socket) => {
       for (const handler of handlers) Reflect.apply(handler, server, [socket]);
+      socket.resume();
     };
     server.removeAllListeners("connection");
     server.on("connection", (socket) => this.#enter(socket));
@@ -80,7 +95,7 @@ export class ConnectionLimit {
 
   /** Returns true if the connection should close after its response, because others wait for its place. */
   mustGiveWay(socket: Socket): boolean {
-    return this.#waiting.size > 0 && this.#served.has(socket);
+    return this.#probes.has(socket) || (this.#waiting.size > 0 && this.#served.has(socket));
   }
 
   /** Closes the connections that the server does not know. */
@@ -98,13 +113,49 @@ export class ConnectionLimit {
     if (this.#served.size < this.#servedMax) return this.#serve(socket);
     // A reset emits an error, which would crash the process without a listener.
     socket.on("error", () => {});
-    if (this.#waiting.size >= this.#waitingMax) return this.#refuse(socket, `${this.#waitingMax} more are waiting`);
-    socket.pause().once("end", () => {
+    if (this.#waiting.size >= this.#waitingMax) return this.#refuseUnlessProbe(socket);
+    socket.once("data", (bytes: Buffer) => {
+      if (!this.#waiting.has(socket)) return;
+      socket.pause().unshift(bytes);
+      if (this.#isProbe(bytes)) this.#serveProbe(socket);
+    });
+    socket.once("end", () => {
       // The caller has left without a request, which the server would notice only at its timeout.
       if (this.#waiting.has(socket)) socket.destroy();
     });
     this.#waiting.set(socket, this.#clock.now() + waitMilliseconds);
     this.#timer ??= this.#clock.after(checkMilliseconds, () => this.#check());
+  }
+
+  #refuseUnlessProbe(socket: Socket): void {
+    const decide = (bytes?: Buffer): void => {
+      deadline.cancel();
+      socket.off("data", decide);
+      if (socket.destroyed) return;
+      if (bytes === undefined || !this.#isProbe(bytes))
+        return this.#refuse(socket, `${this.#waitingMax} more are waiting`);
+      socket.pause().unshift(bytes);
+      this.#serveProbe(socket);
+    };
+    const deadline = this.#clock.after(checkMilliseconds, () => decide());
+    this.#refused.add(socket.on("data", decide));
+  }
+
+  #isProbe(bytes: Buffer): boolean {
+    const prefix = bytes.length > probeBytesMax ? undefined : probeRequest.exec(bytes.toString("latin1"))?.[1];
+    return prefix === "" || prefix === this.#basePath;
+  }
+
+  #serveProbe(socket: Socket): void {
+    this.#waiting.delete(socket);
+    this.#refused.delete(socket);
+    this.#probes.add(socket);
+    this.#passToServer(socket);
+  }
+
+  #serve(socket: Socket): void {
+    this.#served.set(socket, Infinity);
+    this.#passToServer(socket);
   }
 
   #setIdleSince(socket: Socket, time: number): void {
@@ -116,7 +167,6 @@ export class ConnectionLimit {
       if (this.#served.size >= this.#servedMax) return;
       this.#waiting.delete(socket);
       this.#serve(socket);
-      socket.resume();
     }
   }
 

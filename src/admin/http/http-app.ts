@@ -86,7 +86,7 @@ export async function createHttpApp({
   });
   deriveBodyLimits(app, bodyBytesMax);
   limitPipelines(app.server);
-  limitConnections(app, new ConnectionLimit(app.server, { clock, logger }));
+  limitConnections(app, new ConnectionLimit(app.server, { clock, logger, basePath }));
   limitJson(app, valuesMax ?? defaultValuesMax);
   app.addHook("onRequest", async ({ raw }, reply) => {
     if (!isForeign(raw)) return;

@@ -106,3 +106,30 @@ describe("a listener on loopback", () => {
     assert.equal(await statusOf(admin, { host: "metrics.example", ...browser }), 200);
   });
 });
+
+for (const scheme of ["HTTP", "HTTPS"]) {
+  it(`readiness is reported over ${scheme} while slow publishers occupy every connection`, async () => {
+    using authority = new TestAuthority();
+    const tls = scheme === "HTTP" ? null : tlsOf(authority.server());
+    await using api = await startTestApi({ listeners: { http: { tls } } }, { manualClock: true });
+    const target = { host: "127.0.0.1", port: api.admin.admin.port };
+    const send = async (lines: readonly string[]) => {
+      const socket = tls === null ? connect(target) : secure({ ...target, ca: authority.caPem });
+      await once(socket, tls === null ? "connect" : "secureConnect");
+      socket.write([...lines, "host: localhost", "", ""].join("\r\n"));
+      return socket;
+    };
+    const body = '{"topic":"t"}';
+    const head = [
+      "POST /api/v1/messages HTTP/1.1",
+      `authorization: Bearer ${api.keys.operator}`,
+      "connection: close",
+      "content-type: application/json",
+      `content-length: ${body.length}`,
+    ];
+    const publishers = await Promise.all(Array.from({ length: 140 }, () => send(head)));
+    assert.match(await text(await send(["GET /health/ready HTTP/1.1"])), /^HTTP\/1\.1 200 /);
+    for (const socket of publishers) socket.write(body);
+    for (const response of await Promise.all(publishers.map(text))) assert.match(response, /^HTTP\/1\.1 200 /);
+  });
+}
