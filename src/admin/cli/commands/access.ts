@@ -1,4 +1,3 @@
-import { buffer } from "node:stream/consumers";
 import { Argument, type Command, InvalidArgumentError } from "commander";
 import type { HiddenRules } from "../../../security/authorization/mod.ts";
 import { decodeText } from "../../../foundation/base/mod.ts";
@@ -8,7 +7,7 @@ import { ExitCode } from "../exit-code.ts";
 import { hiddenRuleLines } from "../output/hidden-rule-lines.ts";
 import { printItems } from "../output/print-items.ts";
 import { readHint } from "../read-hint.ts";
-import { readWholeText } from "../read-text-file.ts";
+import { readInput, readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -163,7 +162,7 @@ async function ruleOf(words: readonly string[], { comment }: RuleOptions): Promi
 }
 
 async function textOf(file: string): Promise<string> {
-  return file === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(file);
+  return file === "-" ? decodeText(await readInput(file)) : readWholeText(file);
 }
 
 async function report(text: string, options: ApiOptions): Promise<void> {

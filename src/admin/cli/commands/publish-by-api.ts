@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
-import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError } from "commander";
 import { addTenantOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
+import { payloadBytesMax, readInput } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 
 interface PublishOptions extends ApiOptions {
@@ -51,7 +51,7 @@ async function publish(topic: string, message: string | undefined, options: Publ
   const bytes =
     file === undefined
       ? stdin === true
-        ? await buffer(process.stdin)
+        ? await readInput("-", payloadBytesMax)
         : Buffer.from(message ?? "")
       : await readFile(file);
   const json = [{ topic, payload: bytes.toString("base64"), encoding: "base64", qos, retain }];

@@ -1,7 +1,6 @@
 // `akasa pub`: an MQTT publisher with the options of mosquitto_pub.
 
 import { readFile } from "node:fs/promises";
-import { buffer } from "node:stream/consumers";
 
 import { type Command, InvalidArgumentError } from "commander";
 import type { MqttClient } from "mqtt";
@@ -11,6 +10,7 @@ import { isTopicName } from "../../../foundation/protocol/mod.ts";
 import { addClientOptions, type ClientOptions, propertiesOf } from "../client-options.ts";
 import { connectClient, connectionEnd, disconnect, keepReconnecting, unlessQuiet, unreachable } from "../client.ts";
 import { ExitCode } from "../exit-code.ts";
+import { payloadBytesMax, readInput } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { SeriesPublisher } from "../series-publisher.ts";
 
@@ -121,7 +121,7 @@ async function messagesOf(options: PublishOptions): Promise<PublishJob["messages
     throw new CommandError(ExitCode.usage, "--repeat cannot be combined with -l");
   }
   if (stdinLine === true) return lines();
-  if (stdin === true) return [await buffer(process.stdin)];
+  if (stdin === true) return [await readInput("-", payloadBytesMax)];
   return [file === undefined ? Buffer.from(message ?? "") : await readFile(file)];
 }
 

@@ -1,6 +1,5 @@
 import { isUtf8 } from "node:buffer";
 import { existsSync } from "node:fs";
-import { buffer } from "node:stream/consumers";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 
 import {
@@ -20,7 +19,7 @@ import {
   type WantedUser,
   wantedUsersProblem,
 } from "../../../security/authentication/mod.ts";
-import { decodeText, nameInProxiedPath, readFileBytes } from "../../../foundation/base/mod.ts";
+import { decodeText, nameInProxiedPath } from "../../../foundation/base/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "../api-connection.ts";
 import { askPassword } from "../ask-password.ts";
 import { printCertificates } from "../ca/device-certificates.ts";
@@ -34,6 +33,7 @@ import { digitsInUse, numberedNames } from "../numbered-names.ts";
 import { printNewUserHints } from "../output/new-user-hints.ts";
 import { printItems } from "../output/print-items.ts";
 import { Progress } from "../output/progress.ts";
+import { readInput, sourceName } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -73,7 +73,6 @@ ${clusterHelp}
 `;
 
 const countMax = 1_000_000;
-const inputBytesMax = 64 * 1024 * 1024;
 
 /** The limit of the API. It is checked first, because hashing takes long. */
 const importedMax = 100_000;
@@ -276,14 +275,6 @@ async function knownUsers(options: AddOptions, prefix?: string): Promise<readonl
   return users;
 }
 
-async function readInput(file: string): Promise<Buffer> {
-  return file === "-" ? buffer(process.stdin) : readFileBytes(file, { bytesMax: inputBytesMax });
-}
-
-function sourceName(file: string): string {
-  return file === "-" ? "standard input" : file;
-}
-
 function listOptions({ tenant }: AddOptions): UserListOptions {
   return {
     hasDefaultTenant: tenant !== undefined,
@@ -378,7 +369,7 @@ async function importPasswords(
   const { parsePasswordList } = await import("../../http/mod.ts");
   const { readEmqxUsers } = await import("../users/emqx-users.ts");
   const bytes = await readInput(file);
-  const emqx = readEmqxUsers(bytes, sourceName(file), options.emqxHash);
+  const emqx = await readEmqxUsers(bytes, sourceName(file), options.emqxHash);
   for (const warning of emqx?.warnings ?? []) process.stderr.write(`akasa: warning: ${safeText(warning)}\n`);
   const users = checked(
     emqx?.users ?? parsePasswordList(decodeText(bytes), sourceName(file), listOptions(options)),

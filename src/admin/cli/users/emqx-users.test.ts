@@ -31,7 +31,7 @@ function tarEntry(name: string, content: string): string {
   return header.padEnd(512, "\0") + content.padEnd(512, "\0");
 }
 
-it("the archive of EMQX yields the users of its global chain, with the configured hash", () => {
+it("the archive of EMQX yields the users of its global chain, with the configured hash", async () => {
   const settings = `authentication = [
   {
     backend = built_in_database
@@ -44,24 +44,35 @@ it("the archive of EMQX yields the users of its global chain, with the configure
     gzipSync(
       Buffer.from(tarEntry("mnesia/emqx_authn_mnesia", content) + tarEntry("cluster.hocon", settings), "latin1"),
     );
-  const { users, warnings = [] } = readEmqxUsers(archiveOf(table), "export") ?? {};
+  const { users, warnings = [] } = (await readEmqxUsers(archiveOf(table), "export")) ?? {};
   assert.deepEqual(users, [userWith(4096)]);
   assert.match(warnings.join(), /skipped 1 user.*1 superuser: pump/);
-  assert.throws(() => readEmqxUsers(archiveOf(table.slice(0, -3)), "export"), /export: a table is cut off/);
+  await assert.rejects(readEmqxUsers(archiveOf(table.slice(0, -3)), "export"), /export: a table is cut off/);
 });
 
-it("the text formats of EMQX yield the same user", () => {
+it("the text formats of EMQX yield the same user", async () => {
   for (const text of [
     `\ufeffsalt;user_id;password_hash\r\nsalt; pump ;${hash}\r\n`,
     JSON.stringify([{ user_id: "pump", password_hash: hash, salt: "salt" }]),
     JSON.stringify({ auth_mnesia: [{ type: "username", login: "pump", password: btoa(`salt${hash}`) }] }),
   ]) {
-    assert.deepEqual(read(text)?.users, [userWith(0)]);
+    assert.deepEqual((await read(text))?.users, [userWith(0)]);
   }
 });
 
-it("an unknown hash of EMQX counts as a password only on request", () => {
+it("an unknown hash of EMQX counts as a password only on request", async () => {
   const text = "user_id,password_hash,salt,namespace\npump,secretsalt,salt,acme\n";
-  assert.throws(() => read(text), /user 1: expected an MD5, SHA or PBKDF2 hash in hexadecimal; see --emqx-hash$/);
-  assert.deepEqual(read(text, "plain")?.users, [{ userName: "pump", tenant: "acme", password: "secret" }]);
+  await assert.rejects(read(text), /user 1: expected an MD5, SHA or PBKDF2 hash in hexadecimal; see --emqx-hash$/);
+  assert.deepEqual((await read(text, "plain"))?.users, [{ userName: "pump", tenant: "acme", password: "secret" }]);
+});
+
+it("an oversized table is refused before it is unpacked", async () => {
+  const header = "export/mnesia/emqx_authn_mnesia".padEnd(124, "\0") + (900 * 2 ** 20).toString(8);
+  await assert.rejects(readEmqxUsers(gzipSync(header.padEnd(512, "\0")), "export"), /more than 64 MiB/);
+});
+
+it("an archive with a wrong checksum is refused", async () => {
+  const archive = gzipSync(tarEntry("other", "text").padEnd(2 ** 20, "\0"));
+  archive.writeUInt32LE(0, archive.length - 8);
+  await assert.rejects(readEmqxUsers(archive, "export"), /cannot be unpacked/);
 });

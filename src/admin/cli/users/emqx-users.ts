@@ -1,13 +1,13 @@
 // Reads the users of EMQX's built-in database: from the archive of `emqx ctl data export`, from the JSON export of
 // EMQX 4, or from a user file in CSV or JSON. Errors quote no password and no hash.
 
-import { gunzipSync } from "node:zlib";
-import { AkasaError, decodeText, errorDetail, undecodable } from "../../../foundation/base/mod.ts";
+import { AkasaError, decodeText, exceedsValues, undecodable } from "../../../foundation/base/mod.ts";
 import { isMapping } from "../../../foundation/config/mod.ts";
 import { emqxDigestOf, formatEmqxHash, importedHash } from "../../../security/authentication/mod.ts";
 import { parseTable, type UserWithPassword } from "../../http/mod.ts";
 import { counted } from "../output/counted.ts";
 import { type Term, termsOfBackup } from "./mnesia-backup.ts";
+import { filesOfArchive } from "./tar-archive.ts";
 
 /** The users, and what works differently after the import. */
 export interface EmqxUsers {
@@ -23,7 +23,11 @@ interface Export {
   readonly warnings?: readonly string[];
 }
 
-const archiveBytesMax = 1024 ** 3;
+/** Twice the limit of an import. Parsing more would only use up memory. */
+const usersMax = 200_000;
+const valuesMax = 10 * usersMax;
+const settingsPath = /^(?:\.\/)?[^/]*\/?cluster\.hocon$/;
+const usersPath = /mnesia\/emqx_\w*authn_\w+$/;
 const byClientId = "EMQX identified users by client ID; these devices must now send their client ID as the user name";
 
 /**
@@ -31,14 +35,15 @@ const byClientId = "EMQX identified users by client ID; these devices must now s
  * @param given the value of `--emqx-hash`
  * @throws AkasaError `usage`, `file_malformed`
  */
-export function readEmqxUsers(bytes: Buffer, source: string, given?: string): EmqxUsers | null {
+export async function readEmqxUsers(bytes: Buffer, source: string, given?: string): Promise<EmqxUsers | null> {
   if (given !== undefined && !/^(?:plain|pbkdf2,\w+,[1-9]\d*)$/.test(given))
     throw new AkasaError(
       "usage",
       "--emqx-hash: expected plain, or for example pbkdf2,sha256,4096; other hashes are detected",
     );
   try {
-    const found = bytes[0] === 0x1f && bytes[1] === 0x8b ? readArchive(bytes) : readText(decodeText(bytes), source);
+    const found =
+      bytes[0] === 0x1f && bytes[1] === 0x8b ? await readArchive(bytes) : readText(decodeText(bytes), source);
     if (found === null && given === undefined) return null;
     if (found === null || found.rows.length === 0)
       throw new RangeError("there are no users of EMQX's built-in database");
@@ -103,6 +108,7 @@ function readText(text: string, source: string): Export | null {
     return isOfEmqx ? { rows: parseTable(text, source) } : null;
   }
   if (text.includes(undecodable)) throw new RangeError("not UTF-8 or UTF-16");
+  if (exceedsValues(text, valuesMax)) throw new RangeError(`expected at most ${valuesMax} JSON values`);
   let json: unknown;
   try {
     json = JSON.parse(text);
@@ -123,18 +129,22 @@ function readText(text: string, source: string): Export | null {
   return { rows, warnings: entries.some(({ type }) => type === "clientid") ? [byClientId] : [] };
 }
 
-function readArchive(bytes: Buffer): Export {
+async function readArchive(bytes: Buffer): Promise<Export> {
   const rows: object[] = [];
   let [skipped, settings] = [0, ""];
-  for (const [path, content] of filesOf(bytes)) {
-    if (/^(?:\.\/)?[^/]*\/?cluster\.hocon$/.test(path)) settings = authenticatorIn(content.toString());
-    if (!/mnesia\/emqx_\w*authn_\w+$/.test(path)) continue;
-    for (const [table, key, password_hash, salt, is_superuser] of termsOfBackup(content).map(elementsOf)) {
+  for await (const [path, content] of filesOfArchive(bytes, [settingsPath, usersPath])) {
+    if (settingsPath.test(path)) settings = authenticatorIn(content.toString());
+    if (!usersPath.test(path)) continue;
+    for (const term of termsOfBackup(content)) {
+      const [table, key, password_hash, salt, is_superuser] = elementsOf(term);
       if (table === "log_header" || table === "schema") continue;
       const [user_id, chain, namespace] = elementsOf(key).toReversed();
       // The users of one listener or gateway would gain access to all listeners.
       if (chain !== "mqtt:global" || /scram\w*$/.test(path)) skipped++;
+      else if ([user_id, namespace, password_hash, salt, is_superuser].some((value) => elementsOf(value).length > 0))
+        throw new RangeError("a user has a list in place of a string");
       else rows.push({ user_id, namespace, password_hash, salt, is_superuser });
+      if (rows.length > usersMax) throw new RangeError("the archive has too many users for one import");
     }
   }
   const setting = (name: string): string | undefined =>
@@ -153,25 +163,4 @@ function elementsOf(term: Term | undefined): readonly Term[] {
 function authenticatorIn(hocon: string): string {
   const entries = /^authentication\b.*?^[\]}]/ms.exec(hocon)?.[0].split(/^ {2}\{/m) ?? [];
   return entries.find((entry) => entry.includes("built_in_database") && entry.includes("password_based")) ?? "";
-}
-
-/** Yields the names and contents in a compressed tar archive. Nothing is written to disk. */
-function* filesOf(compressed: Buffer): Generator<[path: string, content: Buffer]> {
-  let tar: Buffer;
-  try {
-    tar = gunzipSync(compressed, { maxOutputLength: archiveBytesMax });
-  } catch (cause) {
-    throw new RangeError(`the archive cannot be unpacked (${errorDetail(cause)})`, { cause });
-  }
-  const field = (start: number, length: number): string =>
-    tar
-      .toString("utf8", start, start + length)
-      .split("\0", 1)
-      .join();
-  for (let at = 0; at < tar.length && tar[at] !== 0;) {
-    const [prefix, name, size] = [field(at + 345, 155), field(at, 100), Number.parseInt(field(at + 124, 12), 8)];
-    if (!(size >= 0 && at + 512 + size <= tar.length)) throw new RangeError("expected a complete tar archive");
-    yield [prefix === "" ? name : `${prefix}/${name}`, tar.subarray(at + 512, at + 512 + size)];
-    at += 512 + Math.ceil(size / 512) * 512;
-  }
 }

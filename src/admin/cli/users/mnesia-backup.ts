@@ -6,11 +6,14 @@ export type Term = string | Buffer | null | readonly Term[];
 const [fileMagic, itemMagic, termVersion] = [0x01_02_03_04, 0x62_57_4c_41, 131];
 /** From this size on, an MD5 digest precedes the term. */
 const digestFromBytes = 65_528;
+/** A user has about ten values, and the schema of a table a few hundred. */
+const valuesPerTermMax = 10_000;
 
 /** @throws RangeError if the file is damaged */
-export function termsOfBackup(file: Buffer): Term[] {
+export function* termsOfBackup(file: Buffer): Generator<Term> {
   if (file.readUInt32BE(0) !== fileMagic) throw new RangeError("not a Mnesia backup");
   let at = 8;
+  let values = 0;
   const take = (count: number): Buffer => {
     if (at + count > file.length) throw new RangeError("a table is cut off");
     return file.subarray(at, (at += count));
@@ -46,16 +49,16 @@ export function termsOfBackup(file: Buffer): Term[] {
     116: () => several(integer(4) * 2),
   };
   const term = (): Term => {
+    if (++values > valuesPerTermMax) throw new RangeError("a table has a row with too many values");
     const read = readers[integer(1)];
     if (read === undefined) throw new RangeError("a table has an unknown kind of value");
     return read();
   };
-  const terms: Term[] = [];
   while (at < file.length) {
     const [size, magic] = [integer(4), integer(4)];
     if (size >= digestFromBytes) take(16);
     if (magic !== itemMagic || integer(1) !== termVersion) throw new RangeError("a table is damaged");
-    terms.push(term());
+    values = 0;
+    yield term();
   }
-  return terms;
 }

@@ -93,3 +93,10 @@ it("a password that only resembles a hash stays a password", () => {
     assert.deepEqual(parsePasswordList(`user_name,password\na,${password}`, "x"), [{ userName: "a", password }]);
   }
 });
+
+it("parsing stops in a list that is far too long for an import", () => {
+  assert.throws(
+    () => parsePasswordList(`user_name,password\n${"a,b\n".repeat(300_000)}`, "x"),
+    /line 2\d{5}: too many/,
+  );
+});

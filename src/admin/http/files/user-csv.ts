@@ -11,6 +11,12 @@ const misnamedTenantColumn = new RegExp(
     "mandant|kunde|租户|客户(?!端)",
 );
 
+/** A parsed cell needs about a hundred bytes, so a limit on the size of the text does not bound the memory. */
+const cellsMax = 3_000_000;
+/** Twice the limit of an import. */
+const importedRowsMax = 200_000;
+const namesMax = 1_000_000;
+
 /** The cell of a user without a tenant. No tenant has this name. */
 const noTenant = "(none)";
 
@@ -51,7 +57,7 @@ type Malformed = (line: number, problem: string) => AkasaError;
  */
 export function parseUserList(text: string, source: string, options: UserListOptions = {}): WantedUser[] {
   const malformed = malformedIn(source);
-  const rows = rowsOf(text, malformed);
+  const rows = rowsOf(text, malformed, namesMax);
   const header = rows[0]?.cells.map((cell) => cell.toLowerCase()) ?? [];
   const nameAt = header.findIndex((cell) => nameColumn.test(cell));
   const problem = nameAt < 0 ? null : headerProblem(header, nameAt, options);
@@ -78,7 +84,7 @@ export type UserWithPassword = WantedUser & ({ readonly password: string } | { r
  */
 export function parsePasswordList(text: string, source: string, options: UserListOptions = {}): UserWithPassword[] {
   const malformed = malformedIn(source);
-  const [first, ...rows] = rowsOf(text, malformed);
+  const [first, ...rows] = rowsOf(text, malformed, importedRowsMax);
   const header = first?.cells.map((cell) => cell.toLowerCase()) ?? [];
   const columnOf = (...patterns: readonly RegExp[]): number => {
     const pattern = patterns.find((each) => header.some((cell) => each.test(cell)));
@@ -166,7 +172,7 @@ function headerProblem(header: readonly string[], nameAt: number, options: UserL
 }
 
 /** Returns the rows that are not empty, with trimmed cells. A quoted cell may span lines. */
-function rowsOf(given: string, malformed: Malformed): Row[] {
+function rowsOf(given: string, malformed: Malformed, rowsMax: number): Row[] {
   const text = given.replaceAll(/\r\n?/g, "\n");
   const [declaration = "", declared] = /^"?sep=([,;\t|])"?[,;\t ]*(?:\n|$)/i.exec(text) ?? [];
   const firstRow = /\S[^\n]*/.exec(text.slice(0, 65_536).replaceAll(/"[^"]*"/g, "x"))?.[0] ?? "";
@@ -176,7 +182,10 @@ function rowsOf(given: string, malformed: Malformed): Row[] {
   const rows: Row[] = [];
   let line = declaration === "" ? 1 : 2;
   let row = { number: line, cells: [] as string[], written: [] as Row["written"][number][] };
+  let cells = 0;
   for (;;) {
+    if (rows.length > rowsMax + 1 || cells + row.cells.length > cellsMax)
+      throw malformed(line, "too many rows or cells; split the file");
     const [whole, quoted, plain = "", end] = cell.exec(text) ?? [];
     if (whole === undefined) throw malformed(line, "misplaced or unclosed quote");
     if (whole.includes(undecodable)) throw malformed(line, "not UTF-8 or UTF-16");
@@ -185,7 +194,10 @@ function rowsOf(given: string, malformed: Malformed): Row[] {
     row.written.push({ text: content, isQuoted: quoted !== undefined });
     line += whole.split("\n").length - 1;
     if (end === separator) continue;
-    if (row.cells.some((each) => each !== "")) rows.push(row);
+    if (row.cells.some((each) => each !== "")) {
+      rows.push(row);
+      cells += row.cells.length;
+    }
     if (end === "") return rows;
     row = { number: line, cells: [], written: [] };
   }
@@ -197,7 +209,7 @@ function rowsOf(given: string, malformed: Malformed): Row[] {
  */
 export function parseTable(text: string, source: string): Record<string, string>[] {
   const malformed = malformedIn(source);
-  const [header, ...rows] = rowsOf(text, malformed);
+  const [header, ...rows] = rowsOf(text, malformed, importedRowsMax);
   return rows.map(({ number, cells }) => {
     if (cells.length !== header?.cells.length) throw malformed(number, "expected as many cells as in the header");
     return Object.fromEntries(header.cells.map((name, index) => [name.toLowerCase(), cells[index] ?? ""]));
