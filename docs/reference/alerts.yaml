@@ -104,6 +104,14 @@ groups:
         annotations:
           summary: A certificate that the broker presents has expired.
           description: Replace the certificate file. The broker reloads it.
+      - alert: AkasaDeviceOutsideTenant
+        expr: akasa_problems{problem="deviceOutsideTenant"} > 0
+        labels:
+          severity: critical
+          problem: deviceOutsideTenant
+        annotations:
+          summary: A tenant's user has a device certificate that logs in outside the tenant.
+          description: Run `akasa ca revoke NAME`, and let the device use its password. Suspending or deleting the tenant does not end this access.
       - alert: AkasaFlowQueueFull
         expr: akasa_problems{problem="flowQueueFull"} > 0
         labels:

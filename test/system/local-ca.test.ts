@@ -291,3 +291,27 @@ scenario(
   },
   within,
 );
+
+scenario(
+  "a tenant's user gets a certificate only if the listener has that tenant",
+  async () => {
+    using site = new Site();
+    await site.init();
+    for (const [name, tenant] of Object.entries({ "m-1": "acme", "m-2": "zeta" }))
+      await site.akasa(
+        "users",
+        "add",
+        name,
+        "--tenant",
+        tenant,
+        "--generate",
+        "--path",
+        "akasa-data/managed/passwords",
+      );
+    await site.refuses(/m-1 is a user of the tenant acme/, "ca", "issue", "m-1");
+    await using _broker = await site.start(start, ["AKASA_LISTENERS_MQTTS_TENANT=acme"]);
+    await site.refuses(/m-2 is a user of the tenant zeta/, "ca", "issue", "m-", "--count", "2");
+    assert.match(await site.akasa("ca", "issue", "m-1"), /Wrote/);
+  },
+  within,
+);

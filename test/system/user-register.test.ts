@@ -19,11 +19,11 @@ scenario(
   "the pages of users have each name once, with a secret, certificates or both",
   async () => {
     await using site = await startDeviceSite({ auth: { users: "d:secret" } });
+    for (const name of ["a", "b", "b", "c", "gone"]) await site.issue(name);
     await site.request("/users", {
       method: "POST",
       body: { users: [{ userName: "b" }, { userName: "c", tenant: "acme" }] },
     });
-    for (const name of ["a", "b", "b", "c", "gone"]) await site.issue(name);
     assert.equal((await site.request("/users/gone?confirm=true", { method: "DELETE" })).status, 204);
     const users: ApiSchemas["User"][] = [];
     for (let after: unknown = "0"; typeof after === "string";) {
@@ -63,6 +63,7 @@ scenario(
   "removing a user that no password file has spares its namesakes in tenants",
   async () => {
     await using site = await startDeviceSite({ auth: { users: "declared:secret" } });
+    const certificates = { one: await site.issue("one"), two: await site.issue("two") };
     const users = [
       { userName: "one", tenant: "acme" },
       { userName: "two", tenant: "acme" },
@@ -72,8 +73,7 @@ scenario(
     const file = join(site.folder, "..", "passwords");
     const before = readFileSync(file, "utf8").replace(/^one(:.*)$/m, "$&\ndeclared$1");
     writeFileSync(file, before);
-    for (const name of ["one", "two"]) {
-      const certificate = await site.issue(name);
+    for (const [name, certificate] of Object.entries(certificates)) {
       assert.equal((await site.request(`/users/${name}`, { method: "DELETE" })).status, 409);
       assert.equal((await site.request(`/users/${name}?confirm=true`, { method: "DELETE" })).status, 204);
       await assert.rejects(site.connect(certificate));
@@ -92,8 +92,8 @@ scenario(
       { userName: "owner", tenant: "acme" },
       { userName: "other", tenant: "zeta" },
     ];
-    await site.request("/users", { method: "POST", body: { users } });
     for (const { userName } of users) await site.issue(userName);
+    await site.request("/users", { method: "POST", body: { users } });
     using folder = new UserFolder();
     const [data_dir, file] = [join(site.folder, "..", ".."), join(site.folder, "..", "passwords")];
     const mqtts = { addr: "127.0.0.1:0", cert_file: "c", key_file: "k", ...mutualTlsKeysOf(data_dir), tenant: "acme" };
@@ -213,6 +213,22 @@ scenario(
     await using device = await site.connect(certificate);
     const asOpenSslPrints = `00${certificate.serial.toUpperCase().replaceAll(/../g, ":$&")}`;
     await Promise.all([device.closed(), site.revoke({ serials: [asOpenSslPrints] })]);
+  },
+  within,
+);
+
+scenario(
+  "a certificate outside its user's tenant is reported until it is revoked, and is not issued again",
+  async () => {
+    await using site = await startDeviceSite();
+    const alerts = async (): Promise<string> => JSON.stringify((await site.json("/status"))["alerts"]);
+    await site.issue("pump");
+    await site.issue("bystander");
+    await site.request("/users", { method: "POST", body: { users: [{ userName: "pump", tenant: "acme" }] } });
+    await eventually(async () => assert.match(await alerts(), /deviceOutsideTenant.*pump/));
+    await site.revoke({ userNames: ["pump"] });
+    await eventually(async () => assert.doesNotMatch(await alerts(), /deviceOutsideTenant/));
+    assert.equal((await site.request("/users/pump/certificates", { method: "POST", body: {} })).status, 409);
   },
   within,
 );

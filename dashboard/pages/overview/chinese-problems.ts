@@ -73,6 +73,10 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "有设备证书已过期或将在 30 天内过期。",
     "`akasa ca list --expiring` 可列出这些证书。请运行 `akasa ca renew --expiring` 并安装新证书，或删除相应用户。",
   ],
+  deviceOutsideTenant: [
+    "某租户的用户持有设备证书，而该证书会在租户之外登录。",
+    "请运行 `akasa ca revoke NAME`，并让设备使用密码。暂停或删除租户不会终止这种访问。",
+  ],
   deviceCrlOutdated: [
     "设备 CA 的 CRL 无法更新，代理可能会接受已吊销的设备。",
     "原因见日志。若 CA 私钥离线保存，请运行 `akasa ca crl --ca-key FILE`；若没有代理使用 `crl.pem`，可将其删除。",

@@ -34,6 +34,7 @@ export const problemKinds = {
   "tenant-not-found": { status: 404, title: "Tenant not found" },
   "tenant-suspended": { status: 403, title: "The tenant is suspended" },
   "tenant-deleting": { status: 409, title: "The deletion of the tenant is incomplete" },
+  "outside-tenant": { status: 409, title: "The certificate would log in outside the user's tenant" },
   "user-not-found": { status: 404, title: "User not found" },
   "user-exists": { status: 409, title: "User already exists" },
   "access-rule-not-found": { status: 404, title: "The line has no access rule" },

@@ -26,6 +26,7 @@ type Name =
   | "certificateExpiring"
   | "certificateRenewalFailed"
   | "deviceCertificatesExpiring"
+  | "deviceOutsideTenant"
   | "deviceCrlOutdated"
   | "acmeOrderFailed"
   | "acmeSyncFailed";
@@ -81,6 +82,15 @@ export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
       when((certificates?.devices?.due ?? 0) > 0, {
         warning: `device CA: certificates that are due for renewal: ${certificates?.devices?.due}`,
       }),
+  },
+  deviceOutsideTenant: {
+    severity: "critical",
+    summary: "A tenant's user has a device certificate that logs in outside the tenant.",
+    remedy:
+      "Run `akasa ca revoke NAME`, and let the device use its password. " +
+      "Suspending or deleting the tenant does not end this access.",
+    message: (name) => `the certificate of ${name} logs in outside the user's tenant`,
+    find: ({ certificates }) => certificates?.devices?.firstMisplaced?.map((subject) => ({ subject })) ?? [],
   },
   deviceCrlOutdated: {
     severity: "warning",

@@ -9,7 +9,6 @@ export {
   readCertificateFile,
   readKeyFile,
 } from "./authority-folder.ts";
-export { DeviceCheck } from "./device-check.ts";
 export { crlFileIn, currentCrl, updateCrl } from "./device-crl.ts";
 export {
   type DeviceRecord,

@@ -71,7 +71,7 @@ export { credentialOf, iterationsMin, newCredential, type ScramCredential } from
 export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";
 export { type ScramMechanism, scramMechanisms } from "./scram/mechanism.ts";
 export { prepared } from "./scram/prepare.ts";
-export { addUser, parseScramLine, scramNameProblem, scramUserOfLine, type ScramUsers } from "./scram/text.ts";
+export { addUser, scramNameProblem, scramUserOfLine, type ScramUsers } from "./scram/text.ts";
 export { AuthenticationCounters } from "./authentication-counters.ts";
 export type { WorkLimits } from "./bounded-work.ts";
 export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticator.ts";
@@ -81,3 +81,11 @@ export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jw
 export { parsePasswords, type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { splitUserKey, userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";
+export {
+  loginTenantsOf,
+  type MisplacedUser,
+  misplacedUserProblem,
+  misplacedUsers,
+  type TenantSources,
+} from "./certificate-tenants.ts";
+export { keyOfLine, passwordFilesOf, type SecretFile, secretFilesOf } from "./secret-files.ts";

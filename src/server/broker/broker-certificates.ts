@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import type { AutomaticCertificate, AutomaticCertificateOptions } from "../../network/acme/mod.ts";
 import { type Clock, type Logger, type SharedText, unpredictableRandom } from "../../foundation/base/mod.ts";
-import type { DeviceCheck, LocalRenewal } from "../../network/ca/mod.ts";
+import type { LocalRenewal } from "../../network/ca/mod.ts";
 import {
   acmeFilesOf,
   type Config,
@@ -11,6 +11,7 @@ import {
 } from "../../foundation/config/mod.ts";
 import { type CertificateService, type CertificateStats, renewedConfig } from "../shard/mod.ts";
 import type { CertificateFiles, DatedFile } from "./certificate-files.ts";
+import type { DeviceCheck } from "./device-check.ts";
 
 const dayMilliseconds = 86_400_000;
 
@@ -72,7 +73,9 @@ export class BrokerCertificates implements CertificateService {
     const failure = (await this.#renewal)?.isFailing === true ? { isRenewalFailing: true } : {};
     this.#startDeviceCheck();
     const found = (await this.#devices)?.findings;
-    const devices = found && { devices: { due: found.due, isCrlOutdated: found.crlProblem !== null } };
+    const devices = found && {
+      devices: { due: found.due, isCrlOutdated: found.crlProblem !== null, firstMisplaced: found.firstMisplaced },
+    };
     return { acme: this.#automatic?.status ?? null, files, ...failure, ...devices };
   }
 
@@ -93,7 +96,9 @@ export class BrokerCertificates implements CertificateService {
   #startDeviceCheck(): void {
     const folder = deviceCaFolderOf(this.#config.data_dir);
     if (!this.#isRunning || this.#devices !== null || !existsSync(folder)) return;
-    this.#devices = import("../../network/ca/mod.ts").then((loaded) => new loaded.DeviceCheck(folder, this.#services));
+    this.#devices = import("./device-check.ts").then(
+      (loaded) => new loaded.DeviceCheck(() => this.#config, this.#services),
+    );
   }
 
   #startRenewal(): void {

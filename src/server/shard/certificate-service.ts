@@ -37,7 +37,12 @@ export interface CertificateStats {
   /** True if a server certificate from the local CA is due for renewal, and cannot be renewed. */
   readonly isRenewalFailing?: boolean;
   /** The device CA, if there is one. `due` counts the users whose certificate has expired or expires soon. */
-  readonly devices?: { readonly due: number; readonly isCrlOutdated: boolean };
+  readonly devices?: {
+    readonly due: number;
+    readonly isCrlOutdated: boolean;
+    /** The first ten users whose certificates log in outside their tenants. */
+    readonly firstMisplaced?: readonly string[];
+  };
   /** CAs and client certificates. `name` is a listener, a connection, an authenticator, `cluster` or `acme`. */
   readonly files: readonly {
     readonly use: CertificateUse;

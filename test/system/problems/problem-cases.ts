@@ -285,6 +285,10 @@ const injectedStatistics: ProblemCase = async (site, see) => {
       "deviceCertificatesExpiring",
       { certificates: { acme: null, files: [], devices: { due: 1, isCrlOutdated: false } } },
     ],
+    [
+      "deviceOutsideTenant",
+      { certificates: { acme: null, files: [], devices: { due: 0, isCrlOutdated: false, firstMisplaced: ["pump"] } } },
+    ],
     ["deviceCrlOutdated", { certificates: { acme: null, files: [], devices: { due: 0, isCrlOutdated: true } } }],
     ["streamDrift", { destinations: { ...destinations, streams: [{ ...stream, driftingNodes: ["b"] }] } }],
     ["streamReaderSkips", { destinations: { ...destinations, streams: [{ ...stream, skipped: 1 }] } }],

@@ -3,7 +3,12 @@
 import type { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { deviceNameProblem } from "../../../security/authentication/mod.ts";
+import {
+  deviceNameProblem,
+  type MisplacedUser,
+  misplacedUserProblem,
+  misplacedUsers,
+} from "../../../security/authentication/mod.ts";
 import { AkasaError, systemClock, systemReason } from "../../../foundation/base/mod.ts";
 import {
   type Authority,
@@ -16,7 +21,8 @@ import {
   readCertificateFile,
   recordIssued,
 } from "../../../network/ca/mod.ts";
-import { deviceCaFolderOf, deviceListsIn, mutualTlsKeysOf } from "../../../foundation/config/mod.ts";
+import { deviceCaFolderOf, deviceListsIn, managedFolder, mutualTlsKeysOf } from "../../../foundation/config/mod.ts";
+import { callApi } from "../api-connection.ts";
 import { asOwnerOf } from "../data-owner.ts";
 import { changeCredentials } from "../change-credentials.ts";
 import { digitsInUse, numberedNames } from "../numbered-names.ts";
@@ -93,6 +99,9 @@ async function issue(
   const [directory, names] = [dataDirectoryOf(options), [...added, ...renewed]];
   const kept = options.newKey === true || records === null ? null : keysInUse(renewed, records, output);
   for (const name of names) if (kept?.has(name) !== true) checkNew(name, options);
+  // A renewal opens no further access, and one reported device must not keep a fleet from being renewed.
+  const [misplaced] = added.length === 0 ? [] : await findMisplaced(directory, added);
+  if (misplaced !== undefined) throw new AkasaError("usage", safeText(misplacedUserProblem(misplaced)));
   const { issueDevice, keyOfRequest, newKey } = await loadSigning();
   const requested = csr === undefined ? null : await keyOfRequest(csr);
   const authority = await deviceAuthority(directory, options);
@@ -122,6 +131,19 @@ async function issue(
       else if ((options.count ?? options.expiring) === undefined)
         process.stdout.write(`Wrote ${Object.values(files).join(" and ")}.\n`);
     }
+  }
+}
+
+/** Prefers the running broker, whose configuration can be anywhere. */
+async function findMisplaced(dataDir: string, userNames: readonly string[]): Promise<readonly MisplacedUser[]> {
+  try {
+    const response = await callApi({ dataDir }, "/certificates/check", { method: "POST", json: { userNames } });
+    return ((await response.json()) as { readonly items: readonly MisplacedUser[] }).items;
+  } catch {
+    // The broker is stopped, has not joined its cluster yet, or is of an earlier release.
+    const { configuredSources, sourcesBeside } = await import("../users/local-register.ts");
+    const sources = configuredSources(dataDir) ?? sourcesBeside(join(dataDir, managedFolder, "passwords"));
+    return misplacedUsers(sources, userNames);
   }
 }
 

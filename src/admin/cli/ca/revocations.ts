@@ -69,7 +69,7 @@ async function revokeByApi(
 
 async function revokeInFiles(directory: string, wanted: Revocation & Confirmation): Promise<RevokedAccess> {
   const { revokeAccess, sourcesOfStopped, withRegister } = await import("../users/local-register.ts");
-  const onlyCa = { secrets: [], declared: [], listeners: [], deviceCa: deviceCaFolderOf(directory) };
+  const onlyCa = { secrets: [], loginTenants: [], declared: [], listeners: [], deviceCa: deviceCaFolderOf(directory) };
   return withRegister(wanted.names.length === 0 ? onlyCa : sourcesOfStopped(directory), (register) =>
     revokeAccess(register, wanted),
   );

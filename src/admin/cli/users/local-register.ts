@@ -20,7 +20,7 @@ import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 import { configOfStopped } from "../stopped-config.ts";
 
-export { fileChanges, removeAccess, revokeAccess } from "../../http/mod.ts";
+export { fileChanges, removeAccess, revokeAccess, sourcesBeside } from "../../http/mod.ts";
 
 /** Runs the operations of the API's file thread in this process. On a cluster node, changes apply on all nodes. */
 export async function withRegister<Result>(
@@ -58,7 +58,7 @@ export function sourcesOfFile(path: string): RegisterSources {
 }
 
 /** Returns null if the configuration of the data directory is in none of the usual places. */
-function configuredSources(dataDirectory: string): RegisterSources | null {
+export function configuredSources(dataDirectory: string): RegisterSources | null {
   const found = configOfStopped(dataDirectory);
   if (found === null) return null;
   const from = (path: string): string => resolve(dirname(found.file), path);

@@ -22,12 +22,14 @@ import {
   declaredNames,
   type ListedUser,
   listUsers,
-  parseScramLine,
+  keyOfLine,
+  type MisplacedUser,
+  misplacedUsers,
+  type SecretFile,
   splitUserKey,
   userKey,
-  userKeyOfLine,
 } from "../../../security/authentication/mod.ts";
-import { certifiedTenants, type RegisterSources, type SecretFile } from "./register-sources.ts";
+import { certifiedTenants, type RegisterSources } from "./register-sources.ts";
 
 /** A user with its credentials, but without any secret. */
 export interface RegisteredUser extends ListedUser {
@@ -93,14 +95,6 @@ function registeredUsers({ path, sources, ...page }: UserQuery): RegisteredUser[
   });
 }
 
-/** Returns the `userKey` of a line, or null for a comment. */
-function keyOfLine(line: string, { format, tenant }: SecretFile): string | null {
-  if (format === "passwords") return userKeyOfLine(line);
-  if (format === "psk") return /^\s*[^#\s]/.test(line) ? userKey(line.split(":", 1).join().trim(), tenant) : null;
-  const parsed = parseScramLine(line);
-  return parsed === null || "wrong" in parsed ? null : userKey(parsed.userName, parsed.credential.tenant);
-}
-
 /** Recognizes a serial number, a file name or another spelling in place of a device's name. */
 function hintFor(given: string, records: readonly DeviceRecord[]): string {
   const [asSerial, asName] = [
@@ -143,6 +137,9 @@ export const registerFiles = {
     const expiry = records.expiryOf(name);
     return expiry === null ? "revoked" : expiry < systemClock.wallTime() ? "expired" : "valid";
   },
+
+  findMisplaced: ({ sources, names }: { sources: RegisterSources; names: readonly string[] }): MisplacedUser[] =>
+    misplacedUsers(sources, names),
 
   /** Describes the first name or serial number that no listed certificate has. Returns null if all are listed. */
   findUnlisted: ({ sources, names, serials }: Revocation & { sources: RegisterSources }): string | null => {

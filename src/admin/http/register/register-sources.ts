@@ -10,19 +10,15 @@ import {
   managedFolder,
   namedAuthenticators,
 } from "../../../foundation/config/mod.ts";
-import type { DeclaredUsers } from "../../../security/authentication/mod.ts";
-
-/** A file with one secret per line. */
-export interface SecretFile {
-  readonly path: string;
-  readonly format: "passwords" | "scram" | "psk";
-  /** The tenant of the listener that has these pre-shared keys. */
-  readonly tenant?: string | undefined;
-}
+import {
+  type DeclaredUsers,
+  loginTenantsOf,
+  secretFilesOf,
+  type TenantSources,
+} from "../../../security/authentication/mod.ts";
 
 /** Where the credentials of users are. Plain values, for the file thread. */
-export interface RegisterSources {
-  readonly secrets: readonly SecretFile[];
+export interface RegisterSources extends TenantSources {
   readonly declared: readonly DeclaredUsers[];
   /** The folder of the device CA, which may not exist; null if it is unknown. */
   readonly deviceCa: string | null;
@@ -40,21 +36,17 @@ export interface RegisterSources {
 /** Returns the sources of a broker. */
 export function registerSourcesOf(config: Config): RegisterSources {
   const deviceCa = deviceCaFolderOf(config.data_dir);
-  const secrets = Array.from(passwordFilesOf(config).values(), (path): SecretFile => ({ path, format: "passwords" }));
   const declared: DeclaredUsers[] = [];
   for (const { from } of namedAuthenticators(config)) {
     if (from === "users" || from === "users_file") declared.push({ key: from, value: config.auth[from] ?? "" });
-    if (typeof from === "object" && from.scram !== null) secrets.push({ path: from.scram.file, format: "scram" });
   }
   const listeners: RegisterSources["listeners"][number][] = [];
   for (const { name, settings } of clientListeners(config.listeners)) {
-    if (!("psk_file" in settings)) continue;
-    const { tenant, psk_file, revoked_file, fail_if_no_peer_cert: isRequired } = settings;
-    if (psk_file !== null && settings.use_identity_as_username === "psk")
-      secrets.push({ path: psk_file, format: "psk", tenant: tenant ?? undefined });
+    if (!("revoked_file" in settings)) continue;
+    const { tenant, revoked_file, fail_if_no_peer_cert: isRequired } = settings;
     if (resolve(revoked_file ?? "") === deviceListsIn(deviceCa).revoked) listeners.push({ name, tenant, isRequired });
   }
-  return { secrets, declared, deviceCa, listeners };
+  return { secrets: secretFilesOf(config), loginTenants: loginTenantsOf(config), declared, deviceCa, listeners };
 }
 
 /** Returns the sources that are known from a password file alone: a managed file has the device CA beside it. */
@@ -62,7 +54,7 @@ export function sourcesBeside(path: string): RegisterSources {
   const dataDirectory = resolve(path, "..", "..");
   const isManaged = resolve(path) === resolve(dataDirectory, managedFolder, "passwords");
   const deviceCa = isManaged ? deviceCaFolderOf(dataDirectory) : null;
-  return { secrets: [{ path, format: "passwords" }], declared: [], deviceCa, listeners: [] };
+  return { secrets: [{ path, format: "passwords" }], loginTenants: [null], declared: [], deviceCa, listeners: [] };
 }
 
 /** Returns the tenants whose users own the certificates of their names. Undefined stands for no tenant. */
@@ -73,15 +65,4 @@ export function certifiedTenants({ listeners }: RegisterSources): (string | unde
 /** True if there are users that no password file has. */
 export function hasOtherUsers({ declared, deviceCa }: RegisterSources): boolean {
   return declared.length > 0 || (deviceCa !== null && existsSync(deviceCa));
-}
-
-/** Returns the configured password files by authenticator name. */
-export function passwordFilesOf(config: Config): ReadonlyMap<string, string> {
-  const found = new Map<string, string>();
-  for (const { name, from } of namedAuthenticators(config)) {
-    const file =
-      from === "auth" ? config.auth.password_file : typeof from === "string" ? null : from.password_file?.file;
-    if (typeof file === "string") found.set(name, file);
-  }
-  return found;
 }

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
+import { passwordFilesOf } from "../../../security/authentication/mod.ts";
 import {
   clientListeners,
   installed,
@@ -12,7 +13,7 @@ import type { ConfiguredFiles } from "../files/configured-files.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 import { endsAnonymousAccess, setupSteps } from "../setup-advice.ts";
 import { backupObstacle } from "./backup-routes.ts";
-import { hasOtherUsers, passwordFilesOf, registerSourcesOf } from "../register/register-sources.ts";
+import { hasOtherUsers, registerSourcesOf } from "../register/register-sources.ts";
 
 const features = ["users", "access", "bans", "apiKeys", "logins", "flows", "rules"] as const;
 

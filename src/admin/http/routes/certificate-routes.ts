@@ -7,9 +7,9 @@ import { type Static, Type } from "typebox";
 import { AkasaError, type Logger } from "../../../foundation/base/mod.ts";
 import { deviceCaFolderOf, deviceListsIn } from "../../../foundation/config/mod.ts";
 import { authorityFiles, currentServerFolder, keyTypes, readCertificateFile } from "../../../network/ca/mod.ts";
-import { deviceNameProblem } from "../../../security/authentication/mod.ts";
+import { deviceNameProblem, misplacedUserProblem } from "../../../security/authentication/mod.ts";
 import { type ConfiguredFiles, configOf, notConfigured, registerOf } from "../files/configured-files.ts";
-import { wrongField } from "../problem.ts";
+import { Problem, wrongField } from "../problem.ts";
 import { revokeAccess } from "../register/remove-access.ts";
 import { timeField } from "../schemas/client-schema.ts";
 import { oneOf, orNull } from "../schemas/schema-types.ts";
@@ -50,6 +50,7 @@ const order = Type.Object(
   { additionalProperties: false },
 );
 const list = { minItems: 1, maxItems: 100_000 };
+const candidates = Type.Object({ userNames: Type.Array(Type.String(), list) }, { additionalProperties: false });
 const revocation = Type.Object(
   {
     userNames: Type.Optional(
@@ -120,6 +121,8 @@ export function addCertificateRoutes(api: FastifyInstance, files: ConfiguredFile
       const folder = deviceCaOf(files);
       if (!existsSync(authorityFiles(folder).keyFile))
         throw notConfigured("this node does not have the key of the device CA; run akasa ca issue NAME --ca-key FILE");
+      const [misplaced] = await thread.call("findMisplaced", { sources: registerOf(files).sources, names: [name] });
+      if (misplaced !== undefined) throw new Problem("outside-tenant", misplacedUserProblem(misplaced));
       const { record, ...pem } = await thread.call("signCertificate", {
         folder,
         name,
@@ -133,6 +136,20 @@ export function addCertificateRoutes(api: FastifyInstance, files: ConfiguredFile
         .header("cache-control", "no-store")
         .send({ ...record, ...pem });
     },
+  );
+  api.post<{ Body: Static<typeof candidates> }>(
+    "/certificates/check",
+    {
+      config: { role: "admin" },
+      schema: {
+        summary: "Find the users whose certificates would log in outside their tenants",
+        body: candidates,
+        response: { 200: Type.Object({ items: Type.Array(Type.Ref("User")) }) },
+      },
+    },
+    async ({ body: { userNames: names } }) => ({
+      items: await thread.call("findMisplaced", { sources: registerOf(files).sources, names }),
+    }),
   );
   api.post<{ Body: Static<typeof revocation> }>(
     "/certificates/revoke",

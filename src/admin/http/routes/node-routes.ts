@@ -1,12 +1,12 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
+import { passwordFilesOf } from "../../../security/authentication/mod.ts";
 import { type Broker } from "../../../server/broker/mod.ts";
 import { formatVersions } from "../format-versions.ts";
 import type { Config } from "../../../foundation/config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
 import type { Build } from "../../problems/mod.ts";
 import { oneOf } from "../schemas/schema-types.ts";
-import { passwordFilesOf } from "../register/register-sources.ts";
 
 const Node = Type.Object(
   {

@@ -1,6 +1,7 @@
 // The routes that suspend, resume and delete a tenant.
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
+import { passwordFilesOf } from "../../../security/authentication/mod.ts";
 import { tenantNamePattern } from "../../../foundation/base/mod.ts";
 import { type Config, namedAuthenticators } from "../../../foundation/config/mod.ts";
 import type { ResultOf } from "../../../server/operations/mod.ts";
@@ -9,7 +10,6 @@ import type { TenantCredentialsArgs } from "../files/tenant-credentials.ts";
 import { Problem } from "../problem.ts";
 import type { AccountDependencies } from "./account-routes.ts";
 import { endBansOfTenant } from "./ban-routes.ts";
-import { passwordFilesOf } from "../register/register-sources.ts";
 
 const params = Type.Object({ name: Type.String({ pattern: tenantNamePattern.source, description: "Tenant name." }) });
 const noQuery = Type.Object({}, { additionalProperties: false });

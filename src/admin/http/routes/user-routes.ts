@@ -3,6 +3,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import {
   type AdditionResult,
+  passwordFilesOf,
   type UserAddition,
   userNameProblem,
   type WantedUser,
@@ -24,7 +25,7 @@ import {
   registerOf,
 } from "../files/configured-files.ts";
 import { parseUserList, secretsCsv } from "../files/user-csv.ts";
-import { hasOtherUsers, passwordFilesOf } from "../register/register-sources.ts";
+import { hasOtherUsers } from "../register/register-sources.ts";
 import { refuseDeclared, removeAccess } from "../register/remove-access.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";

@@ -9,9 +9,9 @@ import {
   pollFiles,
   type Timer,
 } from "../../foundation/base/mod.ts";
-import { deviceListsIn } from "../../foundation/config/mod.ts";
-import { authorityFiles } from "./authority-folder.ts";
-import { crlFileIn } from "./device-crl.ts";
+import { type Config, deviceCaFolderOf, deviceListsIn } from "../../foundation/config/mod.ts";
+import { authorityFiles, crlFileIn } from "../../network/ca/mod.ts";
+import { loginTenantsOf, secretFilesOf } from "../../security/authentication/mod.ts";
 
 const program = new URL(`./device-check-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 const hourMilliseconds = 3_600_000;
@@ -21,22 +21,24 @@ export interface DeviceFindings {
   /** The number of users whose certificate is due for renewal. */
   readonly due: number;
   readonly firstDue: readonly string[];
+  /** The first users whose certificates log in outside their tenants. */
+  readonly firstMisplaced: readonly string[];
   /** Why the CRL is outdated, or null. */
   readonly crlProblem: string | null;
 }
 
 /** Checks the device certificates and the CRL every hour and whenever their files change, until it is closed. */
 export class DeviceCheck {
-  readonly #folder: string;
+  readonly #config: () => Config;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #timer: Timer;
   #checking: Promise<void>;
   #signature = "";
-  #findings: DeviceFindings = { due: 0, firstDue: [], crlProblem: null };
+  #findings: DeviceFindings = { due: 0, firstDue: [], firstMisplaced: [], crlProblem: null };
 
-  constructor(folder: string, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
-    this.#folder = folder;
+  constructor(config: () => Config, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
+    this.#config = config;
     this.#clock = clock;
     this.#logger = logger;
     this.#checking = this.#check();
@@ -54,13 +56,25 @@ export class DeviceCheck {
   }
 
   async #check(): Promise<void> {
-    const [folder, before, now] = [this.#folder, this.#findings, this.#clock.wallTime()];
-    const files = [...Object.values(deviceListsIn(folder)), authorityFiles(folder).keyFile, crlFileIn(folder)];
-    const signature = [Math.floor(now / hourMilliseconds), ...(await Promise.all(files.map(fileSignature)))].join();
+    const [config, before, now] = [this.#config(), this.#findings, this.#clock.wallTime()];
+    const folder = deviceCaFolderOf(config.data_dir);
+    const sources = { secrets: secretFilesOf(config), loginTenants: loginTenantsOf(config) };
+    const files = [
+      ...Object.values(deviceListsIn(folder)),
+      authorityFiles(folder).keyFile,
+      crlFileIn(folder),
+      ...sources.secrets.map(({ path }) => path),
+    ];
+    const signature = [
+      Math.floor(now / hourMilliseconds),
+      JSON.stringify(sources),
+      ...(await Promise.all(files.map(fileSignature))),
+    ].join();
     if (signature === this.#signature) return;
     this.#signature = signature;
     try {
-      this.#findings = await runInWorker({ program, name: "device certificate check", workerData: { folder, now } });
+      const task = { program, name: "device certificate check", workerData: { folder, now, sources } };
+      this.#findings = { ...before, ...(await runInWorker<Partial<DeviceFindings>>(task)) };
     } catch (error) {
       this.#findings = { ...before, crlProblem: errorDetail(error) };
     }
