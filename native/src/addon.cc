@@ -196,6 +196,7 @@ napi_value start(napi_env env, napi_value exports) {
       method("setChunk", setChunk),
       method("useRecords", useRecords),
       method("write", write),
+      method("widenSendBuffer", forSlot<&Transport::widenSendBuffer>),
       method("pause", forSlot<&Transport::pause>),
       method("resume", forSlot<&Transport::resume>),
       method("end", forSlot<&Transport::end>),

@@ -38,6 +38,8 @@ struct alignas(64) Connection {
   bool wantsReceive : 1;
   // Backend: removed from epoll, which would otherwise report the hang-up continuously.
   bool unwatched : 1;
+  // The socket has no limit on unsent bytes any more.
+  bool widened : 1;
   // Number of times that the peer has paused after sending quickly.
   uint8_t pauses = 0;
   // Time of the last input in milliseconds, and the number of consecutive quick inputs.
@@ -52,7 +54,8 @@ struct alignas(64) Connection {
   // Backend: bytes that arrived while input was paused.
   std::unique_ptr<ByteQueue> held;
 
-  Connection() : receiving(false), cancelling(false), polling(false), wantsReceive(false), unwatched(false) {}
+  Connection()
+      : receiving(false), cancelling(false), polling(false), wantsReceive(false), unwatched(false), widened(false) {}
 };
 
 static_assert(sizeof(Connection) == 64);

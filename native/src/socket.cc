@@ -48,7 +48,7 @@ void watchIdlePeers(int fd) {
   setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, probesMax);
 }
 
-// Unsent bytes in the kernel can neither be dropped for their age nor be passed by PINGRESP. By default, Linux takes up
+// Unsent bytes in the kernel can neither be replaced by a newer value nor be passed by PINGRESP. Linux takes up
 // to 4 MB of them, which a slow client reads for minutes. Bytes in flight do not count, so fast links stay full.
 constexpr int unsentBytesMax = 128 * 1024;
 
@@ -129,6 +129,11 @@ std::string textOf(const PeerName& peer) {
     default:
       return "unknown";
   }
+}
+
+void removeUnsentLimit(int fd) {
+  // Zero selects the default of the system.
+  setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 0);
 }
 
 void acknowledgeEverySecond(int fd) {

@@ -31,6 +31,9 @@ std::string textOf(const PeerName& peer);
 // Formats a listener's address like `textOf`. Empty for a Unix socket.
 std::string localAddress(int fd);
 
+// Lets a TCP socket fill its whole send buffer with unsent bytes.
+void removeUnsentLimit(int fd);
+
 // Enables delayed ACKs: TCP acknowledges only every second small packet, until the peer pauses.
 void acknowledgeEverySecond(int fd);
 

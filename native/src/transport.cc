@@ -257,6 +257,13 @@ void Transport::peerEnded(int slot) {
   }
 }
 
+void Transport::widenSendBuffer(int slot) {
+  Connection& connection = connections_[slot];
+  if (connection.widened || connection.dying) return;
+  connection.widened = true;
+  removeUnsentLimit(connection.fd);
+}
+
 void Transport::pause(int slot) {
   Connection& connection = connections_[slot];
   if (connection.paused || connection.ending || connection.dying) return;

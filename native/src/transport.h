@@ -91,6 +91,7 @@ class Transport {
   // A patch is a position in the record and the two bytes that this connection gets there, 16 bits each; 0: none.
   void flush(size_t count, const int32_t* records);
   void write(int slot, const uint8_t* bytes, size_t length);
+  void widenSendBuffer(int slot);
   void pause(int slot);
   void resume(int slot);
   // If the slot has been paused since its `ended` event, defers that event until resume and returns true.

@@ -164,7 +164,7 @@ class Job {
       if (level === 2) return end.from < Infinity && connections.some((each) => each.end === "reset");
       if (level === 1 || (qos === 0 && possible.from > to)) return false;
       const until =
-        qos === 0 && trace.setup.settings.queue_qos0_messages !== true && !mayWait(this.#broker, session, this.#message)
+        qos === 0 && trace.setup.settings.queue_qos0_messages !== true && !mayWait(this.#broker, this.#message)
           ? to
           : Infinity;
       const hasLeft = connections.some(({ leftAt }) => leftAt > since && leftAt < until);

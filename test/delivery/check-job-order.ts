@@ -1,11 +1,12 @@
-// One order across a client's subscriptions: its jobs neither overtake nor starve, and neither do its other messages.
+// Jobs keep their order across a worker's groups.
+import { mayWait } from "./drop-ledger.ts";
 import { overlaps, type ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
 import { type Delivery, type Message, nameOf, storeFaults } from "./trace.ts";
 
 type Identified = Delivery & { readonly message: Message };
 
-/** Compares the first deliveries of a session, of which at least one came through a group. */
+/** Compares the first deliveries of a session's jobs. */
 export function* checkJobOrder(broker: ReferenceBroker): Generator<{ rule: string; detail: string }> {
   for (const session of broker.sessions) {
     const seen: Identified[] = [];
@@ -14,15 +15,21 @@ export function* checkJobOrder(broker: ReferenceBroker): Generator<{ rule: strin
       const early = seen.find((each) => mustFollow(broker, each, late) && !mayPass(broker, session, each, late));
       seen.push(late);
       if (early === undefined) continue;
-      const rule = early.group === null ? "job-starved" : late.group === null ? "job-first" : "job-order";
-      yield { rule, detail: `${session.client} got ${nameOf(early.message)} before ${nameOf(late.message)}` };
+      yield {
+        rule: "job-order",
+        detail: `${session.client} got ${nameOf(early.message)} before ${nameOf(late.message)}`,
+      };
     }
   }
 }
 
-/** Messages that compete for the client's window are served oldest first, regardless of their publisher. */
+/** Jobs that compete for the client's window are served oldest first, regardless of their publisher. */
 function mustFollow(broker: ReferenceBroker, early: Identified, late: Identified): boolean {
-  if ((early.group === null && late.group === null) || broker.isNewestValue(early.topic)) return false;
+  if (early.group === null || late.group === null) return false;
+  // QoS 0 passes the jobs that wait for a window, but a will does not.
+  const isLateQueued = late.message.qos > 0 || mayWait(broker, late.message);
+  if (early.qos === 0 && !early.message.isWill && isLateQueued && (early.message.qos === 0 || late.qos > 0))
+    return false;
   if (early.qos > 0 && late.qos > 0) return broker.precedes(late.message, early.message);
   return broker.isPublishedBefore(late.message, early.message);
 }
@@ -47,19 +54,5 @@ function mayPass({ trace, sessions }: ReferenceBroker, session: Session, early: 
     session.connections.every(
       ({ openedAt, leftAt }) => leftAt < period.from || openedAt > trace.settledAfter(early.message.sentAt),
     );
-  if (trace.shardsMax > 1 && returns.length > 0 && !moveTogether) return true;
-  // A retained replay holds back live messages that a stored queue does not hold.
-  if (session.deliveries.some(({ retain, at }) => retain && at > period.from && at < period.to)) return true;
-  // A queue that is half full passes jobs instead of losing messages.
-  const { max_in_mem_pending_messages: inMemory = Infinity, max_in_db_pending_messages: stored = 0 } =
-    trace.setup.settings;
-  const limit = inMemory + (trace.setup.durable && early.connection.options.expirySeconds > 0 ? stored : 0);
-  const waited = [...session.deliveries, ...trace.drops.filter(({ client }) => client === session.client)].filter(
-    (each) => each.at > period.from && (each.message?.sentAt ?? 0) < early.at && !("group" in each && each.group),
-  );
-  if (early.group === null && 2 * waited.length >= limit) return true;
-  const jobs = session.deliveries.filter(
-    ({ group, qos, at, acknowledgedAt }) => group !== null && qos > 0 && at < early.at && acknowledgedAt > period.from,
-  );
-  return early.group === null && jobs.length >= (trace.setup.settings.max_inflight_shared ?? 128);
+  return trace.shardsMax > 1 && returns.length > 0 && !moveTogether;
 }

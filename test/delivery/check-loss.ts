@@ -41,7 +41,7 @@ function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, qosMax,
     const dueAt =
       qosMax > 0 ||
       queuesQos0 ||
-      mayWait(broker, session, message) ||
+      mayWait(broker, message) ||
       mayReplay(trace, session, routing) ||
       broker.isNewestValue(message.topic)
         ? until
@@ -72,7 +72,7 @@ export function* checkQos0Continues(broker: ReferenceBroker): Generator<Violatio
   } of broker.copies) {
     if (!isCertain || message.qos > 0 || message.isWill || broker.isNewestValue(message.topic)) continue;
     if (delivery === undefined || delivery.at < routing.from + 3000 || mayReplay(trace, session, routing)) continue;
-    if (mayWait(broker, session, message)) continue;
+    if (mayWait(broker, message)) continue;
     const since = trace.settledBefore(routing.from);
     if (trace.changes.some(({ connection, sentAt }) => connection === message.connection && sentAt > since)) continue;
     if (isResponsive(delivery.connection, since, delivery.at) && message.connection.acceptedAt < since)

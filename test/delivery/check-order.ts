@@ -1,5 +1,5 @@
 // The order of one publisher's messages, and the turns of newest-value topics.
-import { mayReplay } from "./drop-ledger.ts";
+import { hadFullWindow, mayReplay } from "./drop-ledger.ts";
 import { legacyClient } from "./history.ts";
 import type { ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
@@ -36,6 +36,7 @@ function ruleOf(early: Identified, late: Identified): string {
 }
 
 function mayPass(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+  if (passesWindow(broker, session, early, late)) return true;
   const isNewest = broker.isNewestValue(early.topic);
   // Between shards, a failing store holds up neither QoS 0, nor wills, nor messages for sessions that are not stored.
   const isUnstored = early.connection.options.expirySeconds === 0 && late.message.acknowledgedAt > early.at;
@@ -53,6 +54,15 @@ function mayPass(broker: ReferenceBroker, session: Session, early: Identified, l
     return true;
   // A newest value takes the place of the value that it replaces.
   return isNewest && mayHaveWaited(broker, session, late);
+}
+
+/** Only QoS 0 passes messages that wait for the window or a failing store. A will keeps its place on its topic. */
+function passesWindow({ trace }: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+  if (early.qos > 0 || early.message.isWill) return false;
+  const isWillOfConnection = late.message.isWill && late.message.sentAt > early.connection.acceptedAt;
+  if (isWillOfConnection && late.topic === early.topic) return false;
+  const period = { from: trace.settledBefore(early.at), to: early.at };
+  return hadFullWindow(session, early.connection, period) || trace.had(["failing"], period.from, period.to);
 }
 
 /** Returns true if the session subscribed while a failing store held the retained value on its way between shards. */

@@ -1,8 +1,16 @@
 // Pairs each missing message with a drop that Akasa has counted, under a reason that applied at that time.
-import { groups } from "./history.ts";
+import { groups, legacyClient } from "./history.ts";
 import { type Copy, matches, type ReferenceBroker } from "./reference-broker.ts";
 import type { Session } from "./reference-sessions.ts";
-import { type Drop, isResponsive, type Message, type Period, storeFaults, type Trace } from "./trace.ts";
+import {
+  type Connection,
+  type Drop,
+  isResponsive,
+  type Message,
+  type Period,
+  storeFaults,
+  type Trace,
+} from "./trace.ts";
 
 /** One count of a drop, and the alternatives of the message that uses it. */
 interface Count {
@@ -71,10 +79,9 @@ export function mayDrop(broker: ReferenceBroker, session: Session, message: Mess
         ) ||
           retainedCopies(broker, session, at).includes(message.topic))
       );
-    case "slow_consumer": {
-      const hasLeft = session.connections.some(({ leftAt }) => leftAt <= at + 1 && at < trace.settledAfter(leftAt));
-      return hasLeft || (!message.isWill && at >= message.sentAt + 4998 && mayWait(broker, session, message));
-    }
+    case "slow_consumer":
+      // No history reaches a byte limit, so a connected client loses nothing.
+      return session.connections.some(({ leftAt }) => leftAt <= at + 1 && at < trace.settledAfter(leftAt));
     case "store_refused":
       return trace.had(storeFaults, trace.settledBefore(at), at);
     default:
@@ -82,22 +89,23 @@ export function mayDrop(broker: ReferenceBroker, session: Session, message: Mess
   }
 }
 
-/** Returns true if a QoS 0 delivery may follow an unsent message of its publisher, or of an unknown publisher. */
-export function mayWait(broker: ReferenceBroker, session: Session, message: Message): boolean {
-  const { from, to } = broker.routingOf(message);
-  return broker.trace.messages.some((other) => {
-    const isUnknown = session.connections.some(({ acceptedAt }) => acceptedAt > other.sentAt && acceptedAt < to);
-    const isOwn = other.connection.options.client === message.connection.options.client;
-    if (other === message || other.sentAt > to || !(isOwn || isUnknown || other.topic.startsWith("job/"))) return false;
-    return session.subscriptions.some(({ filter, possible }) => {
-      if (possible.from > to || !matches(filter, other.topic)) return false;
-      const group = groups.includes(filter) ? filter : null;
-      return !session.deliveries.some(
-        (each) =>
-          each.message === other && each.group === group && each.acknowledgedAt < broker.trace.settledBefore(from),
-      );
-    });
-  });
+/** Returns true if the connection may have had no room for another QoS 1 or 2 message at some time of the period. */
+export function hadFullWindow({ deliveries }: Session, { options }: Connection, { from, to }: Period): boolean {
+  const open = deliveries.filter(({ qos, at, acknowledgedAt }) => qos > 0 && at <= to && acknowledgedAt > from);
+  // A 3.1.1 client has a smaller window for QoS 2.
+  if (options.client === legacyClient && open.filter(({ qos }) => qos === 2).length >= 20) return true;
+  return open.length >= (options.receiveMaximum ?? 128);
+}
+
+/** Returns true if a QoS 0 delivery may wait for the window: a will, or a message that follows a will on its topic. */
+export function mayWait({ trace }: ReferenceBroker, { connection, topic, sentAt }: Message): boolean {
+  return trace.messages.some(
+    (will) =>
+      will.isWill &&
+      will.connection.options.client === connection.options.client &&
+      (will.connection === connection ? trace.settledBefore(will.sentAt) <= sentAt : will.topic === topic) &&
+      will.connection.openedAt <= sentAt,
+  );
 }
 
 /** Returns true if the session's queue may have been full of other messages that had not expired. */
@@ -112,8 +120,8 @@ export function mayBeFull(broker: ReferenceBroker, session: Session, message: Me
   for (const { message: other, group, routing, session: receiver, qosMax } of broker.copies) {
     if (routing.from > at || (group === null && receiver !== session)) continue;
     if (group !== null && !session.subscriptions.some(({ filter }) => filter === group)) continue;
-    if (group === null && qosMax === 0 && settings.queue_qos0_messages !== true && !broker.isNewestValue(other.topic))
-      continue;
+    const queuesQos0 = settings.queue_qos0_messages === true || broker.isNewestValue(other.topic);
+    if (group === null && qosMax === 0 && !queuesQos0 && !mayWait(broker, other)) continue;
     const sent = (group === null ? session : trace).deliveries.filter(
       (each) => each.message === other && each.group === group && !each.retain && each.at < at,
     );

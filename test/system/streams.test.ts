@@ -185,6 +185,21 @@ describe("a stream", () => {
       );
     });
 
+  for (const window of [1, 4])
+    for (const topics of [
+      ["job", "plant"],
+      ["plant", "own", "job"],
+    ])
+      it(`lets ${topics.join(", ")} messages take turns at a Receive Maximum of ${window}`, async () => {
+        await using broker = await durableBrokers({ streams })();
+        const worker = await subscribed(broker, "$stream/telemetry", persistent("worker", window));
+        for (const filter of ["$share/pool/job", "own"]) await worker.subscribe(filter, { qos: 1 });
+        const messages = topics.flatMap((topic) => numbers(0, 200).map(() => [topic, topic] as const));
+        await publishAll(await RawClient.connected(broker, 5), messages);
+        const early = (await payloads(worker, messages.length)).slice(0, 190);
+        for (const topic of topics) assert.ok(early.filter((text) => text === topic).length > 5, early.join());
+      });
+
   it("continues at the oldest message when retention has overtaken a reader", async () => {
     await using broker = await durableBrokers({ streams: { telemetry: { filter: "plant/#", max_messages: 300 } } })();
     await (await subscribed(broker, "$stream/telemetry", persistent("slow"))).disconnect();

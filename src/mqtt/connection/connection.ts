@@ -4,7 +4,14 @@ import type { ClaimedNames } from "../../foundation/base/mod.ts";
 import { ackSizeMax, encodeAck } from "../../foundation/codec/mod.ts";
 import { PacketType, type ProtocolVersion, type Qos, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
-import { type ClientWriter, PublishFlag, SendResult, type Session, type Successor } from "../session/mod.ts";
+import {
+  type ClientWriter,
+  PublishFlag,
+  type Qos0Admission,
+  SendResult,
+  type Session,
+  type Successor,
+} from "../session/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { type Channel, type ChannelOwner, drainReportedAbove } from "../../network/transport/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
@@ -29,7 +36,7 @@ import type { Namespace } from "./namespace.ts";
 import { ConnectionInput } from "./connection-input.ts";
 import { permissionsOf } from "./principal.ts";
 
-/** For this long, QoS 0 is written beyond the output limit. Written messages cannot age, and delay a PINGRESP. */
+/** For this long, QoS 0 is written beyond the output limit. Written messages delay a PINGRESP. */
 const burstMilliseconds = 500;
 
 /**
@@ -171,13 +178,19 @@ export class Connection implements ChannelOwner, ClientWriter {
     return this.version === 5 ? 0xffff : this.limits.qos2Quota;
   }
 
-  admitQos0(): "burst" | "wait" | "slow" | "throttled" {
+  get isLagging(): boolean {
+    return this.channel.waitingBytes > drainReportedAbove;
+  }
+
+  admitQos0(): Qos0Admission {
     const { reserve, settings, turn } = this.context;
     if (this.outRates?.isThrottled === true) return "throttled";
+    if (this.channel.waitingBytes > settings.outputBytesMax / 2) this.channel.widenSendBuffer();
     // The buffer of a retained replay takes the message if it has room.
     if (this.live?.state === "holding" || !reserve.lend(this)) return "slow";
     if (this.#behindSince < 0 || this.channel.waitingBytes <= settings.outputBytesMax) this.#behindSince = turn.now;
-    return this.connackWaits || turn.now - this.#behindSince > burstMilliseconds ? "wait" : "burst";
+    if (this.connackWaits) return "unready";
+    return turn.now - this.#behindSince > burstMilliseconds ? "wait" : "burst";
   }
 
   /** True while the output backlog exceeds the per-client limit. */

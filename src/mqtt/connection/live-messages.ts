@@ -58,6 +58,8 @@ export class LiveMessages {
       return acknowledged;
     }
     const kept = publication.keep();
+    const { wills } = session.context.sessions;
+    if (wills.mayBeWill(kept)) wills.postponed.add(kept);
     const message = { publication: kept, subscription, retain, next: null, nextOfTopic: null };
     if (this.#last === null) this.#first = this.#last = message;
     else this.#last = this.#last.next = message;

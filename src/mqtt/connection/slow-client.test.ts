@@ -175,7 +175,7 @@ test("a client that is closed while it does not read gets what was sent before, 
   assert.deepEqual([words.length, words[0], words.at(-1), slow.closed], [21, "m0 qos0", "disconnect 0x8e", true]);
 });
 
-test("a reader that stays behind gets recent QoS 0 messages, and its PINGRESP before them", async () => {
+test("a reader that stays behind gets all QoS 0 messages, and its PINGRESP before them", async () => {
   await using broker = new MemoryBroker({ max_output_bytes_per_connection: limit });
   const [slow, fast] = [await subscribed(broker, "slow"), await subscribed(broker, "fast")];
   const camera = await connected(broker, "camera");
@@ -188,10 +188,58 @@ test("a reader that stays behind gets recent QoS 0 messages, and its PINGRESP be
   slow.send({ type: "pingreq" });
   await broker.settled();
   slow.peer.drain();
-  for (let pass = 0; pass < 5; pass++) await broker.settled();
+  for (let pass = 0; pass < 20; pass++) await broker.settled();
   assert.deepEqual(
     slow.words().map((words) => words.split(" ", 1)[0]),
-    ["0", "1", "pingresp", "15", "16", "17", "18", "19"],
+    ["0", "1", "pingresp", ...Array.from({ length: 18 }, (_, at) => `${at + 2}`)],
   );
-  assert.deepEqual([dropped(broker, DropReason.slowConsumer), fast.take().length], [13, 20]);
+  assert.deepEqual([dropped(broker, DropReason.slowConsumer), fast.take().length], [0, 20]);
+});
+
+test("a paused reader has room for small messages by their packet size, and gets them in order", async () => {
+  await using broker = new MemoryBroker({ max_output_bytes_per_connection: limit, max_output_burst_bytes: 4_000_000 });
+  const slow = await subscribed(broker, "slow");
+  const sensor = await connected(broker, "sensor");
+  slow.peer.stalled = true;
+  const count = 100_000;
+  for (let number = 0; number < count; number++) {
+    sensor.publish("a", `${number}`, { qos: number % 1000 === 0 ? 1 : 0 });
+    if (number % 2000 === 0) await broker.advance(0.6);
+  }
+  await broker.settled();
+  assert.equal(dropped(broker, DropReason.slowConsumer), 0);
+  assert.ok((broker.shard.sessions.get("slow")?.queue.waiting?.count ?? count) <= 65_536, "the rest is encoded");
+  slow.peer.drain();
+  while (broker.shard.sessions.get("slow")?.hasUnsent === true) await broker.settled();
+  const numbers = slow.words().map((words) => Number.parseInt(words));
+  assert.deepEqual([numbers.length, numbers.findIndex((number, at) => number !== at)], [count, -1]);
+});
+
+test("a slow viewer of a newest-value topic skips to the last frame at QoS 0", async () => {
+  await using broker = new MemoryBroker({ newest_value_only: ["camera"] });
+  const [slow, fast] = [await subscribed(broker, "slow"), await subscribed(broker, "fast")];
+  const camera = await connected(broker, "camera");
+  slow.peer.stalled = true;
+  for (let frame = 0; frame < 50; frame++) {
+    camera.publish("camera", `${frame}`.padEnd(40_000));
+    await broker.settled();
+  }
+  slow.peer.drain();
+  await broker.settled();
+  assert.deepEqual([slow.words().map((words) => Number.parseInt(words)), fast.take().length], [[0, 1, 49], 50]);
+});
+
+test("a QoS 0 message expires while it waits for a paused reader", async () => {
+  await using broker = new MemoryBroker({ max_output_bytes_per_connection: limit });
+  const slow = await subscribed(broker, "slow");
+  const sensor = await connected(broker, "sensor");
+  slow.peer.stalled = true;
+  for (const messageExpiryInterval of [60, 60, 1, 60]) {
+    sensor.publish("a", "x".repeat(limit), { properties: { messageExpiryInterval } });
+    await broker.settled();
+    await broker.advance(1);
+  }
+  slow.peer.drain();
+  await broker.settled();
+  assert.deepEqual([slow.take().length, dropped(broker, DropReason.expired)], [3, 1]);
 });

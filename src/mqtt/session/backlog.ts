@@ -54,6 +54,14 @@ export class Backlog {
     return this.outbox.name.sequence;
   }
 
+  /** No message with a smaller sequence number has to be sent, or sent again; Infinity if the queue is empty. */
+  get first(): number {
+    const { outbox, durable, queued } = this.mailbox;
+    if (queued === 0) return Infinity;
+    if (!outbox?.queued) return (durable?.loadedTo ?? 0) + 1;
+    return outbox.state(outbox.next) === OutState.queued ? outbox.sequence(outbox.next) : 0;
+  }
+
   /** Adds a message at the end. Returns false if the store cannot take the message. */
   add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     return this.#append(publication, subscription, retain);
@@ -63,7 +71,7 @@ export class Backlog {
     const { mailbox, outbox } = this;
     const qos = deliveryQos(publication.qos, subscription.qos, mailbox.qosMin);
     outbox.enqueue(mailbox.keep(publication), subscription, qos, retain);
-    outbox.arrived(mailbox.context.order.arrivalOf(publication, subscription));
+    if (subscription.group !== null) outbox.arrived(mailbox.context.order.numberOf(publication));
     return true;
   }
 

@@ -15,6 +15,9 @@ export const SendResult = {
 /** One of {@link SendResult}'s values. */
 export type SendResult = (typeof SendResult)[keyof typeof SendResult];
 
+/** See {@link ClientWriter.admitQos0}. */
+export type Qos0Admission = "burst" | "wait" | "unready" | "slow" | "throttled";
+
 /** The connection that takes over a session. */
 export interface Successor {
   readonly cleanStart: boolean;
@@ -32,13 +35,16 @@ export interface ClientWriter {
   readonly qos2Quota?: number;
   /** True while the output backlog is too large to add more. */
   readonly congested: boolean;
+  /** True if the socket has refused output, even below the limit of {@link congested}. A drain pumps the session. */
+  readonly isLagging?: boolean;
   /**
-   * What becomes of a QoS 0 message that cannot simply be sent. Default: `wait`, or `slow` while congested.
+   * What becomes of a QoS 0 message that cannot simply be sent. Default: `unready`, or `slow` while congested.
    * * `burst`: the message may be sent although the writer is congested.
-   * * `wait`: there is memory for the message to wait.
+   * * `wait`: the message should wait, so that responses can pass it.
+   * * `unready`: the message has to wait.
    * * `slow`, `throttled`: the message is dropped.
    */
-  admitQos0?(): "burst" | "wait" | "slow" | "throttled";
+  admitQos0?(): Qos0Admission;
   /** Returns false if {@link sendPublish} would not send the message. Default: true. */
   canSend?(publication: Publication, options: DeliveryOptions, qos: Qos): boolean;
   /**

@@ -16,7 +16,7 @@ export { saveSession, saveSubscription } from "./move-session.ts";
 export type { MessageTap } from "./message-tap.ts";
 export type { Arrival } from "./newest-values.ts";
 export { OutState } from "./outbox.ts";
-export { type ClientWriter, PublishFlag, SendResult, type Successor } from "./client-writer.ts";
+export { type ClientWriter, PublishFlag, type Qos0Admission, SendResult, type Successor } from "./client-writer.ts";
 export { DurabilityLevels, type DurabilityRule } from "./durability-levels.ts";
 export type { Receiver } from "./receiver.ts";
 export { SessionRegistry } from "./registry.ts";

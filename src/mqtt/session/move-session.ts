@@ -3,7 +3,6 @@ import type { SubscriptionOptions } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, Router, Subscription } from "../router/mod.ts";
 import { LocalSession } from "./local-session.ts";
 import { Outbox } from "./outbox.ts";
-import { movedArrival } from "./send-order.ts";
 import type { Session } from "./session.ts";
 import type { SavedMessage, SavedSubscription, SavedDeliveryOptions, SessionState } from "./session-state.ts";
 
@@ -49,7 +48,6 @@ export function saveSession(session: Session, now: number): SessionState {
       publication: outbox.publication(position),
       options: deliveryOptionsOf(outbox.subscription(position)),
       sequence: session.persistent ? outbox.sequence(position) : 0,
-      arrival: outbox.arrival(position),
       body: outbox.body(position),
       isStored: outbox.handle(position) !== 0,
       handle: outbox.handle(position),
@@ -90,10 +88,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     return;
   }
   const outbox = new Outbox(state.stored !== null);
-  for (const message of state.messages) {
-    outbox.restore(message, options[message.options] as DeliveryOptions);
-    outbox.arrived(movedArrival(message.arrival ?? 0));
-  }
+  for (const message of state.messages) outbox.restore(message, options[message.options] as DeliveryOptions);
   outbox.endRestore(state.nextPacketId);
   session.takeOn(outbox, state.received);
 }

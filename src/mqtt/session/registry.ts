@@ -98,9 +98,9 @@ export class SessionRegistry {
       now: dependencies.loop.now,
       overflow: dependencies.dispatcher.overflow,
       order: new SendOrder(dependencies.journal),
-      waitingQos0: new Set(),
+      withWaitingQos0: new Set(),
       readAhead: new ReadAhead(dependencies.settings.readAheadBytesMax, dependencies.statistics, dependencies.loop.now),
-      totals: { excessSentBytes: 0 },
+      totals: { excessSentBytes: 0, waitingQos0: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
       sweeps: new SweepScheduler(dependencies.loop),
       storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
@@ -315,7 +315,8 @@ export class SessionRegistry {
     this.#context.readAhead.onTick(now);
     if (now >= this.#searchAt) this.#searchQueues(now);
     this.#context.sweeps.onTick();
-    for (const waiting of this.#context.waitingQos0) waiting.dropStale(now);
+    // QoS 0 messages stop waiting for a commit or a read when the store fails.
+    for (const { writer } of this.#context.withWaitingQos0) if (writer?.congested === false) writer.pumpLater();
   }
 
   #searchQueues(now: number): void {

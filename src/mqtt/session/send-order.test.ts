@@ -1,10 +1,27 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import { filter, jobs, kept, kinds, Pool } from "../../../test/fixtures/shard/worker-pool.ts";
 
 const slow = { properties: { ...kept, receiveMaximum: 4 } };
 const rounds = (count: number, ...topics: string[]): string[] =>
   jobs(count, "/").flatMap((number) => topics.map((topic) => topic + number));
+const named = (texts: readonly string[], name: RegExp): string[] => texts.filter((text) => name.test(text));
+const will = { topic: "t", payload: Buffer.from("offline"), qos: 0, retain: false, properties: {} } as const;
+
+/** Returns the messages that have arrived, without acknowledging them. */
+function seen({ inbox }: MemoryClient): string[] {
+  return inbox.flatMap((packet) => (packet.type === "publish" ? [Buffer.from(packet.payload).toString()] : []));
+}
+
+/** Connects a device, lets it report its status at QoS 1 unless it is `silent`, and breaks its connection. */
+async function loseDevice(pool: Pool, name: string, kind: "online" | "silent" = "online"): Promise<void> {
+  const device = await pool.connect(name, 0, { will });
+  if (kind === "online") device.publish("t", "online", { qos: 1 });
+  await pool.settled();
+  device.peer.end();
+  await pool.settled();
+}
 
 for (const kind of kinds) {
   describe(`the order of sending (${kind.shards} shards, ${kind.isDurable ? "durable" : "in memory"})`, () => {
@@ -12,13 +29,21 @@ for (const kind of kinds) {
     const paged = kind.isDurable ? { max_in_mem_pending_messages: 8 } : {};
 
     for (const qos of [1, 2] as const) {
-      it(`serves a slow worker's group and its own subscription oldest first (QoS ${qos})`, async () => {
-        await using pool = await Pool.start(kind, paged);
-        const worker = await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "reading/+"]);
-        const texts = rounds(8, "reading", "reading", "alarm", "alarm", "alarm");
-        await pool.publish(texts, { qos });
-        assert.deepEqual([await pool.work(worker, texts.length), pool.dropped], [texts, {}]);
-      });
+      for (const [busy, rare] of [
+        ["reading", "alarm"],
+        ["alarm", "reading"],
+      ] as const)
+        it(`sends a worker's ${rare}s long before 200 older ${busy}s have been sent (QoS ${qos})`, async () => {
+          await using pool = await Pool.start(kind, paged);
+          const worker = await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "reading/+"]);
+          for (const part of [rounds(200, busy), rounds(3, rare)]) await pool.publish(part, { qos });
+          const texts = await pool.work(worker, 203);
+          assert.ok(texts.indexOf(`${rare}/2`) < 50, `at ${texts.indexOf(`${rare}/2`)}`);
+          assert.deepEqual(
+            [named(texts, RegExp(busy)), named(texts, RegExp(rare)), pool.dropped],
+            [rounds(200, busy), rounds(3, rare), {}],
+          );
+        });
     }
 
     for (const limit of [60, 200])
@@ -64,12 +89,13 @@ for (const kind of kinds) {
     });
 
     for (const qos of [1, 2] as const)
-      it(`keeps the order of jobs and own messages after a handoff (QoS ${qos})`, async () => {
+      it(`keeps the order of jobs, and of own messages, after a handoff (QoS ${qos})`, async () => {
         await using pool = await Pool.start(kind, paged);
         await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "$share/app/paid/+", "own/+"]));
         const texts = rounds(30, "alarm", "alarm", "own", "paid", "own");
         await pool.publish(texts, { qos });
-        assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), texts.length), texts);
+        const received = await pool.work(await pool.connect("worker", 0, slow), texts.length);
+        for (const name of [/alarm|paid/, /own/]) assert.deepEqual(named(received, name), named(texts, name));
       });
 
     if (kind.isDurable && kind.shards > 1)
@@ -78,7 +104,8 @@ for (const kind of kinds) {
         await pool.leave(await pool.connect("worker", 1, slow, ["$share/app/alarm/+", "$share/app/paid/+", "own/+"]));
         const texts = [...rounds(1100, "alarm"), ...rounds(3, "paid", "own")];
         await pool.publish(texts);
-        assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), texts.length), texts);
+        const received = await pool.work(await pool.connect("worker", 0, slow), texts.length);
+        for (const name of [/alarm|paid/, /own/]) assert.deepEqual(named(received, name), named(texts, name));
       });
 
     it("keeps the jobs of the only worker after its UNSUBSCRIBE, and adds none", async () => {
@@ -111,26 +138,48 @@ for (const kind of kinds) {
     });
 
     for (const subscription of ["t", filter]) {
-      it(`lets QoS 0 pass only other publishers, and keeps an old will (${subscription})`, async () => {
+      it(`lets QoS 0 pass a full window (${subscription})`, async () => {
+        await using pool = await Pool.start(kind);
+        const reader = await pool.connect("reader", 1, slow, [subscription]);
+        const gateway = await pool.connect("gateway", 0);
+        for (const text of jobs(30)) gateway.publish("t", text, { qos: 1 });
+        gateway.publish("t", "state");
+        await pool.settled();
+        assert.deepEqual(seen(reader), [...jobs(4), "state"]);
+      });
+
+      it(`keeps a will between its device's earlier and later status (${subscription})`, async () => {
         await using pool = await Pool.start(kind);
         const reader = await pool.connect("reader", 1, slow, [subscription]);
         await pool.publish(jobs(4));
-        const will = { topic: "t", payload: Buffer.from("offline"), qos: 0, retain: false, properties: {} } as const;
-        const device = await pool.connect("device", 0, { will });
-        device.publish("t", "online", { qos: 1 });
-        device.publish("t", "stale");
-        await pool.settled();
-        device.peer.end();
-        await pool.settled();
+        await loseDevice(pool, "device");
+        (await pool.connect("device", 0)).publish("t", "back");
         (await pool.connect("bystander", 0)).publish("t", "other");
-        await pool.settled();
         for (let second = 0; second < 7; second++) await pool.broker.advance(1);
         assert.deepEqual(
-          [await pool.work(reader, 7), pool.dropped],
-          [[...jobs(4), "other", "online", "offline"], { slow_consumer: 1 }],
+          [await pool.work(reader, 8), pool.dropped],
+          [[...jobs(4), "other", "online", "offline", "back"], {}],
         );
       });
+
+      it(`keeps waiting QoS 0 wills for a lagging subscriber that reconnects (${subscription})`, async () => {
+        await using pool = await Pool.start(kind, paged);
+        const reader = await pool.connect("reader", 1, slow, [subscription]);
+        await pool.publish(jobs(4));
+        for (const name of jobs(10, "device")) await loseDevice(pool, name);
+        await pool.leave(reader);
+        const texts = await pool.work(await pool.connect("reader", 0, slow), 24);
+        assert.deepEqual([texts.slice(4), pool.dropped], [jobs(10).flatMap(() => ["online", "offline"]), {}]);
+      });
     }
+
+    it("sends a will at once if only the messages of other publishers wait", async () => {
+      await using pool = await Pool.start(kind);
+      const reader = await pool.connect("reader", 1, slow, ["t"]);
+      await pool.publish(jobs(30));
+      await loseDevice(pool, "device", "silent");
+      assert.deepEqual(seen(reader), [...jobs(4), "offline"]);
+    });
 
     it("keeps the QoS 0 messages of another publisher during a long catch-up", async () => {
       await using pool = await Pool.start(kind);
@@ -145,7 +194,7 @@ for (const kind of kinds) {
     });
 
     for (const subscription of ["t", filter])
-      it(`lets only the QoS 0 messages of other publishers pass an offline backlog (${subscription})`, async () => {
+      it(`lets QoS 0 messages pass an offline backlog (${subscription})`, async () => {
         await using pool = await Pool.start(kind, paged);
         await pool.leave(await pool.connect("reader", 0, slow, [subscription, "live"]));
         await pool.publish(jobs(1500));
@@ -155,7 +204,7 @@ for (const kind of kinds) {
         while (pool.shards.some(({ sessions }) => sessions.isSweeping));
         await pool.settled();
         const texts = await pool.work(reader, 1502);
-        assert.deepEqual([texts.slice(0, 101).includes("bystander"), texts.at(-1)], [true, "publisher"]);
+        assert.deepEqual(named(texts.slice(0, 102), /er$/), ["publisher", "bystander"]);
       });
 
     it("refuses commands at a full queue, while telemetry drops only its own oldest messages", async () => {
@@ -217,7 +266,7 @@ it("lets a worker at its subscription limit change to another group", async () =
   assert.deepEqual(await pool.work(worker, 5), [...jobs(4), "second/0"]);
 });
 
-it("uses one sequence number for a waiting job, however many messages pass that job", async () => {
+it("uses few sequence numbers for the messages that pass waiting jobs", async () => {
   await using pool = await Pool.start({ shards: 1, isDurable: true }, { max_inflight_shared: 1 });
   await pool.connect("worker", 0, { properties: kept }, [filter, "own/+"]);
   await pool.publish(jobs(200));

@@ -1,5 +1,5 @@
 // The outgoing messages of one session, from their arrival to the client's acknowledgement.
-import { heapCost } from "../../foundation/base/mod.ts";
+import { assert, heapCost } from "../../foundation/base/mod.ts";
 import { clientFields, isFailure, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
@@ -8,17 +8,26 @@ import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
 import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { HookMessage } from "../hooks/mod.ts";
-import { newestValueKey } from "./newest-values.ts";
+import { JobTurns } from "./job-turns.ts";
+import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
-import { QueueOrder } from "./queue-order.ts";
+import { QueuedWills } from "./queued-wills.ts";
 import { QueuePolicies } from "./queue-policies.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "./statistics.ts";
 import { deliveryOptionsOf, StoredBacklog } from "./stored-backlog.ts";
-import type { WaitingQos0 } from "./waiting-qos0.ts";
+import { WaitingQos0 } from "./waiting-qos0.ts";
 import { pumpedMax } from "./window-sizes.ts";
+
+/**
+ * The result of an attempt to send the first queued message.
+ * * `sent`: the message has left the queue.
+ * * `pending`: it waits briefly for a commit, a read, a lookup or the socket. QoS 0 messages stay behind it.
+ * * `blocked`: it waits for the client's window or for the end of an outage. QoS 0 messages pass it.
+ */
+type Attempt = "sent" | "pending" | "blocked";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
@@ -26,8 +35,9 @@ export class SendQueue {
   readonly #context: SessionContext;
   #backlog: Backlog | null = null;
   #policies: QueuePolicies | null = null;
-  /** Null until the queue competes with jobs or QoS 0 messages, or is read from the store. */
-  #order: QueueOrder | null = null;
+  #turns: JobTurns | null = null;
+  #waiting: WaitingQos0 | null = null;
+  #wills: QueuedWills | null = null;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
@@ -35,15 +45,15 @@ export class SendQueue {
     this.mailbox = mailbox;
     this.#context = mailbox.context;
     this.#isInherited = content === "inherited";
-    if (mailbox.unloaded > 0) this.#order = new QueueOrder(this.backlog, "local");
   }
 
-  get order(): QueueOrder {
-    return (this.#order ??= new QueueOrder(this.backlog, "local"));
+  get turns(): JobTurns {
+    return (this.#turns ??= new JobTurns(this.backlog));
   }
 
+  /** Null while no QoS 0 message waits. */
   get waiting(): WaitingQos0 | null {
-    return this.#order?.waiting ?? null;
+    return this.#waiting?.count === 0 ? null : this.#waiting;
   }
 
   get backlog(): Backlog {
@@ -70,8 +80,8 @@ export class SendQueue {
       if (subscription.group !== null && this.#insertJob(publication, subscription, retain)) return;
       if (writer?.holdLive?.(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
-      if (writer?.congested === true || this.waiting !== null) writer?.pumpLater();
-      else if (held && writer !== null) this.#context.pumpWhenCommitted(mailbox);
+      if (held && writer !== null) this.#context.pumpWhenCommitted(mailbox);
+      else if (mailbox.sendRoom > 0) writer?.pumpLater();
       return;
     }
     const outbox = this.mailbox.openOutbox();
@@ -87,10 +97,46 @@ export class SendQueue {
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
   }
 
-  /** Call when the connection has ended. */
-  disconnected(): void {
-    this.waiting?.dropStale(Infinity);
-    this.#order?.emptied();
+  /** Returns true if a QoS 0 message now waits or is dropped, and false if the caller sends it. */
+  postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const isNext = this.waiting === null && (this.mailbox.queued === 0 || this.mailbox.sendRoom === 0);
+    if (isNext && (!writer.congested || writer.admitQos0?.() === "burst")) return false;
+    this.wait(writer, { publication, subscription, retain });
+    return true;
+  }
+
+  /** Lets a QoS 0 message wait, or drops it at the output limits. */
+  wait(writer: ClientWriter, arrival: Arrival): void {
+    const { mailbox } = this;
+    const { publication, subscription, retain } = arrival;
+    const admission = writer.admitQos0?.() ?? (writer.congested ? "slow" : "unready");
+    if (admission === "throttled") return mailbox.drop(DropReason.rateLimited, publication);
+    if (writer.holdLive?.(publication, subscription, retain) === true) return;
+    const waiting = (this.#waiting ??= new WaitingQos0(mailbox));
+    const hasRoom = admission !== "slow" && (!waiting.isCrowded || (admission !== "unready" && this.#spill(writer)));
+    if (!hasRoom) return mailbox.drop(DropReason.slowConsumer, publication);
+    waiting.add(arrival, this.backlog.last);
+    return writer.pumpLater();
+  }
+
+  /** Moves the first waiting QoS 0 message to the output, even a congested output. Returns false if it cannot. */
+  #spill(writer: ClientWriter): boolean {
+    const { mailbox, waiting } = this;
+    assert(waiting !== null, "only a list with messages is crowded");
+    // Jobs need an output that drains, which a client under a permanent overload would never have again.
+    if (mailbox.lostMessages > 0 && this.#context.order.hasJobBefore(mailbox, Infinity)) return false;
+    const isConnected = (): boolean => mailbox.writer === writer;
+    while (isConnected() && this.backlog.first <= waiting.after && this.#sendQueued(writer) === "sent");
+    return isConnected() && waiting.sendFirst(writer) && isConnected();
+  }
+
+  /** Returns true if a will of the message's publisher on the same topic is still queued. */
+  followsWill(publication: Publication): boolean {
+    return this.#wills !== null && this.#wills.precede(publication, this.backlog.first);
+  }
+
+  #noteWill(publication: Publication, sequence: number): void {
+    (this.#wills ??= new QueuedWills()).add(publication, sequence, this.backlog.first);
   }
 
   canSendNow({ group }: Subscription): boolean {
@@ -99,20 +145,19 @@ export class SendQueue {
     if (writer === null || unloaded > 0) return false;
     if (outbox !== null && (outbox.queued > 0 || this.mailbox.isWindowFull())) return false;
     if ((outbox === null ? writer.sendQuota : outbox.room(writer)) <= 0 || writer.congested) return false;
-    if (this.waiting !== null && this.waiting.oldest < Infinity) return false;
-    return this.#context.order.backlogs.size === 0 || group !== null || !this.order.yieldsToJob(Infinity);
+    if (this.waiting !== null) return false;
+    // A message that competes with streams or with waiting jobs gets its turn in the queue.
+    return group === null ? !this.#context.order.hasJobBefore(this.mailbox, Infinity) : !writer.consumers;
   }
 
-  /** Puts the job that a backlog offers before the younger messages. Returns false if it has no such place. */
+  /** Puts a job before the client's own messages. Returns false if it is not the job's turn. */
   #insertJob(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { mailbox } = this;
-    const { offered } = this.#context.order;
-    const place = this.order.placeOfJob(offered);
-    if (place < 0) return false;
+    const place = this.turns.place(this.waiting);
+    if (place < 0 || this.turns.room(this.waiting) === 0) return false;
     this.backlog.insert(place, publication, subscription, retain);
-    this.order.queued(publication, subscription, "ahead");
     // A job that stayed in the queue would use up the room for the client's own messages.
-    if (mailbox.writer?.congested === false) this.#sendOldest(mailbox.writer, this.mailbox.openOutbox());
+    this.#sendQueued(mailbox.writer as ClientWriter);
     this.account();
     mailbox.writer?.pumpLater();
     return true;
@@ -122,7 +167,6 @@ export class SendQueue {
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
     const { mailbox } = this;
     const key = newestValueKey(this.mailbox, publication, subscription);
-    this.#order?.preventOverflow();
     const admission = admitOrDrop(mailbox, this, { publication, subscription }, key);
     if (admission === "fits") this.put(publication, subscription, retain, key);
     if (admission !== "provisional") return;
@@ -144,7 +188,10 @@ export class SendQueue {
         : this.policies.put(publication, subscription, retain, key);
     if (!isAdded) return mailbox.drop(DropReason.storeRefused, publication);
     mailbox.usage.noteTopic(publication.topic.name);
-    this.#order?.queued(publication, subscription, "last");
+    if (subscription.group !== null) this.turns.appendedJob(this.backlog.last);
+    const isWill = mailbox.online && this.#context.sessions.wills.mayBeWill(publication);
+    if (isWill || (Math.min(publication.qos, subscription.qos) === 0 && this.followsWill(publication)))
+      this.#noteWill(publication, this.backlog.last);
     return this.account();
   }
 
@@ -172,7 +219,6 @@ export class SendQueue {
   shift(): void {
     const outbox = this.mailbox.openOutbox();
     const { next } = outbox;
-    this.order.shifted(outbox.arrival(next));
     this.mailbox.durable?.log.requireWrite();
     this.mailbox.removing(outbox, next);
     this.#policies?.dequeued(outbox.sequence(next));
@@ -232,49 +278,67 @@ export class SendQueue {
     const outbox = this.mailbox.openOutbox();
     // New QoS 0 messages join the waiting messages, so a fixed budget would never catch up with a fast publisher.
     let left = pumpedMax + 2 * (this.waiting?.takeAdded() ?? 0);
-    // Sending may close the connection.
-    while (left > 0 && this.mailbox.writer === writer && !writer.congested && this.#sendOldest(writer, outbox)) left--;
+    while (left > 0 && this.#sendNext(writer)) left--;
     if (durable !== null && durable.messages > 0 && this.mailbox.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
-      const isIdle = outbox.next < 0 && (outbox.room(writer) > 0 || this.waiting !== null) && !writer.congested;
+      const isIdle = outbox.next < 0 && outbox.room(writer) > 0 && !writer.congested;
       if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this);
     }
     this.account();
     return left === 0 && (outbox.queued > 0 || this.waiting !== null);
   }
 
-  /** Sends the oldest message that the client may be sent. Returns false if there is none, or if it is a job. */
-  #sendOldest(writer: ClientWriter, outbox: Outbox): boolean {
-    const waiting = this.waiting;
-    if (waiting === null) return this.#sendQueued(writer, outbox);
-    const { oldest } = waiting;
-    if (this.order.oldest <= oldest && this.#sendQueued(writer, outbox)) return true;
-    return oldest < Infinity && !this.order.yieldsToJob(oldest) && waiting.sendOldest(writer);
+  /** Lets the jobs have their turn, and then sends the oldest other message. Returns false if none can be sent. */
+  #sendNext(writer: ClientWriter): boolean {
+    const { mailbox } = this;
+    const isCompeting = mailbox.subscriptions.hasShared && (mailbox.queued > 0 || this.waiting !== null);
+    if (isCompeting && this.turns.isDue && this.turns.room(this.waiting) > 0)
+      this.#context.sessions.groups.backlogs.drainFor(mailbox);
+    // Sending may close the connection.
+    if (mailbox.writer !== writer || writer.congested) return false;
+    const { waiting } = this;
+    if (waiting === null) return mailbox.queued > 0 && this.#sendQueued(writer) === "sent";
+    const attempt = this.backlog.first <= waiting.after ? this.#sendQueued(writer) : "blocked";
+    if (attempt !== "blocked") return attempt === "sent";
+    this.#turns?.sentOwn();
+    return waiting.sendFirst(writer);
   }
 
-  #sendQueued(writer: ClientWriter, outbox: Outbox): boolean {
+  #sendQueued(writer: ClientWriter): Attempt {
+    const outbox = this.mailbox.openOutbox();
     const position = outbox.next;
-    if (position < 0 || (outbox.room(writer) <= 0 && outbox.qos(position) > 0)) return false;
+    if (position < 0) return outbox.room(writer) > 0 ? this.#storeAttempt : "blocked";
+    const qos = outbox.qos(position);
+    // A newest value can be replaced only until it is written, so it waits until the socket has taken all output.
+    if (qos === 0) return writer.isLagging === true ? "pending" : this.#sendFirst(writer, outbox, position);
+    if (outbox.room(writer) <= 0) return "blocked";
     if (outbox.state(position) !== OutState.queued) return this.#resend(writer, outbox, position);
-    const isMember = this.mailbox.subscriptions.hasShared;
-    if (isMember) {
-      const arrival = outbox.arrival(position);
-      if (this.order.placeOfJob(arrival - 1) === position && this.order.yieldsToJob(arrival)) return false;
-      // A queued QoS 0 message needs no room, but must not pass the jobs that wait for room.
-      if (outbox.room(writer) <= 0 && this.#context.order.hasJobBefore(this.mailbox, arrival)) return false;
+    // Gaps let the packet identifiers wrap early. Only the derived identifier is known after a restart.
+    const hasGaps = this.mailbox.subscriptions.hasShared || Boolean(writer.consumers);
+    if (this.mailbox.isWindowFull() || (qos === 2 && hasGaps && outbox.isIdTaken(position))) return "blocked";
+    if (qos === 2 && !this.#context.journal.isSafe(outbox.handle(position))) {
+      this.#policies?.pin(outbox.sequence(position));
+      this.#context.pumpWhenCommitted(this.mailbox);
+      return this.#storeAttempt;
     }
-    // Unused places let the packet identifiers wrap early. Only the derived identifier is known after a restart.
-    if (outbox.qos(position) === 2 && (isMember || writer.consumers) && outbox.isIdTaken(position)) return false;
-    // The last place in the window is for the client's streams and work queues.
-    if (writer.consumers?.inflight === 0 && outbox.inflight > 0 && outbox.room(writer) === 1) return false;
-    const isUncommitted = outbox.qos(position) === 2 && !this.#context.journal.isSafe(outbox.handle(position));
-    // They alternate with the queue in a window of one message.
-    const rivals = writer.sendQuota === 1 && outbox.inflight === 0 && !isUncommitted ? writer.consumers : null;
-    if (rivals && this.backlog.hasPlaceBefore(position) && rivals.claimsTurn()) return false;
-    if (!isUncommitted) return this.#sendFirst(writer, outbox, position);
-    this.#policies?.pin(outbox.sequence(position));
-    this.#context.pumpWhenCommitted(this.mailbox);
-    return false;
+    return this.#yieldsToStreams(writer, outbox) ? "blocked" : this.#sendFirst(writer, outbox, position);
+  }
+
+  /** The last place in the window is for streams and work queues. A window of one message alternates. */
+  #yieldsToStreams(writer: ClientWriter, outbox: Outbox): boolean {
+    const { consumers } = writer;
+    if (consumers?.inflight !== 0 || outbox.room(writer) > 1) return false;
+    return outbox.inflight > 0 || (this.backlog.hasPlaceBefore(outbox.next) && consumers.claimsTurn());
+  }
+
+  /** The result for a message that waits for a commit or a read. */
+  get #storeAttempt(): Attempt {
+    return this.#context.journal.admit("replace") === "admitted" ? "pending" : "blocked";
+  }
+
+  /** The result for a message whose receive right is unknown. QoS 0 gets a decision if the source is unavailable. */
+  #lookupAttempt(writer: ClientWriter, publication: Publication): Attempt {
+    return this.mailbox.maySend(writer, publication, 0) === null ? "pending" : "blocked";
   }
 
   /** Takes the result of `DurableQueue.load`: empty if the messages are uncommitted or lost. */
@@ -314,64 +378,69 @@ export class SendQueue {
     const options = deliveryOptionsOf(this.mailbox, message);
     if (state === "sent" || publication === null) return outbox.resume(publication, options, qos, retain);
     outbox.enqueue(publication, options, qos, retain);
-    // A newest value may be in the place of an older value.
-    const body = newestValueKey(this.mailbox, publication, options) === null ? message.body : 0;
-    return outbox.arrived(this.order.storedArrival(message.sequence, body));
+    outbox.arrived(message.body);
+    return this.#adopt(outbox, outbox.last);
   }
 
-  /** Sends or drops a queued message. Returns false if the message must wait. */
-  #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): boolean {
+  /** Learns what a message from the store or from a handoff means for the order. */
+  #adopt(outbox: Outbox, position: number): void {
+    if (outbox.state(position) !== OutState.queued) return;
+    const sequence = outbox.sequence(position);
+    if (outbox.subscription(position).group !== null) this.turns.appendedJob(sequence);
+    // A stored will looks like any other message, but by default no other message is queued at QoS 0.
+    if (outbox.qos(position) === 0) this.#noteWill(outbox.publication(position) as Publication, sequence);
+  }
+
+  /** Sends or drops a queued message. */
+  #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): Attempt {
     const { mailbox } = this;
-    if (outbox.qos(position) > 0 && this.mailbox.isWindowFull()) return false;
+    assert(position === outbox.next, "a queue is sent in its order");
     const publication = outbox.publication(position) as Publication;
     const subscription = outbox.subscription(position);
     // [MQTT-3.3.2-5]
     const expired = publication.secondsLeft(this.#context.now()) === 0;
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
     const maySend = !expired && this.mailbox.maySend(writer, publication, 1);
-    if (maySend === null) return false;
+    if (maySend === null) return this.#lookupAttempt(writer, publication);
     this.#policies?.dequeued(outbox.sequence(position));
-    this.#order?.dequeued(subscription, outbox.arrival(position));
+    if (subscription.group === null) this.#turns?.sentOwn();
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     const isReturned = !expired && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend || outbox.qos(position) === 0) {
       mailbox.removing(outbox, position);
       outbox.remove(position);
-      if (isReturned) return true;
+      if (isReturned) return "sent";
       if (maySend) mailbox.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
       else mailbox.drop(expired ? DropReason.expired : DropReason.denied, publication);
-      return true;
+      return "sent";
     }
     if (mailbox.durable?.sending(outbox.sequence(position)) === true) flags |= PublishFlag.dup;
     const packetId = outbox.sendNext(this.#mustKeep(subscription));
     this.#transmit(publication, subscription, flags, packetId);
-    return true;
+    return "sent";
   }
 
-  /**
-   * [MQTT-4.4.0-1] Resends a PUBLISH or PUBREL that was unacknowledged on the previous connection. Returns false if the
-   * message must wait.
-   */
-  #resend(writer: ClientWriter, outbox: Outbox, position: number): boolean {
+  /** [MQTT-4.4.0-1] Resends a PUBLISH or PUBREL that was unacknowledged on the previous connection. */
+  #resend(writer: ClientWriter, outbox: Outbox, position: number): Attempt {
     const publication = outbox.publication(position);
     const maySend = publication === null || this.mailbox.maySend(writer, publication, 1);
-    if (maySend === null) return false;
+    if (maySend === null) return this.#lookupAttempt(writer, publication as Publication);
     const packetId = outbox.sendNext(true);
     if (publication === null) {
       writer.sendPubrel(packetId);
-      return true;
+      return "sent";
     }
     // [MQTT-4.8.2-5] A QoS 2 message that was sent never goes to another member.
     const isReturned = outbox.qos(position) === 1 && this.#returnsToGroup(writer, outbox, position);
     if (isReturned || !maySend) {
       if (!isReturned) this.mailbox.drop(DropReason.denied, publication);
       this.mailbox.finish(outbox, outbox.find(packetId));
-      return true;
+      return "sent";
     }
     // [MQTT-3.3.1-1] [MQTT-4.3.3-7] Message expiry applies only before the first send.
     const flags = PublishFlag.dup | (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     this.#transmit(publication, outbox.subscription(position), flags, packetId);
-    return true;
+    return "sent";
   }
 
   /** Returns true if this connection cannot receive a message of a shared group, and the group has taken it back. */
@@ -490,7 +559,7 @@ export class SendQueue {
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
     mailbox.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
     if (mailbox.qosMin === 0) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
-    if (mailbox.queued === 0) this.#order?.emptied();
+    if (mailbox.queued === 0) this.#wills = null;
     if (this.#isInherited && mailbox.queued === 0) this.#isInherited = false;
     const isLong = mailbox.qosMin === 0 && this.#context.statistics.memory.stopsQueue(mailbox.usage.memoryBytes);
     const isFull = this.#refusesAll() || (isLong && heapForMessage(mailbox) > 0);
@@ -509,11 +578,14 @@ export class SendQueue {
 
   /** Call when the outbox has been replaced, after a handoff or at the end of the session. */
   reset(): void {
-    this.disconnected();
+    this.#waiting?.clear();
     this.#policies?.close();
     this.#policies = null;
     this.#isInherited = this.mailbox.queued > 0;
-    this.#order = this.#isInherited ? new QueueOrder(this.backlog, "moved") : null;
+    this.#turns = null;
+    this.#wills = null;
+    const { outbox } = this.mailbox;
+    outbox?.forEach((position) => this.#adopt(outbox, position));
     this.restored();
   }
 }

@@ -10,7 +10,6 @@ import type { SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
 import type { StoredName } from "./outbox.ts";
 import type { SweepScheduler } from "./sweep-scheduler.ts";
-import type { WaitingQos0 } from "./waiting-qos0.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { RegistryDependencies, SessionRegistry } from "./registry.ts";
 
@@ -32,11 +31,11 @@ export interface SessionContext extends RegistryDependencies {
   readonly now: () => number;
   readonly overflow: OverflowPolicy;
   readonly order: SendOrder;
-  /** The lists that have messages, which age. */
-  readonly waitingQos0: Set<WaitingQos0>;
+  /** The sessions whose QoS 0 messages wait. */
+  readonly withWaitingQos0: Set<Mailbox>;
   readonly readAhead: ReadAhead;
-  /** The sum of `QueueAccount.excessSentBytes` over the shard's sessions. */
-  readonly totals: { excessSentBytes: number };
+  /** The sums of `QueueAccount.excessSentBytes` and of `WaitingQos0.count` over the shard's sessions. */
+  readonly totals: { excessSentBytes: number; waitingQos0: number };
   /** Pumps the session after the next commit. */
   readonly pumpWhenCommitted: (mailbox: Mailbox) => void;
   readonly sweeps: SweepScheduler;

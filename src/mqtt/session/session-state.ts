@@ -31,8 +31,6 @@ export interface SavedMessage extends Readonly<Omit<StoredName, "handle">> {
   readonly publication: Publication | null;
   /** Index into {@link SessionState.options}. */
   readonly options: number;
-  /** See `SendOrder`. Absent from a node that runs 0.4.0. */
-  arrival?: number;
   /** True if the message is stored. */
   readonly isStored: boolean;
   /** Present only on the saving shard. After a cancelled handoff, the message may still have to wait for its commit. */

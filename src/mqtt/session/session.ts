@@ -11,6 +11,7 @@ import { type ClientWriter, PublishFlag } from "./client-writer.ts";
 import { newestValueKey } from "./newest-values.ts";
 import { admit, exceededLimit } from "./queue-admission.ts";
 import { expiryTimeOf } from "./queue-policies.ts";
+import { mayHaveQueued } from "./queued-wills.ts";
 import type { Receiver } from "./receiver.ts";
 import { DropReason } from "./statistics.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -109,7 +110,12 @@ export class Session extends Mailbox implements Receiver {
   }
 
   get sharedRoom(): number {
-    return this.online ? this.queue.order.roomForJobs(this.context.order.offered) : 0;
+    return this.online ? this.queue.turns.room(this.queue.waiting) : 0;
+  }
+
+  /** Call after a shared group has chosen this member. */
+  tookJob(): void {
+    this.#queue?.turns.tookJob();
   }
 
   readinessFor(publication: Publication, member: Subscription): Readiness {
@@ -226,7 +232,7 @@ export class Session extends Mailbox implements Receiver {
     if (isAllowed !== null) return isAllowed;
     if (qos > 0) this.queue.enqueue(publication, subscription, retain);
     else if (!this.#queuesWithoutAck(publication, subscription, retain))
-      this.queue.order.wait(writer, { publication, subscription, retain });
+      this.queue.wait(writer, { publication, subscription, retain });
     return false;
   }
 
@@ -234,18 +240,31 @@ export class Session extends Mailbox implements Receiver {
     if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
     const { writer } = this;
     if (writer === null) return;
-    const mayWait = writer.congested || this.#queue !== null || this.persistent || this.context.order.backlogs.size > 0;
-    if (mayWait && this.#postpones(writer, publication, subscription, retain)) return;
+    if ((writer.congested || this.hasUnsent) && this.#postpones(writer, publication, subscription, retain)) return;
     this.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
   }
 
   /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
   #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    if (!writer.congested && !this.hasUnsent && this.context.order.backlogsOf(this).length === 0) return false;
-    return this.queue.order.postpones(writer, publication, subscription, retain);
+    if (!this.#queuesWill(writer, publication)) return this.queue.postpones(writer, publication, subscription, retain);
+    if (writer.holdLive?.(publication, subscription, retain) !== true)
+      this.queue.put(publication, subscription, retain);
+    writer.pumpLater();
+    return true;
   }
 
-  /** The memory of the QoS 0 messages that wait for the connection. */
+  /** A will that has to wait joins the queue, where it passes nothing and outlives the connection. */
+  #queuesWill(writer: ClientWriter, publication: Publication): boolean {
+    const { sessions, journal } = this.context;
+    const mustWait = sessions.wills.mayBeWill(publication)
+      ? writer.congested || this.waitingBytes > 0 || mayHaveQueued(this, publication.publisherId)
+      : this.queue.followsWill(publication);
+    // Wills may double a full queue. Beyond that they pass it, because order is never paid for with loss.
+    if (!mustWait || exceededLimit(this, 1 - this.queuedMessagesMax, publication.keptBytes) !== null) return false;
+    return !this.persistent || journal.admit("buffer") === "admitted";
+  }
+
+  /** The size of the QoS 0 messages that wait for the connection. */
   get waitingBytes(): number {
     return this.#queue?.waiting?.bytes ?? 0;
   }
@@ -258,20 +277,16 @@ export class Session extends Mailbox implements Receiver {
   /** Detaches the connection. */
   disconnect(): void {
     this.writer = null;
-    this.#queue?.disconnected();
+    this.#queue?.waiting?.clear();
     this.accountQueuedBytes();
   }
 
   /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */
   #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const { writer } = this;
-    // A job in its turn precedes the queued messages.
-    const { offered } = this.context.order;
-    const isOffered = subscription.group !== null && offered < Infinity;
-    if (isOffered && writer?.congested === false && offered <= this.queue.order.oldest) return false;
     // After a reconnect, new messages must not overtake the queued ones.
     const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
-    const isBehind = writer !== null && (writer.congested || this.queued > 0);
+    const isBehind = writer !== null && (writer.congested || writer.isLagging === true || this.hasUnsent);
     if (!isKept && (!isBehind || newestValueKey(this, publication, subscription) === null)) return false;
     if (writer?.holdLive?.(publication, subscription, retain) === true) return true;
     if (this.persistent && this.context.journal.admit("add") !== "admitted")

@@ -1,5 +1,5 @@
 import { parseFilter } from "../../foundation/protocol/mod.ts";
-import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
+import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import { durableHandle, type Publication, type StoredMessage } from "../../storage/store/mod.ts";
 import { type BacklogEntry, type BacklogPage, type BacklogRange, type DeferredRead, Backlog } from "./backlog.ts";
 import { deliveryQos } from "./delivery-qos.ts";
@@ -7,10 +7,7 @@ import type { DurableQueue } from "./durable-queue.ts";
 import type { Arrival } from "./newest-values.ts";
 import type { Mailbox } from "./mailbox.ts";
 import { Limit } from "./statistics.ts";
-import { scannedBytes, windowOf } from "./window-sizes.ts";
-
-/** Unused places use up packet identifiers. */
-const spareMax = 4096;
+import { scannedBytes, turnMessages, windowOf } from "./window-sizes.ts";
 
 /** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
 export class StoredBacklog extends Backlog {
@@ -19,8 +16,6 @@ export class StoredBacklog extends Backlog {
   #changed: Map<number, BacklogEntry | null> | null = null;
   /** The last message that may have been sent before a crash; null until the first read. */
   #unsureEnd: number | null = null;
-  /** `SendOrder.jobs` when this queue last left places for jobs. */
-  #jobsSeen = -Infinity;
 
   constructor(mailbox: Mailbox, durable: DurableQueue) {
     super(mailbox);
@@ -41,15 +36,11 @@ export class StoredBacklog extends Backlog {
     const window = windowOf(mailbox, publication.durable || qos === 2 ? "stored" : "transient");
     // A message whose publisher waits for this session must not be written, and has limits of its own.
     const isUnstored = durable.awaitedAcks !== null && durable.awaitedAcks.current !== null;
-    // A job that was read back from the store would have a new arrival number, and QoS 0 messages would pass it.
-    const offered = subscription.group === null ? Infinity : mailbox.context.order.offered;
-    const isDueJob = offered < Infinity && mailbox.queued < mailbox.sendRoom;
-    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && (isDueJob || mailbox.queued < window)));
+    const inMemory = durable.messages === 0 && (isUnstored || (hasMemory && mailbox.queued < window));
     // The message is not durable, so it may be dropped.
     if (!inMemory && !publication.durable && this.mailbox.context.journal.admit("buffer") !== "admitted") return false;
     durable.describe(qos, retain, false);
-    if (subscription.group === null && mailbox.subscriptions.hasShared) this.#leavePlacesForJobs();
-    if (mailbox.writer?.consumers) durable.continueAfter(this.last + 1);
+    this.#leaveGap();
     const holder = inMemory ? this.outbox : this.mailbox.context.storeOnly;
     durable.record(holder, publication, subscription, !inMemory);
     if (inMemory) return super.add(publication, subscription, retain);
@@ -57,24 +48,12 @@ export class StoredBacklog extends Backlog {
     return true;
   }
 
-  /** A stored queue is sent in the order of its sequence numbers, so each older job needs a free number. */
-  #leavePlacesForJobs(): void {
-    const { subscriptions, context, online, queued } = this.mailbox;
-    let places = 0;
-    let otherMembers = 0;
-    for (const { group } of subscriptions.shared) {
-      otherMembers += (group as SharedGroup).size - 1 + (group?.crossShard?.remoteCount ?? 0);
-      const backlog = context.sessions.groups.backlogs.get(group as SharedGroup);
-      if (backlog === null) continue;
-      // A backlog on another shard has an unknown size, and gets every other place.
-      places += backlog.size + 1;
-    }
-    const { jobs } = context.order;
-    // The jobs that other members return during the client's absence go first, and must not use up those places.
-    const spare = online || queued > 0 ? 0 : Math.min(spareMax, otherMembers * context.settings.sharedInflightMax);
-    // Each job gets a place only once, so sequence numbers grow no faster than messages arrive.
-    this.#durable.continueAfter(this.last + spare + Math.min(places, jobs - this.#jobsSeen + 1));
-    this.#jobsSeen = jobs;
+  /** A stored queue is sent in the order of its sequence numbers, so jobs and streams need a gap for their turns. */
+  #leaveGap(): void {
+    const { subscriptions, writer } = this.mailbox;
+    const phase = this.last % (2 * turnMessages);
+    const forJobs = subscriptions.hasShared && phase >= turnMessages ? 2 * turnMessages - phase : 0;
+    this.#durable.continueAfter(this.last + forJobs + (writer?.consumers ? 1 : 0));
   }
 
   override hasPlaceBefore(position: number): boolean {

@@ -1,192 +1,107 @@
 // The QoS 0 messages that a connection cannot send yet. They are neither stored nor kept for the next connection.
-import { heapCost } from "../../foundation/base/mod.ts";
+import { assert, heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
-import type { Subscription } from "../router/mod.ts";
 import { type ClientWriter, PublishFlag } from "./client-writer.ts";
 import type { Mailbox } from "./mailbox.ts";
+import type { Arrival } from "./newest-values.ts";
 import { DropReason } from "./statistics.ts";
-import type { QueueOrder } from "./queue-order.ts";
 
-/** A message that has waited this long is dropped, unless it is a will or part of a retained replay. */
-const ageMillisecondsMax = 5000;
+/** The waiting messages of a shard take at most about 40 MB of heap, apart from the allowance of each client. */
+const shardMessagesMax = 65_536;
 
-/** What precedes a message: only earlier output, or its publisher's messages in the session's queue or in a backlog. */
-type Behind = "output" | "queue" | "jobs";
-
-/** A message waits until the queues that `behind` names have no arrival number up to `after`. */
-export interface Obstruction {
-  behind: Behind;
+interface Waiting extends Arrival {
+  /** The sequence number of the last message that the session had queued before this message. */
   readonly after: number;
-  /** True behind a stored backlog or unknown publishers. A client that catches up must not lose the message. */
-  readonly isAgeless?: boolean;
+  next: Waiting | null;
 }
 
-interface Waiting extends Obstruction {
-  /** Null once the message is sent or dropped. */
-  publication: Publication | null;
-  readonly subscription: Subscription;
-  readonly retain: boolean;
-  readonly arrival: number;
-  /** Counts the messages of this list. Copies of one message have the same arrival number. */
-  readonly serial: number;
-  /** Monotonic milliseconds. */
-  readonly staleAt: number;
-  /** The publisher's previous message, which may be in another lane. */
-  previous: Waiting | null;
-  next?: Waiting | null;
-}
-
-/** The messages that wait for the same cause and have the same age limit, oldest first. */
-interface Lane {
-  first: Waiting;
-  last: Waiting;
-}
-
-/** Holds the messages in lanes, so that a publisher with queued messages does not delay the other publishers. */
+/** A first-in, first-out list. A message has no age limit. */
 export class WaitingQos0 {
-  /** Total `Publication.keptBytes`. */
+  /** The approximate size of the packets, which counts towards the output limits. */
   bytes = 0;
+  count = 0;
+  /** The part of {@link count} that came through shared subscriptions. */
+  jobs = 0;
   readonly #mailbox: Mailbox;
-  readonly #order: QueueOrder;
-  readonly #lanes = new Set<Lane>();
-  readonly #lastOf = new Map<string, Waiting>();
+  #first: Waiting | null = null;
+  #last: Waiting | null = null;
   #added = 0;
-  #taken = 0;
 
-  constructor(mailbox: Mailbox, order: QueueOrder) {
-    this.#order = order;
+  constructor(mailbox: Mailbox) {
     this.#mailbox = mailbox;
   }
 
-  /** Returns what a new message has to follow here, or null. */
-  obstructionOf(publisherId: string): Obstruction | null {
-    return this.#lastOf.get(publisherId) ?? (this.oldest < Infinity ? onlyOutput : null);
+  /** The queued messages up to this sequence number are older than the first message here. */
+  get after(): number {
+    assert(this.#first !== null, "no QoS 0 message waits");
+    return this.#first.after;
   }
 
-  add(message: Publication, subscription: Subscription, retain: boolean, obstruction: Obstruction): void {
-    const { behind, after, isAgeless = false } = obstruction;
-    const { order, now, sessions, waitingQos0 } = this.#mailbox.context;
-    const { publisherId } = message;
-    // A will that a replay has held back can no longer be recognized.
-    const isReplayed = (retain && !subscription.retainAsPublished) || Boolean(this.#mailbox.writer?.live);
-    const isKept = isAgeless || isReplayed || sessions.wills.gate.isClosed(publisherId);
-    const staleAt = isKept ? Infinity : now() + ageMillisecondsMax;
-    const previous = this.#lastOf.get(publisherId) ?? null;
-    const publication = message.keepPooled();
-    const arrival = order.numberOf(message);
-    const serial = ++this.#added;
-    const waiting = { publication, subscription, retain, arrival, serial, behind, after, staleAt, previous };
-    if (this.bytes === 0) waitingQos0.add(this);
-    this.bytes += publication.keptBytes;
-    this.#mailbox.context.statistics.memory.charge(heapCost.message);
-    this.#lastOf.set(publisherId, waiting);
-    this.#append(waiting);
+  /** True if the heap has no room for another message. A small message takes far less memory once it is encoded. */
+  get isCrowded(): boolean {
+    const { statistics, totals } = this.#mailbox.context;
+    if (this.count * heapCost.message <= statistics.memory.allowanceBytes) return false;
+    return totals.waitingQos0 >= shardMessagesMax || !statistics.memory.hasRoom(MemoryUse.cache);
   }
 
-  /** Call when a queue has learned its publishers. Releases the messages of all other publishers. */
-  reconsider(): void {
-    const mailbox = this.#mailbox;
-    const queues = [this.#order, ...this.#mailbox.context.order.backlogsOf(mailbox)];
-    const all: Waiting[] = [];
-    for (const { first } of this.#lanes)
-      for (let each: Waiting | null = first; each; each = each.next ?? null) all.push(each);
-    this.#lanes.clear();
-    for (const waiting of all.toSorted((one, other) => one.serial - other.serial)) {
-      const { publisherId } = waiting.publication as Publication;
-      if (queues.every((queue) => queue.lastArrivalOf(publisherId) < 0)) waiting.behind = "output";
-      this.#append(waiting);
-    }
-    mailbox.writer?.pumpLater();
-  }
-
-  #append(waiting: Waiting): void {
-    const { behind, staleAt, subscription } = waiting;
-    waiting.next = null;
-    for (const lane of this.#lanes) {
-      if (lane.last.behind !== behind || (lane.last.staleAt === Infinity) !== (staleAt === Infinity)) continue;
-      if ((lane.last.subscription.group === null) !== (subscription.group === null)) continue;
-      lane.last = lane.last.next = waiting;
-      return;
-    }
-    this.#lanes.add({ first: waiting, last: waiting });
+  add({ publication, subscription, retain }: Arrival, after: number): void {
+    const waiting = { publication: publication.keepPooled(), subscription, retain, after, next: null };
+    if (this.#last === null) this.#first = waiting;
+    else this.#last.next = waiting;
+    this.#last = waiting;
+    this.#added++;
+    this.#count(waiting, 1);
   }
 
   /** Returns the number of messages that were added since the last call. */
   takeAdded(): number {
-    const added = this.#added - this.#taken;
-    this.#taken = this.#added;
+    const added = this.#added;
+    this.#added = 0;
     return added;
   }
 
-  /** The arrival number of the oldest message that follows no other message; Infinity if there is none. */
-  get oldest(): number {
-    return this.#nextLane()?.first.arrival ?? Infinity;
-  }
-
-  #nextLane(): Lane | null {
-    let next: Lane | null = null;
-    for (const lane of this.#lanes) {
-      if ((next === null || lane.first.arrival < next.first.arrival) && !this.#isObstructed(lane.first)) next = lane;
-    }
-    return next;
-  }
-
-  #isObstructed(waiting: Waiting): boolean {
-    const { behind, after, subscription } = waiting;
-    const previous = previousOf(waiting);
-    if (behind !== "output" && this.#order.oldest <= after) return true;
-    if (behind !== "jobs") return previous !== null;
-    if (subscription.group === null && this.#order.passesJobs(after)) return previous?.subscription.group === null;
-    return previous !== null || this.#mailbox.context.order.hasJobBefore(this.#mailbox, after + 1);
-  }
-
-  /** Sends or drops the {@link oldest} message. Returns false while its receive right is being looked up. */
-  sendOldest(writer: ClientWriter): boolean {
+  /** Sends or drops the first message. Returns false while its receive right is being looked up. */
+  sendFirst(writer: ClientWriter): boolean {
+    assert(this.#first !== null, "no QoS 0 message waits");
     const mailbox = this.#mailbox;
-    const lane = this.#nextLane() as Lane;
-    const { subscription, retain } = lane.first;
-    const isAllowed = mailbox.maySend(writer, lane.first.publication as Publication, 0);
+    const { publication, subscription, retain } = this.#first;
+    const isAllowed = mailbox.maySend(writer, publication, 0);
     if (isAllowed === null) return false;
-    const publication = this.#shift(lane);
+    this.#remove(this.#first);
     // [MQTT-3.3.2-5]
-    if (publication.secondsLeft(this.#mailbox.context.now()) === 0) mailbox.drop(DropReason.expired, publication);
+    if (publication.secondsLeft(mailbox.context.now()) === 0) mailbox.drop(DropReason.expired, publication);
     else if (!isAllowed) mailbox.drop(DropReason.denied, publication);
     else mailbox.sent(writer.sendPublish(publication, subscription, retain ? PublishFlag.retain : 0, 0), publication);
     return true;
   }
 
-  /** Drops the messages that are too old at `now`. With Infinity, drops all messages. */
-  dropStale(now: number): void {
-    for (const lane of this.#lanes) {
-      while (lane.first.staleAt <= now && lane.first.publication !== null) {
-        this.#mailbox.drop(DropReason.slowConsumer, this.#shift(lane));
-        this.#mailbox.writer?.pumpLater();
-      }
-    }
+  /** Drops all messages, because the connection has ended. */
+  clear(): void {
+    while (this.#first !== null) this.#mailbox.drop(DropReason.slowConsumer, this.#remove(this.#first));
+    assert(this.count === 0 && this.bytes === 0 && this.jobs === 0, "an empty list has no totals");
   }
 
-  #shift(lane: Lane): Publication {
-    const { first } = lane;
-    const publication = first.publication as Publication;
-    if (!first.next) this.#lanes.delete(lane);
-    else lane.first = first.next;
-    first.publication = null;
+  #remove(first: Waiting): Publication {
+    this.#first = first.next;
+    if (this.#first === null) this.#last = null;
+    // Otherwise a removed entry of the old generation keeps its successors alive.
     first.next = null;
-    const last = this.#lastOf.get(publication.publisherId);
-    const previous = previousOf(first);
-    if (last === first && previous !== null) this.#lastOf.set(publication.publisherId, previous);
-    else if (last === first) this.#lastOf.delete(publication.publisherId);
-    this.bytes -= publication.keptBytes;
-    this.#mailbox.context.statistics.memory.charge(-heapCost.message);
-    if (this.bytes === 0) this.#mailbox.context.waitingQos0.delete(this);
-    return publication;
+    this.#count(first, -1);
+    return first.publication;
+  }
+
+  #count({ publication, subscription }: Waiting, change: 1 | -1): void {
+    const { statistics, totals, withWaitingQos0 } = this.#mailbox.context;
+    this.count += change;
+    this.bytes += change * packetBytesOf(publication);
+    if (subscription.group !== null) this.jobs += change;
+    totals.waitingQos0 += change;
+    statistics.memory.charge(change * heapCost.message);
+    if (this.count === 0) withWaitingQos0.delete(this.#mailbox);
+    else withWaitingQos0.add(this.#mailbox);
   }
 }
 
-/** The obstruction of a message whose publisher has no other unsent message. */
-export const onlyOutput: Obstruction = { behind: "output", after: -1 };
-
-function previousOf(waiting: Waiting): Waiting | null {
-  while (waiting.previous?.publication === null) waiting.previous = waiting.previous.previous;
-  return waiting.previous;
+function packetBytesOf({ topic, propertiesStart, propertiesEnd, payloadStart, payloadEnd }: Publication): number {
+  return 4 + topic.bytes.length + (propertiesEnd - propertiesStart) + (payloadEnd - payloadStart);
 }

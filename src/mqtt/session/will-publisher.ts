@@ -65,6 +65,8 @@ export class WillPublisher {
   readonly #held = new Set<PendingWill>();
   /** The will that is being routed. */
   #current: DueWill | null = null;
+  /** Wills that a retained replay or a backlog has held back, possibly until they have settled. */
+  readonly postponed: WeakSet<Publication> = new WeakSet();
   #isStopping = false;
   #isRemoved: RemovedUserCheck | null = null;
   #check: WillCheck | null = null;
@@ -158,6 +160,11 @@ export class WillPublisher {
   /** Returns the will of a publication that is being routed; null for any other message. */
   willOf(publication: Publication): DueWill | null {
     return this.#current?.publication === publication ? this.#current : null;
+  }
+
+  /** Returns true for a will that is being delivered, from any shard, and for the messages directly before it. */
+  mayBeWill(publication: Publication): boolean {
+    return this.gate.isClosed(publication.publisherId) || this.postponed.has(publication);
   }
 
   /** Returns true if a will of the client waits for objections from other shards. */

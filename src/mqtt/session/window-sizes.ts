@@ -3,11 +3,8 @@ import type { QueueLimits } from "./settings.ts";
 /** Maximum number of messages per pump call, so that one client does not block the others. */
 export const pumpedMax: number = 256;
 
-/** A queue with more publishers is not indexed further, and all QoS 0 messages wait for its stored part. */
-export const indexedPublishersMax: number = 16_384;
-
-/** Older jobs that a member with a long queue is sent before that queue may pass the rest. */
-export const jobRunMin: number = 128;
+/** The length of a turn of a group member's jobs, and of its own messages. The QoS 2 jobs of a turn share a commit. */
+export const turnMessages: number = 16;
 
 /** Messages in memory for an offline client: the head of a paused flow, or messages that need not be stored. */
 const offlineMessagesMax: number = 8;

@@ -64,6 +64,10 @@ export class FramedChannel extends Channel implements ChannelOwner {
     this.#dependencies.carrier.markAdmitted();
   }
 
+  override widenSendBuffer(): void {
+    this.#dependencies.carrier.widenSendBuffer();
+  }
+
   pause(): void {
     this.#paused = true;
     this.#dependencies.carrier.pause();

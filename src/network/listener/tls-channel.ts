@@ -114,6 +114,10 @@ export class TlsChannel extends Channel implements ChannelOwner {
     this.#carrier.markAdmitted();
   }
 
+  override widenSendBuffer(): void {
+    this.#carrier.widenSendBuffer();
+  }
+
   pause(): void {
     this.#paused = true;
     this.#carrier.pause();

@@ -41,6 +41,9 @@ export abstract class Channel {
   /** Called after authentication, so that a listener can lift its size limit for unauthenticated clients. */
   markAdmitted(): void {}
 
+  /** Lets the kernel take as many unsent bytes as it allows, because the alternative is to drop messages. */
+  widenSendBuffer(): void {}
+
   /** Describes the peer from the stream itself. Called at most once, possibly after the stream has closed. */
   protected abstract describePeer(): Peer;
 

@@ -160,6 +160,7 @@ export interface NativeHandle {
   /** Performs the first `count` entries of `sends`. */
   flush(count: number): void;
   write(slot: number, bytes: Buffer): void;
+  widenSendBuffer(slot: number): void;
   pause(slot: number): void;
   resume(slot: number): void;
   end(slot: number): void;

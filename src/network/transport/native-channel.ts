@@ -33,6 +33,10 @@ export class NativeChannel extends Channel {
     return this.slot < 0 ? 0 : (this.#shared.pending[this.slot] as number) + this.largeBytes;
   }
 
+  override widenSendBuffer(): void {
+    if (this.slot >= 0) this.#shared.handle.widenSendBuffer(this.slot);
+  }
+
   pause(): void {
     if (this.slot >= 0) this.#shared.handle.pause(this.slot);
   }

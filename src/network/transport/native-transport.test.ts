@@ -168,6 +168,19 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.ok(bytes < 1_000_000, `${bytes} bytes`);
     });
 
+    it("passes the waiting bytes to the kernel once the send buffer is widened", async () => {
+      await using wire = await openSockets(loopback, openNative({ backend }));
+      const { channel, peer } = await wire.connect();
+      peer.stopReading();
+      while (channel.waitingBytes < 500_000) {
+        fanOut(wire.turn, [channel], patterned(50_000, 1));
+        await turnsOver();
+      }
+      channel.widenSendBuffer();
+      for (let turn = 0; turn < 10_000 && channel.waitingBytes > 0; turn++) await turnsOver();
+      assert.equal(channel.waitingBytes, 0);
+    });
+
     it("runs in several threads that share a port, and ends with a thread that is ended abruptly", async () => {
       await using first = await startEcho({ backend });
       const { port } = first;

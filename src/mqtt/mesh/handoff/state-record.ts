@@ -83,8 +83,6 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
     if (state.stored !== null) writeName(writer, message);
     if (message.publication !== null) writeMessage(writer, message.publication, now);
   }
-  // Between nodes, the state ends an inbox entry, and 0.4.0 does not read this far.
-  for (const { arrival = 0 } of state.messages) writer.number(arrival);
 }
 
 /** Reads what {@link writeState} wrote. @param now monotonic milliseconds of this shard */
@@ -102,7 +100,7 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const nextPacketId = reader.short();
   const stored = reader.byte() === 0 ? null : readStored(reader);
   const saved = list(reader, () => readSaved(reader, messages, { now, isNamed: stored !== null }));
-  if (!reader.done) for (const message of saved) message.arrival = reader.number();
+  // Between nodes, the state ends an inbox entry, so the numbers that Akasa 0.5.0 appends can stay unread.
   const head = { clientId, expirySeconds, endsIn, willIn, lastConnection };
   return { ...head, will, received, subscriptions, records, options, nextPacketId, stored, messages: saved };
 }

@@ -50,6 +50,11 @@ export class BacklogQueue extends Session {
   /** The ranks of moved jobs, from the sequence number `first` on. The store has only their new numbers. */
   #moved: { readonly first: number; readonly ranks: number[] } | null = null;
 
+  /** The arrival number of the last job that has left: a lower bound while the next job is being read. */
+  #floor = 0;
+  /** A restored job may have been numbered by another shard, and precedes all jobs that arrive here later. */
+  #restored = { sequence: 0, arrival: 0 };
+
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);
     this.kind = idPattern.exec(localName(clientId))?.[1] as QueueKind;
@@ -65,10 +70,30 @@ export class BacklogQueue extends Session {
 
   /** The place of the first job in the order of sending; Infinity if the queue is empty. */
   get rank(): number {
-    const { oldest } = this.queue.order;
+    if (this.queued === 0) return Infinity;
+    const moved = this.#moved?.ranks[this.queue.backlog.first - this.#moved.first];
+    return moved ?? rankOffsets[this.kind] + this.#arrival;
+  }
+
+  get #arrival(): number {
     const { outbox } = this;
-    const moved = outbox?.queued ? this.#moved?.ranks[outbox.sequence(outbox.next) - this.#moved.first] : undefined;
-    return moved ?? (oldest < 0 ? oldest : rankOffsets[this.kind] + oldest);
+    if (!outbox?.queued) return this.#floor;
+    const isRestored = outbox.sequence(outbox.next) <= this.#restored.sequence;
+    return Math.min(outbox.arrival(outbox.next), isRestored ? this.#restored.arrival : this.context.order.last);
+  }
+
+  /** Call when the queue has been read from the store. */
+  markRestored(): void {
+    this.#restored = { sequence: this.durable?.lastSequence ?? 0, arrival: this.context.order.last };
+  }
+
+  /** Removes the first job, which the caller drops, or records in another queue in this turn. */
+  shift(): void {
+    const { first, context } = this;
+    // The member has to recognize a will that has settled while it waited here.
+    if (first !== null && this.queue.followsWill(first)) context.sessions.wills.postponed.add(first);
+    this.#floor = this.#arrival;
+    this.queue.shift();
   }
 
   override get queuedFilters(): TopicFilter[] {

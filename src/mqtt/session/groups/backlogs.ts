@@ -1,8 +1,9 @@
 // The lifecycle of a shard's backlogs: when they begin, are drained and end.
+import { assert } from "../../../foundation/base/mod.ts";
 import type { GroupName } from "../../router/mod.ts";
 import type { RemoteShards } from "../remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
-import type { Session } from "../session.ts";
+import type { Mailbox } from "../mailbox.ts";
 import { BacklogExchange, type BacklogPeers, type BacklogStatus } from "./backlog-exchange.ts";
 import type { BacklogQueue } from "./backlog-queue.ts";
 import { GroupBacklog } from "./group-backlog.ts";
@@ -65,17 +66,24 @@ export class Backlogs {
   /** Adopts a queue that was read from the store. */
   restore(queue: BacklogQueue): void {
     const group = queue.subscription?.group ?? null;
+    queue.markRestored();
     if (group !== null) this.obtain(group).adopt(queue);
     else queue.end();
   }
 
   /** Call when a session may have room again. Returns true if one of its groups has a backlog. */
-  onRoom(session: Session): boolean {
+  onRoom(session: Mailbox): boolean {
     if (this.#active.size === 0) return false;
     const backlogs = this.#context.order.backlogsOf(session);
-    if (session.writer?.congested === false || session.writer?.live)
-      for (const backlog of backlogs) this.#schedule(backlog);
+    if (session.writer?.congested === false) for (const backlog of backlogs) this.#schedule(backlog);
     return backlogs.length > 0;
+  }
+
+  /** Gives a member's groups their turn now, before the member sends its next own message. */
+  drainFor(session: Mailbox): void {
+    const { order } = this.#context;
+    assert(order.offered === Infinity, "a drain does not start another drain");
+    if (order.hasJobBefore(session, Infinity) && this.onRoom(session)) this.#drain();
   }
 
   /** Call after a member has joined, left, connected or disconnected. @param where the shard of that member */

@@ -44,7 +44,7 @@ export function drainBacklogs(
     publication.durable = dispatcher.levels.keeps(publication.topic.name);
     // [MQTT-3.3.2-5]
     if (publication.secondsLeft(now()) === 0) {
-      queue.queue.shift();
+      queue.shift();
       queue.drop(DropReason.expired, publication);
     } else {
       order.offered = queue.rank;
@@ -90,7 +90,7 @@ function give(
   if (bound === null || shard === exchange?.shards.shard) {
     const member = local?.choose(choice, publication, position, isBound ? Readiness.busy : Readiness.ready) ?? null;
     if (member !== null) {
-      queue.queue.shift();
+      queue.shift();
       deliverTo(member, publication);
       return true;
     }
@@ -99,7 +99,7 @@ function give(
       if (shard < 0 && each.size > 0) shard = exchange?.requester(backlog, each, queue.excluded) ?? -1;
   }
   if (shard < 0 || exchange === null || crossShard === null) return false;
-  queue.queue.shift();
+  queue.shift();
   // The strategy would choose this shard again, and the job would circle between the two shards.
   const excluded = bound?.shard === exchange.shards.shard ? [...queue.excluded, bound.shard] : queue.excluded;
   const arrival = queue.kind === "waiting" && position < 0 ? Math.max(0, order.offered) : undefined;
@@ -123,7 +123,7 @@ function skip(
   if (local.find(publication, Readiness.full) === null) {
     if (!mayBeTakenLater(backlog, publication, choice, excluded)) {
       const isDenied = local.find(publication, Readiness.unable) === null;
-      queue.queue.shift();
+      queue.shift();
       queue.drop(isDenied ? DropReason.denied : DropReason.tooLarge, publication);
       return true;
     }
@@ -131,7 +131,7 @@ function skip(
   }
   const skipped = backlog.skippedFor(local.audienceOf(publication), excluded, queue);
   if (skipped === queue) return false;
-  queue.queue.shift();
+  queue.shift();
   order.offered = Infinity;
   skipped.push(publication);
   return true;

@@ -92,23 +92,20 @@ export class GroupBacklog {
       if (queue.rank >= arrival) continue;
       const { writer } = session;
       // A job that the member cannot receive is about to be skipped.
-      const job = queue.kind === "skipped" || writer?.live ? queue.first : null;
+      const job = queue.kind === "skipped" ? queue.first : null;
       const member = job === null ? null : session.subscriptions.get(this.name);
       if (job === null || member === null || writer === null) return true;
       const qos = deliveryQos(job.qos, member.qos, session.qosMin);
-      // At QoS 0, a job has no place in the member's queue, and waits for the end of a retained replay.
-      if (qos === 0 && writer.live) continue;
       if (writer.canSend?.(job, member, qos) !== false && session.maySend(writer, job, 1) !== false) return true;
     }
-    // A message from a handoff waits until the next job from the other shard can be compared with it.
-    return (arrival >= 0 || (arrival !== this.#context.order.offered && !this.has("returned"))) && this.awaitsOlder;
+    // A returned or moved job precedes the jobs that are still on their way.
+    return arrival >= 0 && this.awaitsOlder;
   }
 
-  /** See `QueueOrder.lastArrivalOf`. */
-  lastArrivalOf(publisherId: string): number {
-    let last = this.awaitsOlder ? 0 : -1;
-    for (const { queue } of this.queues) last = Math.max(last, queue.order.lastArrivalOf(publisherId));
-    return last;
+  /** See `SendQueue.followsWill`. */
+  followsWill(publication: Publication): boolean {
+    for (const { queue } of this.queues) if (queue.followsWill(publication)) return true;
+    return false;
   }
 
   /** Returns true if a queue of this kind has messages. */
@@ -158,7 +155,6 @@ export class GroupBacklog {
   /** Appends a message. Only a `waiting` message is subject to the limits. */
   add(publication: Publication, kind: "waiting" | "returned", rank?: number): void {
     const queue = this.#last(kind) ?? this.#create(kind);
-    this.#context.order.jobs++;
     if (kind === "returned") queue.pushAccepted(publication, rank);
     else queue.push(publication);
     this.#wake();
@@ -235,7 +231,7 @@ export class GroupBacklog {
     const stored = this.#create(queue.kind);
     for (let message = queue.peek(); message !== null; message = queue.peek()) {
       const rank = queue.kind === "returned" ? queue.rank : undefined;
-      queue.queue.shift();
+      queue.shift();
       stored.pushAccepted(message, rank);
     }
     this.#remove(queue);

@@ -127,11 +127,19 @@ export class GroupDelivery {
     return this.#backlogs.exchange as BacklogExchange;
   }
 
-  /** A QoS 0 message waits only with `queue_qos0_messages`: for offline members, or behind other messages. */
-  #mayWait(group: GroupName, { qos }: Publication, onlineCount: number): boolean {
-    if (qos > 0 || this.#choice.queuesQos0 !== true) return qos > 0;
+  /**
+   * A QoS 0 message waits behind other jobs if it is a will or follows a will. With `queue_qos0_messages`, every QoS 0
+   * message does, and also waits for offline members.
+   */
+  #mayWait(group: GroupName, publication: Publication, onlineCount: number): boolean {
+    if (publication.qos > 0) return true;
+    const { order, sessions } = this.#context;
+    if (this.#choice.queuesQos0 !== true) {
+      if (onlineCount === 0 || order.backlogs.size === 0) return false;
+      return sessions.wills.mayBeWill(publication) || this.#backlogs.get(group)?.followsWill(publication) === true;
+    }
     // The other messages may belong to another group of the same member.
-    return onlineCount === 0 || this.#backlogs.hasPriority(group) || this.#context.order.backlogs.size > 0;
+    return onlineCount === 0 || this.#backlogs.hasPriority(group) || order.backlogs.size > 0;
   }
 
   #route(group: CrossShardGroup, publication: Publication, progress: GroupProgress): boolean {

@@ -2,6 +2,7 @@
 import type { CrossShardGroup, SharedChoice, SharedGroup, Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { Receiver } from "../receiver.ts";
+import { Session } from "../session.ts";
 
 /** The members of a group on this shard, and on all shards. Each is null if there are none. */
 export interface GroupView {
@@ -12,6 +13,7 @@ export interface GroupView {
 /** Gives the message to a member. */
 export function deliverTo(member: Subscription, publication: Publication): void {
   (member.subscriber as Receiver).deliver(publication, member, publication.retain && member.retainAsPublished);
+  if (member.subscriber instanceof Session) member.subscriber.tookJob();
 }
 
 /**
