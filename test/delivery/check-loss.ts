@@ -128,7 +128,9 @@ export function* checkResponses(broker: ReferenceBroker): Generator<Violation> {
   for (const message of trace.messages) {
     const { from, to } = broker.routingOf(message);
     if (message.isWill || message.qos === 0 || message.size === "empty" || message.acknowledgedAt < to) continue;
-    if (trace.mayBePaused(message.connection, from)) continue;
+    // A refusal stops only its own topic, except in the last moments of its connection.
+    const isClosing = message.connection.leftAt < to + 2500;
+    if (trace.mayBePaused(message.connection, from, isClosing ? null : message.topic)) continue;
     const isRefused = message.refusedAt < Infinity;
     if ((!isRefused && message.connection.leftAt < to) || trace.had(["failing"], from, to)) continue;
     if (mayMeetFullQueue(broker, message) || (!isRefused && trace.mayDelayResponse(message.connection, from, to)))

@@ -80,7 +80,7 @@ export class ReferenceBroker {
     if (message.refusedAt < Infinity) return { from, to, accepted: mayBeSent ? "maybe" : "no" };
     if (message.acknowledgedAt < Infinity) return { from, to, accepted: "yes" };
     const isRead = connection.leftAt > to || connection.end === "disconnect" || connection.end === "close";
-    if (trace.mayBePaused(connection, from)) return { from, to, accepted: "maybe" };
+    if (qos > 0 && trace.mayBePaused(connection, from)) return { from, to, accepted: "maybe" };
     // A takeover leaves unacknowledged messages to a client that resumes its session, unless it has sent DISCONNECT.
     const isResumed = laterConnections(trace, connection).some(
       (next) => next.openedAt < to && next.options.cleanStart !== true,

@@ -210,8 +210,8 @@ class HistoryRun {
       await this.#step({ do: "subscribe", client: `reader${shard}`, filter: "#", qos: 0 });
     }
     await this.#step({ do: "settle" });
-    for (const [client, { state, unsent, connection }] of this.#clients)
-      if (state === "connected" && unsent.length > 0 && !this.trace.mayBePaused(connection, Infinity))
+    for (const [client, { state, unsent }] of this.#clients)
+      if (state === "connected" && unsent.length > 0)
         this.trace.violations.push({
           rule: "publisher-stalled",
           detail: `${client} has ${unsent.length} messages left`,

@@ -137,8 +137,8 @@ export class Trace {
     );
   }
 
-  /** Returns true if the broker may have paused this 3.1.1 connection for a message sent before `time`. */
-  mayBePaused(connection: Connection, time: number): boolean {
+  /** Returns true if the broker may have refused a message that this 3.1.1 connection sent before `time`. */
+  mayBePaused(connection: Connection, time: number, topic: string | null = null): boolean {
     if (connection.options.client !== legacyClient) return false;
     const { openedAt, leftAt } = connection;
     const reasons = ["store_refused", "queue_full"];
@@ -151,6 +151,7 @@ export class Trace {
         message.connection.options.client === legacyClient &&
         (message.connection === connection || (message.resentAt ?? 0) > openedAt) &&
         message.qos > 0 &&
+        message.topic === (topic ?? message.topic) &&
         message.sentAt < time &&
         message.acknowledgedAt > leftAt &&
         (refusals.some((drop) => (drop.message ?? message) === message && drop.at > message.sentAt) ||

@@ -5,6 +5,7 @@ import { AckTracker, DropReason, dropUnhandled, PublishOutcome, type Session } f
 import { commitDelayMillisecondsMax, type Journal, type Publication } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { closeConnection, closeOnError } from "./close.ts";
+import { type RefusalCheck, RefusedTopics } from "./refused-topics.ts";
 import { sendPacket } from "./send-packet.ts";
 import { pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
 import type { PendingAck } from "./pending-acks.ts";
@@ -39,9 +40,10 @@ export function publishAndAcknowledge(
   topic: Topic,
 ): PublishOutcome {
   const { dispatcher, journal, claims } = connection.context.dependencies;
+  if (followsRefused(connection, origin, topic)) return PublishOutcome.queueRefused;
   journal.begin();
   if (cannotRecordId(journal, session, origin) && !dispatcher.storeAdmission.freesFullStore(publication)) {
-    refuseForNow(connection, origin, storeRefusal(connection));
+    refuse(connection, origin, publication, PublishOutcome.storeRefused);
     return PublishOutcome.storeRefused;
   }
   const receivers = origin.qos === 1 ? dispatcher.storeAdmission.unstoredReceiversOf(publication, topic) : null;
@@ -61,7 +63,7 @@ export function publishAndAcknowledge(
   const broadcast = broadcasts.count > 0 && origin.qos === 1 ? broadcasts.pendingOf(publication.publisherId) : null;
   const wait =
     broadcast ?? (origin.qos > 0 && outcome === PublishOutcome.matched ? claims?.pacing.crossed(publication) : null);
-  if (!isAccepted(outcome)) refuse(connection, origin, outcome);
+  if (!isAccepted(outcome)) refuse(connection, origin, publication, outcome);
   else if (wait instanceof Promise) acknowledgeAfter(connection, origin, wait);
   else acknowledgePublish(connection, session, origin, successCodeOf(outcome, origin));
   return outcome;
@@ -101,7 +103,7 @@ function publishUnstored(
   dispatcher.storeAdmission.unstored.track(publication, receivers, tracker, () => {
     outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   });
-  if (!isAccepted(outcome)) refuse(connection, origin, outcome);
+  if (!isAccepted(outcome)) refuse(connection, origin, publication, outcome);
   else awaitSubscribers(connection, origin.packetId, successCodeOf(outcome, origin), tracker);
   return outcome;
 }
@@ -140,7 +142,7 @@ function acknowledgeWhen(
   });
 }
 
-function cannotRecordId(journal: Journal, session: Session, { qos }: PublishOrigin): boolean {
+function cannotRecordId(journal: Journal, session: Session, { qos }: Pick<PublishOrigin, "qos">): boolean {
   return qos === 2 && session.persistent && journal.admit("add") !== "admitted";
 }
 
@@ -153,11 +155,45 @@ function successCodeOf(outcome: PublishOutcome, { qos }: PublishOrigin): ReasonC
   return outcome === PublishOutcome.unmatched && qos === 1 ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
 }
 
-function refuse(connection: Connection, origin: PublishOrigin, outcome: PublishOutcome): void {
-  if (outcome === PublishOutcome.retainRefused) {
-    refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
-  } else if (outcome === PublishOutcome.queueRefused) refuseForNow(connection, origin, queueFull);
-  else refuseForNow(connection, origin, storeRefusal(connection));
+function refuse(
+  connection: Connection,
+  origin: PublishOrigin,
+  publication: Publication,
+  outcome: PublishOutcome,
+): void {
+  if (outcome === PublishOutcome.retainRefused)
+    return refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
+  const refusal = outcome === PublishOutcome.queueRefused ? queueFull : storeRefusal(connection);
+  return refuseWhileFull(connection, origin, publication, { refusal, delay: null });
+}
+
+/** Like {@link refuseForNow}, but a 3.x client keeps its connection for as long as its resend would fail. */
+function refuseWhileFull(
+  connection: Connection,
+  origin: PublishOrigin,
+  publication: Publication,
+  { refusal, delay }: { readonly refusal: PublishRefusal; readonly delay: Delayed | null },
+): void {
+  if (connection.version === 5 || origin.qos === 0) return refuseForNow(connection, origin, refusal);
+  const refused = (connection.input.refusedTopics ??= new RefusedTopics(connection));
+  return refused.add(publication, refusal, resendCheck(connection, origin.qos, delay));
+}
+
+function resendCheck({ context, session }: Connection, qos: Qos, delay: Delayed | null): RefusalCheck {
+  const { dispatcher, delayed, journal } = context.dependencies;
+  return (outline, topic) => {
+    // Another node may have a quorum.
+    if (journal.isReplicated === true && (journal.state === "failing" || journal.state === "cut_off")) return false;
+    if (session !== null && cannotRecordId(journal, session, { qos })) return true;
+    return delay === null ? dispatcher.wouldRefuse(outline, topic) : delayed.wouldRefuse(outline, topic, delay);
+  };
+}
+
+/** Returns true, and counts the message, if a 3.x client has to resend it after an earlier message. */
+function followsRefused({ input, context, clientId }: Connection, { qos }: PublishOrigin, topic: Topic): boolean {
+  const refusal = qos === 0 || input.refusedTopics === null ? null : input.refusedTopics.refusalOf(topic);
+  if (refusal !== null) dropUnhandled(context.dependencies, clientId, 1, refusal.dropReason);
+  return refusal !== null;
 }
 
 /** Returns false if {@link refusePublish} would look like success to the publisher. */
@@ -175,14 +211,15 @@ export function delayAndAcknowledge(
   { publication, topic, delay }: { publication: Publication; topic: Topic; delay: Delayed },
 ): void {
   const { delayed, journal } = connection.context.dependencies;
+  if (followsRefused(connection, origin, topic)) return;
   journal.begin();
   const cannotStore = cannotRecordId(journal, session, origin);
   const kept = publication.keep();
   connection.context.rechecks?.delayedSenders.record(connection, kept);
   const outcome = cannotStore ? "storeRefused" : delayed.add(kept, topic, delay.seconds, delay);
-  if (outcome === "full") refuseForNow(connection, origin, delayedFull);
-  else if (outcome === "storeRefused") refuseForNow(connection, origin, storeRefusal(connection));
-  else acknowledgePublish(connection, session, origin, ReasonCode.success);
+  if (outcome === "taken") return acknowledgePublish(connection, session, origin, ReasonCode.success);
+  const refusal = outcome === "full" ? delayedFull : storeRefusal(connection);
+  return refuseWhileFull(connection, origin, kept, { refusal, delay });
 }
 
 /** Acknowledges a processed PUBLISH. */

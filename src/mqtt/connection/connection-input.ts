@@ -19,6 +19,7 @@ import { type InputLimiter, limiterOf } from "./input-limiter.ts";
 import type { LeftoverInput } from "./leftover-input.ts";
 import { accepting, Hold, type InputState } from "./state.ts";
 import type { ReceivedAliases } from "./received-aliases.ts";
+import type { RefusedTopics } from "./refused-topics.ts";
 import type { PublishRefusal } from "./temporary-refusals.ts";
 import { quietMilliseconds } from "./unread-input.ts";
 import { WaitingPings } from "./waiting-pings.ts";
@@ -52,6 +53,8 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
   /** The topic of the last PUBLISH. Most clients publish to few topics. */
   lastTopic: Topic | null = null;
   receivedAliases: ReceivedAliases | null = null;
+  /** Null unless a 3.x client has a message to resend. */
+  refusedTopics: RefusedTopics | null = null;
   /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
   connectBytes = 0;
   /** Bytes buffered before the client is accepted: its CONNECT and any unprocessed input. */
@@ -137,7 +140,7 @@ export class ConnectionInput extends ConnectionTimer implements FrameTarget {
     this.gates = connectionGates;
   }
 
-  /** Accepts no further message. */
+  /** Accepts no further QoS 1 or 2 message. */
   refuse(refusal: PublishRefusal): void {
     const { leftover, refusal: earlier } = this.#state;
     assert(this.connection.version !== 5 && earlier === null, "only the first refusal of a 3.x client ends its input");

@@ -3,7 +3,7 @@ import type { Decision } from "../../security/authentication/mod.ts";
 import { assert } from "../../foundation/base/mod.ts";
 import { localName, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import { DeniedAction, dropUnhandled } from "../session/mod.ts";
+import { DeniedAction, dropUnhandled, PublishFlag } from "../session/mod.ts";
 import { publishAndAcknowledge, refusePublish, countForTenant } from "./acknowledge-publish.ts";
 import type { Connection } from "./connection.ts";
 import { hooksGate, publishHooked } from "./hooked-publish.ts";
@@ -129,7 +129,8 @@ function* waitAtGates(connection: Connection, first: number, passage: Passage, w
 /** Returns true if a takeover or a refusal has left the message to the client's retransmission. */
 export function isSkipped({ input, context, clientId }: Connection, first: number): boolean {
   const { leftover, refusal } = input.state;
-  if (refusal === null) return leftover?.skips(first) === true;
+  const isQos0 = (first & (PublishFlag.qos1 | PublishFlag.qos2)) === 0;
+  if (refusal === null || isQos0) return leftover?.skips(first) === true;
   dropUnhandled(context.dependencies, clientId, 1, refusal.dropReason);
   return true;
 }

@@ -17,7 +17,7 @@ export type Phase = "connecting" | "open" | "closing" | "closed";
 /**
  * What becomes of the client's messages. No state leads back to an earlier state of this list.
  * * `accepting`: they are published and acknowledged.
- * * `refusing`: a 3.x client must resend a message, so none of its later messages is accepted.
+ * * `refusing`: a 3.x client must resend a message, so only its QoS 0 messages are accepted until the close.
  * * `leftover`: the connection was taken over, and its session holds only the will.
  */
 export type InputState =

@@ -181,24 +181,41 @@ describe("a CONNECT in a temporary condition", () => {
 describe("a 3.1.1 PUBLISH that cannot be accepted for now", () => {
   const oneMessage = { max_in_mem_pending_messages: 1, when_queue_full: "refuse" } as const;
 
+  /** Returns a client whose second message to the full queue of the client `away` has been refused. */
+  async function refusedClient(broker: MemoryBroker, qos: 1 | 2): Promise<MemoryClient> {
+    const away = await connect(broker, "away", persistent);
+    away.subscribe("full");
+    away.disconnect();
+    const client = await connect(broker, "c", { version: 4 });
+    client.publish("full", "first", { qos: 1 });
+    client.publish("full", "refused", { qos });
+    await broker.settled();
+    await passSeconds(broker, 5);
+    assert.deepEqual([client.words(), client.closed], [["connack", "puback #1"], false]);
+    return client;
+  }
+
   for (const qos of [1, 2] as const) {
-    it(`closes only its connection, and no later message overtakes it (QoS ${qos})`, async () => {
+    it(`leaves its client's other topics and subscriptions working (QoS ${qos})`, async () => {
       await using broker = new MemoryBroker(oneMessage);
-      const away = await connect(broker, "away", persistent);
-      away.subscribe("full");
-      away.disconnect();
-      const watcher = await connect(broker, "watcher");
-      watcher.subscribe("other", { qos: 0 });
-      const client = await connect(broker, "c", { version: 4 });
-      client.publish("full", "first", { qos: 1 });
-      client.publish("full", "refused", { qos });
-      for (const later of [0, 1, 2] as const) client.publish("other", "later", { qos: later, retain: true });
+      const client = await refusedClient(broker, qos);
+      client.subscribe("other", { qos: 0 });
       await broker.settled();
-      assert.equal(client.closed, false);
+      for (const later of [0, 1] as const) client.publish("other", `later${later}`, { qos: later });
+      await broker.settled();
+      assert.deepEqual(client.words(), ["suback 0", "later0 qos0", "later1 qos0", "puback #4"]);
+    });
+
+    it(`closes its connection once the queue has room, and only QoS 0 passes it then (QoS ${qos})`, async () => {
+      await using broker = new MemoryBroker(oneMessage);
+      const client = await refusedClient(broker, qos);
+      const back = await connect(broker, "away", persistent);
+      back.take();
+      for (const topic of ["full", "other"]) client.publish(topic, "later", { qos: 1 });
+      client.publish("full", "reading");
+      await broker.settled();
       await passSeconds(broker, 1);
-      assert.deepEqual([client.words(), client.closed], [["connack", "puback #1"], true]);
-      assert.deepEqual([watcher.words(), watcher.closed], [["connack", "suback 0"], false]);
-      assert.equal(broker.shard.retained.count, 0);
+      assert.deepEqual([client.words(), client.closed, back.words()], [[], true, ["reading qos0"]]);
     });
   }
 

@@ -8,7 +8,7 @@ import { awaitLogin, type PacketSteps } from "./packet-steps.ts";
 import { reportRefused } from "./report-denial.ts";
 
 /** The default reconnect delay of common clients, so that waiting causes no more attempts than closing would. */
-const pauseMilliseconds = 1000;
+export const pauseMilliseconds = 1000;
 
 /** No retry is scheduled later than this after CONNECT. Some clients wait only four seconds for CONNACK. */
 const retryMillisecondsMax = 2500;
@@ -84,8 +84,8 @@ export interface PublishRefusal {
 }
 
 /**
- * Accepts no further message from a 3.x client, and closes its connection after a pause, so that it resends in order.
- * Its other packets are still handled, because its own acknowledgements may be what a full queue is waiting for.
+ * Accepts no further QoS 1 or 2 message from a 3.x client, and closes its connection after a pause, so that it resends
+ * in order. Its other packets are still handled. For a cause that may last, see `refused-topics.ts`.
  */
 export function pausePublisher(connection: Connection, refusal: PublishRefusal): void {
   if (connection.input.state.refusal !== null) return;

@@ -112,6 +112,13 @@ export class DelayedMessages implements WheelEntry {
     return "taken";
   }
 
+  /** Returns true if {@link add} would not take the message. */
+  wouldRefuse(publication: Publication, topic: Topic, limits: DelayLimits): boolean {
+    const { journal, levels } = this.#dependencies;
+    if (!this.#hasRoomFor(publication.keptBytes, topic, limits)) return true;
+    return levels.isDurable(topic) && journal.admit("add", admissionBytes(publication)) !== "admitted";
+  }
+
   #hasRoomFor(bytes: number, topic: Topic, limits: DelayLimits): boolean {
     const { statistics, settings } = this.#dependencies;
     const tenant = statistics.tenants.of(topic.name);

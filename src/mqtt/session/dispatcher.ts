@@ -129,6 +129,19 @@ export class Dispatcher {
     return this.#publish(publication, topic, whenFull);
   }
 
+  /**
+   * Returns true if the store or a full queue would refuse a client's QoS 1 or 2 message. Reads no payload. Returns a
+   * promise if other shards have to be asked first.
+   */
+  wouldRefuse(publication: Publication, topic: Topic): boolean | Promise<void> {
+    const { appender, storeAdmission } = this;
+    publication.durable = this.levels.isDurable(topic);
+    if (appender?.wants(topic) === true && appender.refusalOf(publication, topic) !== null) return true;
+    if (this.#exceedsBudget(topic) || this.#isFullFor(topic, publication)) return true;
+    if (!storeAdmission.refuses(publication, topic, "refuse")) return false;
+    return storeAdmission.probe(topic) ?? storeAdmission.unstoredReceiversOf(publication, topic) === null;
+  }
+
   #publishTapped(publication: Publication, topic: Topic, whenFull: WhenFull, tap: MessageTap): PublishOutcome {
     let outcome: PublishOutcome | null = null;
     tap.published(publication);

@@ -94,7 +94,7 @@ class FaultyBroker implements AsyncDisposable {
 }
 
 describe("while the store cannot be written", () => {
-  it("a 5.0 publisher gets 0x97, an older one is disconnected, and the message is not delivered", async () => {
+  it("a 5.0 publisher gets 0x97, an older one is disconnected after the repair, and nothing is delivered", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const live = await faulty.client("live");
@@ -109,8 +109,25 @@ describe("while the store cannot be written", () => {
     await faulty.broker.settled();
     assert.deepEqual(v5.words(), ["puback #2 0x97", "pubrec #2 0x97"]);
     await faulty.broker.advance(1);
+    assert.deepEqual([v4.words(), v4.closed, v5.closed], [[], false, false]);
+    assert.deepEqual(live.words(), []);
+    await faulty.repairDisk();
     assert.deepEqual([v4.words(), v4.closed, v5.closed], [[], true, false]);
     assert.deepEqual(live.words(), []);
+  });
+
+  it("QoS 0 passes a QoS 2 message that waits for its commit", async () => {
+    await using faulty = await FaultyBroker.start();
+    const reader = await faulty.client("reader", persistent);
+    reader.subscribe("d");
+    await faulty.until(() => reader.take().length > 0);
+    const device = await faulty.client("device");
+    faulty.store.broken = new Error("IO error: 000005.log: Input/output error");
+    device.publish("d", "order", { qos: 2 });
+    device.publish("d", "reading");
+    await faulty.until(() => faulty.journal.admit("add") !== "admitted");
+    await faulty.broker.advance(1);
+    assert.deepEqual(reader.words(), ["reading qos0"]);
   });
 
   it("a 5.0 publisher gets 0x83 if it fails for a reason other than being full", async () => {
