@@ -39,6 +39,19 @@ scenario("akasa sub leaves the jobs that it hides in the queue", async () => {
   await expectJobs(broker, payloads.toSpliced(1, 1));
 });
 
+scenario("akasa sub -C 1 takes only the job that it prints from the backlog of a shared group", async () => {
+  await using broker = await startRunningBroker({ durability: "local" });
+  const worker = await RawClient.connected(broker, 5, persistent(5, "worker"));
+  await worker.subscribe("$share/pool/jobs/#", { qos: 1 });
+  await worker.disconnect();
+  await publishAll(broker);
+  const look = await akasa("sub", "-p", `${broker.port}`, "-t", "$share/pool/jobs/#", "-C", "1", "-T", "jobs/0")
+    .finished;
+  assert.equal(look.output, "1\n");
+  const back = await RawClient.connected(broker, 5, persistent(5, "worker"));
+  for (const payload of payloads.toSpliced(1, 1)) assert.equal((await back.receive()).topic, `jobs/${payload}`);
+});
+
 scenario("akasa sub deletes no job if its output cannot be written", async () => {
   await using broker = await startQueue();
   const toFullDisk = ["-c", 'exec "$@" >/dev/full', "sh", process.execPath, akasaMain];

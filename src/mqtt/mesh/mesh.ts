@@ -362,7 +362,8 @@ export class Mesh implements SessionClaims {
       case Record.withdraw:
         return this.interest.withdrawn(link.shard, reader.text() as TopicFilter);
       case Record.group:
-        return this.announcements.receiveGroup(link.shard, reader);
+      case Record.groupWithQos0:
+        return this.announcements.receiveGroup(link.shard, record, reader);
       case Record.backlogStatus:
       case Record.backlogRequest:
         return this.#backlogs.receive(record, link.shard, reader);

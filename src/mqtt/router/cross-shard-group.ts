@@ -9,6 +9,8 @@ export interface GroupMembers {
   /** Members whose client is connected. */
   readonly online: number;
   readonly offline: number;
+  /** The members with a QoS 0 subscription, connected or not. Default: 0. */
+  readonly qos0Count?: number;
   /** Since when the shard has had a connected member, on the mesh clock; 0 if it has none. */
   readonly since: number;
 }
@@ -112,6 +114,16 @@ export class CrossShardGroup extends GroupName {
     return this.places.reduce((count, { online, offline }) => count + online + offline, this.leaving);
   }
 
+  /** Members on all shards. */
+  get size(): number {
+    return (this.local?.size ?? 0) + this.remoteCount;
+  }
+
+  /** The part of {@link size} with a QoS 0 subscription. */
+  get qos0Count(): number {
+    return this.places.reduce((count, { qos0Count = 0 }) => count + qos0Count, this.local?.qos0Count ?? 0);
+  }
+
   /** The shard that queues messages while no member is connected: a shard with a backlog, or the first with members. */
   get home(): number {
     for (const { shard, state } of this.backlogs) if (state !== "empty") return shard;
@@ -125,6 +137,7 @@ export class CrossShardGroup extends GroupName {
       group: this.id,
       online: this.local?.onlineCount ?? 0,
       offline: (this.local?.offlineCount ?? 0) + this.leaving,
+      qos0Count: this.local?.qos0Count ?? 0,
       since: this.#since,
     };
   }

@@ -48,7 +48,7 @@ export interface RouterOptions {
 
 /** Memory per subscription, excluding its filter, and the additional memory of a shared subscription. */
 const subscriptionOverhead = 300;
-const sharedOverhead = 500;
+const sharedOverhead = 516;
 
 /** Memory of a merged route entry, excluding its identifiers. */
 const mergedBytes = 128;
@@ -149,8 +149,12 @@ export class Router {
 
   /** Gives a subscription new options [MQTT-3.8.4-3]. */
   update(subscription: Subscription, options: SubscriptionOptions, identifier: number): void {
+    const group = subscription.qos === options.qos ? null : subscription.group;
+    group?.remove(subscription);
     setOptions(subscription, options, identifier);
+    group?.add(subscription);
     this.#stamps.bump(subscription.node.filter);
+    if (group !== null) this.onGroupChanged?.(group, "local");
   }
 
   /** Removes a subscription. */

@@ -38,6 +38,9 @@ export class SharedGroup extends GroupName {
   crossShard: CrossShardGroup | null = null;
   readonly #online: Subscription[] = [];
   readonly #offline: Subscription[] = [];
+  /** The members with a QoS 0 subscription. Their QoS changes only between {@link remove} and {@link add}. */
+  qos0Count = 0;
+  #onlineAtQos0 = 0;
   #cursor = 0;
   #sticky: Subscription | null = null;
   /** Offline members whose sessions may still hold messages of the group; null if there are none. */
@@ -67,6 +70,11 @@ export class SharedGroup extends GroupName {
     return this.#online.length > 0 || (this.crossShard !== null && this.crossShard.hasOnlineOnOtherShards);
   }
 
+  /** True if a connected member on this shard has a QoS 1 or 2 subscription. */
+  get hasOnlineWithAcks(): boolean {
+    return this.#online.length > this.#onlineAtQos0;
+  }
+
   add(member: Subscription): void {
     this.#add(member);
     if (this.crossShard !== null) this.crossShard.ownChanged();
@@ -87,14 +95,22 @@ export class SharedGroup extends GroupName {
     const list = member.subscriber.online ? this.#online : this.#offline;
     member.index = list.length;
     list.push(member);
+    this.#countQos(member, 1);
     if (list === this.#offline) (this.#departed ??= new Set()).add(member);
   }
 
   #remove(member: Subscription): void {
     if (this.#sticky === member) this.#sticky = null;
+    this.#countQos(member, -1);
     if (!takeOut(this.#online, member)) takeOut(this.#offline, member);
     member.index = -1;
     if (this.#departed?.delete(member) === true && this.#departed.size === 0) this.#departed = null;
+  }
+
+  #countQos(member: Subscription, change: 1 | -1): void {
+    if (member.qos > 0 || member.index < 0) return;
+    this.qos0Count += change;
+    if (this.#online[member.index] === member) this.#onlineAtQos0 += change;
   }
 
   /** True if {@link takeDeparted} would return a member. */
@@ -147,8 +163,15 @@ export class SharedGroup extends GroupName {
    * Chooses the connected member that gets a message: the first member that is good enough for the strategy, or else
    * the least loaded of the best members. Returns null if no member with permission has at least the `worst` readiness.
    * @param position index of the first member to try; -1 lets the strategy decide
+   * @param qosMin excludes the members whose subscription has a lower QoS
    */
-  choose(choice: SharedChoice, publication: SharedMessage, position: number, worst: Readiness): Subscription | null {
+  choose(
+    choice: SharedChoice,
+    publication: SharedMessage,
+    position: number,
+    worst: Readiness,
+    qosMin: Qos = 0,
+  ): Subscription | null {
     const members = this.#online;
     if (members.length === 0) return null;
     const start = (position < 0 ? this.#startAt(members, choice, publication) : position) % members.length;
@@ -159,7 +182,7 @@ export class SharedGroup extends GroupName {
       const member = members[(start + step) % members.length] as Subscription;
       const { subscriber } = member;
       const readiness = readinessOf(member, publication);
-      if (readiness > bestReadiness) continue;
+      if (readiness > bestReadiness || member.qos < qosMin) continue;
       if (best !== null && readiness === bestReadiness && subscriber.load >= best.subscriber.load) continue;
       if (!mayReceive(member, publication)) continue;
       best = member;

@@ -126,7 +126,33 @@ for (const kind of kinds) {
       assert.equal(current.shards[0]?.sessions.get("worker")?.subscriptions.size, 1);
     });
 
-    it("drops those jobs when the worker's session ends", async () => {
+    for (const shard of kind.shards > 1 ? [0, 1] : [0])
+      for (const mode of ["Random", "HashTopicName"] as const)
+        it(`gives a QoS 0 member new jobs, but not an offline worker's backlog (shard ${shard}, ${mode})`, async () => {
+          await using pool = await Pool.start(kind, { shared_subscription_mode: mode });
+          const worker = await pool.connect("worker", 1, slow, [filter]);
+          await pool.publish(jobs(50));
+          await pool.leave(worker);
+          const operator = await pool.connect("operator", shard, { cleanStart: true });
+          operator.subscribe(filter, { qos: 0 });
+          await pool.broker.advance(1);
+          await pool.publish(["new"]);
+          assert.deepEqual(await pool.work(operator, 1), ["new"]);
+          assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), 50), jobs(50));
+        });
+
+    it("gives the backlog to a QoS 0 member when the worker's session ends", async () => {
+      await using pool = await Pool.start(kind);
+      await pool.leave(await pool.connect("worker", 1, slow, [filter]));
+      await pool.publish(jobs(50));
+      const successor = await pool.connect("successor", 0);
+      successor.subscribe(filter, { qos: 0 });
+      await pool.settled();
+      await pool.connect("worker", 1, { cleanStart: true });
+      assert.deepEqual(await pool.work(successor, 50), jobs(50));
+    });
+
+    it("drops the jobs that an UNSUBSCRIBE has kept when the worker's session ends", async () => {
       await using pool = await Pool.start(kind);
       const worker = await pool.connect("worker", 1, slow, [filter]);
       await pool.publish(jobs(30));

@@ -82,8 +82,9 @@ export function addSubscribe(program: Command): void {
   addClientOptions(command)
     .addHelpText("after", more)
     .action((options: SubscribeOptions) => {
-      // At QoS 0, a queue deletes every job that it sends.
-      const qos = readsQueue(options) && command.getOptionValueSource("qos") === "default" ? 1 : options.qos;
+      // At QoS 0, a queue or a shared group deletes every job that it sends, printed or not.
+      const takesJobs = readsQueue(options) || joinsGroup(options);
+      const qos = takesJobs && command.getOptionValueSource("qos") === "default" ? 1 : options.qos;
       return unlessQuiet(options, () => subscribe({ ...options, qos }));
     });
 }
@@ -162,6 +163,15 @@ function readsQueue(options: SubscribeOptions): boolean {
   return filtersOf(options).some((filter) => filter.startsWith("$queue/"));
 }
 
+function joinsGroup(options: SubscribeOptions): boolean {
+  return filtersOf(options).some((filter) => filter.startsWith("$share/"));
+}
+
+/** Another worker needs a hidden job. But a member of a group that runs indefinitely would stop at a full window. */
+function leavesHidden(options: SubscribeOptions): boolean {
+  return readsQueue(options) || (joinsGroup(options) && options.count !== undefined);
+}
+
 /** Prints messages until the count is reached or {@link stop} is called, and declines all later messages. */
 class MessagePrinter {
   readonly #options: SubscribeOptions;
@@ -192,8 +202,7 @@ class MessagePrinter {
     const { retain } = message.packet;
     if (retainedOnly && !retain) this.stop();
     if (this.#remaining === 0) return settle("decline");
-    // Another worker needs a hidden job. Other hidden messages would only fill the window of unacknowledged messages.
-    if (this.#isHidden(message)) return settle(readsQueue(this.#options) ? "decline" : "acknowledge");
+    if (this.#isHidden(message)) return settle(leavesHidden(this.#options) ? "decline" : "acknowledge");
     const isLast = --this.#remaining === 0;
     return void process.stdout.write(this.#format(message), (error) => {
       if (!error && removeRetained && retain) client.publish(message.topic, "", { retain: true, qos: 1 });

@@ -6,7 +6,8 @@ const Cell = {
   confirmedAt: 3,
   transferAt: 4,
   release: 5,
-  count: 6,
+  lacksGroupQos: 6,
+  count: 7,
 } as const;
 
 /** The state of the link to another node. The main thread writes it to shared memory, and the shards read it. */
@@ -46,6 +47,15 @@ export class LinkState {
   /** True if the other node runs Akasa 0.4.0. */
   get isPreviousRelease(): boolean {
     return Atomics.load(this.#cells, Cell.release) === 1;
+  }
+
+  /** True if the other node does not know `Record.groupWithQos0`. */
+  get lacksGroupQos(): boolean {
+    return Atomics.load(this.#cells, Cell.lacksGroupQos) === 1;
+  }
+
+  markLacksGroupQos(): void {
+    Atomics.store(this.#cells, Cell.lacksGroupQos, 1);
   }
 
   markPreviousRelease(): void {

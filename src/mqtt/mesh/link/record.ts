@@ -82,6 +82,8 @@ export const Record = {
   after: 44,
   /** The fields of {@link Record.claim}, `Claimant`: a claim that may take only the session of that user. */
   userClaim: 45,
+  /** The fields of {@link Record.group}, members with a QoS 0 subscription(4). Unknown before Akasa 0.6.0. */
+  groupWithQos0: 47,
   /** ShareName, filter, sender's number of the group(4), 1 if it has messages(1), messages moved(4). */
   backlogStatus: 61,
   /** ShareName, filter, count(4): the sender's members have room for messages from the receiver's backlog. */

@@ -72,11 +72,11 @@ export class Announcements implements OwnInterest {
     for (const group of this.#mesh.interest.groups()) if (group.hasOwn) writeGroup(link, group);
   }
 
-  /** Handles a {@link Record.group}. */
-  receiveGroup(shard: number, reader: BatchReader): void {
+  /** Handles a {@link Record.group} or a {@link Record.groupWithQos0}. */
+  receiveGroup(shard: number, record: Record, reader: BatchReader): void {
     const name = { filter: reader.text() as TopicFilter, shareName: reader.text() };
     const members = { group: reader.word(), online: reader.word(), offline: reader.word(), since: reader.number() };
-    this.#mesh.interest.placed(shard, name, members);
+    this.#mesh.interest.placed(shard, name, { ...members, qos0Count: record === Record.group ? 0 : reader.word() });
   }
 
   /** Resolves when all other shards know everything announced so far, or after a timeout; null if they do. */
@@ -127,11 +127,13 @@ export class Announcements implements OwnInterest {
 }
 
 function writeGroup(link: Link, { filter, shareName, members }: CrossShardGroup): void {
-  const writer = link.begin(Record.group);
+  const qos0Count = link.state?.lacksGroupQos === true ? 0 : (members.qos0Count ?? 0);
+  const writer = link.begin(qos0Count === 0 ? Record.group : Record.groupWithQos0);
   writer.text(filter);
   writer.text(shareName);
   writer.word(members.group);
   writer.word(members.online);
   writer.word(members.offline);
   writer.number(members.since);
+  if (qos0Count > 0) writer.word(qos0Count);
 }

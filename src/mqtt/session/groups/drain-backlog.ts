@@ -83,12 +83,15 @@ function give(
   const { local, crossShard } = backlog;
   const { exchange } = sessions.groups.backlogs;
   // A single member blocks no other member's keys, so its jobs can wait here for their turn.
-  const isBound = hasAffinity(choice.strategy) && (crossShard ?? local)?.onlineCount !== 1;
+  const isBound = hasAffinity(choice.strategy) && !backlog.isMixed && (crossShard ?? local)?.onlineCount !== 1;
   const bound = isBound ? (crossShard?.choose(choice, publication, queue.excluded) ?? null) : null;
   const position = bound?.position ?? -1;
   let shard = bound?.shard ?? -1;
   if (bound === null || shard === exchange?.shards.shard) {
-    const member = local?.choose(choice, publication, position, isBound ? Readiness.busy : Readiness.ready) ?? null;
+    // A skipped job may be one that only a QoS 0 member can receive.
+    const qosMin = backlog.isMixed && (queue.kind !== "skipped" || !backlog.isAttended) ? 1 : 0;
+    const member =
+      local?.choose(choice, publication, position, isBound ? Readiness.busy : Readiness.ready, qosMin) ?? null;
     if (member !== null) {
       queue.shift();
       deliverTo(member, publication);
@@ -118,7 +121,7 @@ function skip(
 ): boolean {
   const { local } = backlog;
   const { exchange } = sessions.groups.backlogs;
-  if (local === null || !local.isBlockedBy(publication)) return false;
+  if (local === null || !backlog.isAttended || !local.isBlockedBy(publication)) return false;
   let { excluded } = queue;
   if (local.find(publication, Readiness.full) === null) {
     if (!mayBeTakenLater(backlog, publication, choice, excluded)) {

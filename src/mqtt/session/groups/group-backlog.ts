@@ -10,6 +10,7 @@ import { Session } from "../session.ts";
 import { neverExpires, type QueueLimits } from "../settings.ts";
 import { BacklogQueue, type QueueKind, queueKinds } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
+import { isMixed } from "./reservation.ts";
 import type { Mailbox } from "../mailbox.ts";
 
 /** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
@@ -30,6 +31,8 @@ export class GroupBacklog {
   crossShard: CrossShardGroup | null = null;
   /** In the order in which they are drained. The list is replaced on each change. */
   queues: readonly BacklogQueue[] = [];
+  /** See {@link isMixed}. */
+  isMixed = false;
   /** The number of members whose stored messages are being returned. Newer messages wait for them. */
   returning = 0;
   /** The number of messages that each other shard has requested. */
@@ -74,9 +77,9 @@ export class GroupBacklog {
     return this.returning > 0;
   }
 
-  /** True if a member is connected to this shard. */
+  /** True if a member that drains the backlog is connected to this shard. */
   get isAttended(): boolean {
-    return this.local !== null && this.local.onlineCount > 0;
+    return this.local !== null && (this.isMixed ? this.local.hasOnlineWithAcks : this.local.onlineCount > 0);
   }
 
   /** True while older jobs are on their way from a member or from another shard. */
@@ -88,6 +91,7 @@ export class GroupBacklog {
 
   /** Returns true if a job that the member may get comes before this arrival number. */
   hasJobBefore(session: Mailbox, arrival: number): boolean {
+    if (this.isMixed && session.subscriptions.get(this.name)?.qos === 0) return false;
     for (const queue of this.queues) {
       if (queue.rank >= arrival) continue;
       const { writer } = session;
@@ -128,6 +132,7 @@ export class GroupBacklog {
     const { filter, shareName } = this.name;
     this.local = router.sharedGroup(filter, shareName);
     this.crossShard = router.remote?.named(filter, shareName) ?? null;
+    this.isMixed = isMixed(router, this.name);
     this.#policy = null;
     // A shard that has just got its first member may have ignored the earlier announcement.
     for (const shard of this.announced.keys()) this.announced.set(shard, false);

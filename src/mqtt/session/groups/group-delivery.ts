@@ -18,7 +18,7 @@ import type { BacklogExchange } from "./backlog-exchange.ts";
 import { rankOffsets } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { deliverTo, type GroupView, mayBeTakenLater } from "./members.ts";
-import { isKept } from "./reservation.ts";
+import { isKept, isMixed } from "./reservation.ts";
 import { movedArrival } from "../send-order.ts";
 
 /** How often a message follows members that have left their shard, before it waits for a request. */
@@ -96,7 +96,7 @@ export class GroupDelivery {
     if (!isKept(router, name) && allShardsReady()) {
       return dropMessage(this.#context, DropReason.sessionEnded, clientId, publication);
     }
-    if (!this.#backlogs.hasPriority(name)) {
+    if (!this.#backlogs.hasPriority(name) && !isMixed(router, name)) {
       const progress: GroupProgress = { kind: "online", position: -1, tried: [], rounds: 0 };
       const isTaken =
         crossShard?.hasOnlineOnOtherShards === true
@@ -112,7 +112,7 @@ export class GroupDelivery {
     const { local } = group;
     const backlog = this.#backlogs.obtain(group);
     this.#exchange().arrived(group, from);
-    const isFirst = !backlog.has("returned") && !backlog.has("skipped");
+    const isFirst = !backlog.isMixed && !backlog.has("returned") && !backlog.has("skipped");
     const { order } = this.#context;
     const rank = arrival === undefined ? undefined : movedArrival(arrival);
     order.offered = rank ?? rankOffsets.returned + order.numberOf(publication);
@@ -199,6 +199,11 @@ export class GroupDelivery {
   /** Delivers or queues the message. Returns false if no connected member on this shard can receive it. */
   #accept(local: SharedGroup, publication: Publication, position: number, excluded: readonly number[]): boolean {
     if (!this.#backlogs.hasPriority(local) && this.#deliver(local, publication, position)) return true;
+    if (local.qos0Count > 0 && (this.#backlogs.get(local)?.isMixed ?? isMixed(this.#context.router, local))) {
+      // No QoS 0 member would get the job from the backlog. The other members are not ready while older jobs wait.
+      const worst = local.hasOnlineWithAcks ? Readiness.ready : Readiness.busy;
+      if (this.#deliver(local, publication, position, worst)) return true;
+    }
     if (local.find(publication, this.#binds(local, publication) ? Readiness.busy : Readiness.full) === null)
       return false;
     this.#add(local, publication, excluded);

@@ -50,7 +50,7 @@ export class MemberReturns {
   /** Removes any subscription. [MQTT-3.10.4-3] A connected client completes the messages that it has been sent. */
   unsubscribe(session: Session, subscription: Subscription): void {
     const { group } = subscription;
-    if (group !== null && !isReservation(group.filter)) this.#reserve(session, group);
+    if (group !== null && !isReservation(group.filter)) this.#reserve(session, group, subscription);
     unsubscribeSession(session, subscription);
     if (group === null || !this.#exists(group)) return;
     this.#return(session, [group], {
@@ -101,12 +101,13 @@ export class MemberReturns {
   }
 
   /** Keeps the group's waiting jobs for as long as the session lives. */
-  #reserve(session: Session, group: SharedGroup): void {
+  #reserve(session: Session, group: SharedGroup, { qos }: Subscription): void {
     const target = counterpartOf(group);
     const hasJobs = (this.#backlogs.get(group)?.size ?? 0) + (group.crossShard?.backlogs.length ?? 0) > 0;
     // The members on other shards may be leaving too.
-    if (!hasJobs || group.size > 1 || Buffer.byteLength(filterText(target)) > 0xffff) return;
-    const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
+    const isLast = (qos === 0 ? group.size : group.size - group.qos0Count) === 1;
+    if (!hasJobs || !isLast || Buffer.byteLength(filterText(target)) > 0xffff) return;
+    const options = { qos, noLocal: false, retainAsPublished: false, retainHandling: 2 } as const;
     subscribeSession(session, { target, options, identifier: 0 });
   }
 

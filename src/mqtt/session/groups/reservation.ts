@@ -23,3 +23,14 @@ export function isKept(router: Router, group: GroupName): boolean {
     (router.sharedGroup(filter, shareName) ?? router.remote?.named(filter, shareName) ?? null) !== null;
   return exists(group) || exists(counterpartOf(group));
 }
+
+/**
+ * Returns true if the group has a QoS 0 member, and another member or a reservation at QoS 1 or 2. The QoS 0 members
+ * then get only new jobs: such a member would take a whole backlog at once, and lose it when it leaves.
+ */
+export function isMixed(router: Router, group: GroupName): boolean {
+  const membersOf = ({ filter, shareName }: GroupName): Readonly<Record<"size" | "qos0Count", number>> =>
+    router.remote?.named(filter, shareName) ?? router.sharedGroup(filter, shareName) ?? { size: 0, qos0Count: 0 };
+  if (membersOf(group).qos0Count === 0) return false;
+  return [group, counterpartOf(group)].map(membersOf).some(({ size, qos0Count }) => size > qos0Count);
+}

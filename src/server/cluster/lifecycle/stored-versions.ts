@@ -23,10 +23,15 @@ export function isPreviousRelease({ version }: Pick<NodeInfo, "version">): boole
   return version.startsWith(oldestPeer.replace(/\d+$/, ""));
 }
 
+/** Returns true if a node runs an earlier release than `release`. */
+export function isOlderThan({ version }: Pick<NodeInfo, "version">, release: string): boolean {
+  return version.localeCompare(release, "en", { numeric: true }) < 0;
+}
+
 /** Checks whether a node may join, without writing to etcd. */
 export function admissionIn(state: ClusterState, { name, about }: Pick<Negotiator, "name" | "about">): Admission {
   const outdated = [...state.nodes]
-    .filter(([, { version }]) => version.localeCompare(oldestPeer, "en", { numeric: true }) < 0)
+    .filter(([, node]) => isOlderThan(node, oldestPeer))
     .map(([node, { version }]) => `${nameAt(state.list, node)} (Akasa ${version})`);
   if (outdated.length > 0) {
     const cause = `Akasa ${about.version} cannot run beside ${outdated.join(", ")}`;

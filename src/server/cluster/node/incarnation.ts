@@ -5,7 +5,7 @@ import type { ListedNode } from "./node-list.ts";
 import { claimHomeSlots, homeSlots, slotsMax, type WantedShards } from "./slot-homes.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
-import { admissionIn, recordSupport, isPreviousRelease } from "../lifecycle/stored-versions.ts";
+import { admissionIn, recordSupport, isOlderThan, isPreviousRelease } from "../lifecycle/stored-versions.ts";
 import { TakeoverWatch } from "../lease/takeover-watch.ts";
 import { LogRetention } from "../log/log-retention.ts";
 import { waitForSpace } from "./full-etcd.ts";
@@ -482,7 +482,12 @@ async function register(options: IncarnationOptions, membership: Membership): Pr
 function peersIn({ index }: IncarnationOptions, { nodes, list }: ClusterState): Peer[] {
   return [...nodes].flatMap(([other, entry]) => {
     const { name = "" } = list[other] ?? {};
-    const peer = { index: other, run: entry.run, isPreviousRelease: isPreviousRelease(entry) };
+    const peer = {
+      index: other,
+      run: entry.run,
+      isPreviousRelease: isPreviousRelease(entry),
+      lacksGroupQos: isOlderThan(entry, "0.6.0"),
+    };
     return other === index || name === "" ? [] : [{ ...peer, ...addressOf(name) }];
   });
 }

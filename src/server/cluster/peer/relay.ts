@@ -33,6 +33,8 @@ export interface Peer {
   readonly port: number;
   /** Default: false. */
   readonly isPreviousRelease?: boolean;
+  /** See `LinkState.lacksGroupQos`. Default: false. */
+  readonly lacksGroupQos?: boolean;
 }
 
 /** A local shard, which is notified when remote shards start and end. */
@@ -394,6 +396,7 @@ export class Relay implements FrameCounts {
       protocol: this.#options.protocol,
     });
     if (peer.isPreviousRelease === true) link.state.markPreviousRelease();
+    if (peer.lacksGroupQos === true) link.state.markLacksGroupQos();
     const state = { listed: Promise.withResolvers<void>(), isLate: false, wasConnected: false, waiting: [] };
     const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), ...state };
     this.#links.set(peer.index, connected);
