@@ -9,7 +9,7 @@ import { type Feature, Site } from "./released-data/site.ts";
 import { publish, receive, subscribeOffline, textsOf } from "./released-data/traffic.ts";
 
 const day = 86_400_000;
-const seconds = 600;
+const seconds = 10 * 86_400;
 const expiring = { properties: [[prop.messageExpiryInterval, seconds] satisfies Property] };
 const shortSession = { properties: [[prop.sessionExpiryInterval, seconds] satisfies Property] };
 const warning = /clock jump or unconfirmed downtime/;
@@ -20,7 +20,7 @@ function openSite(shards: number, flow = { isPaused: true }): Promise<Site> {
     name: "expiry",
     since: "cb751d19",
     settings: {
-      hooks: ["akasa:delayed-publish"],
+      hooks: [{ module: "akasa:delayed-publish", options: { secondsMax: seconds } }],
       streams: { history: { filter: "data", max_age_seconds: seconds } },
       queues: { jobs: { filter: "data" } },
     },
@@ -67,7 +67,7 @@ for (const [days, shards, signal] of [
   [60, 1, "SIGTERM"],
   [-60, 2, "SIGKILL"],
 ] as const) {
-  it(`a boot whose clock is off by ${days} days expires nothing (${shards} shards, ${signal})`, async () => {
+  it(`a boot whose clock is off by ${days} days expires nothing that lasts ten days (${shards} shards, ${signal})`, async () => {
     const flow = { isPaused: true };
     await using site = await openSite(shards, flow);
     await boot(site, "first", 0);
@@ -107,3 +107,19 @@ it("downtime that the machine's uptime confirms expires everything", async () =>
   assert.deepEqual(await firstMessages(site), ["new", "new", "new", "new"]);
   assert.deepEqual(textsOf(await receive(await site.connect("watcher"), 2)).toSorted(), ["delayed", "will"]);
 });
+
+for (const [shards, signal] of [
+  [1, "SIGKILL"],
+  [2, "SIGTERM"],
+] as const) {
+  it(`a command expires while the machine is off for a night (${shards} shards, ${signal})`, async () => {
+    await using site = await openSite(shards);
+    await boot(site, "evening", 0);
+    await subscribeOffline(site, "door", "commands");
+    await publish(site, "commands", ["open"], { properties: [[prop.messageExpiryInterval, 60]] });
+    await publish(site, "commands", ["report"]);
+    await site.stop(signal);
+    await boot(site, "morning", day / 2);
+    assert.deepEqual(textsOf(await receive(await site.connect("door"), 1)), ["report"]);
+  });
+}

@@ -1,4 +1,4 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import { runAfter } from "./real-timers.ts";
@@ -23,6 +23,8 @@ export interface Clock {
   wallTime(): number;
   /** The machine's uptime, unaffected by clock changes; null if the system has no boot id. */
   uptime?(): MachineUptime | null;
+  /** Returns true if the system reports that a time server has set the wall clock since the boot. */
+  isSynchronized?(): boolean;
   /** Calls `run` once after `milliseconds`; does not keep the process alive. */
   after(milliseconds: number, run: () => void): Timer;
 }
@@ -43,6 +45,8 @@ export const systemClock: Clock = {
       return null;
     }
   },
+  // Only systemd-timesyncd reports this without a system call that `ProtectClock` forbids.
+  isSynchronized: () => existsSync("/run/systemd/timesync/synchronized"),
   after: runAfter,
 };
 

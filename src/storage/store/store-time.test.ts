@@ -21,6 +21,17 @@ function passed(before: Clock, now: Clock): number {
   return time.now() - earlier.now();
 }
 
+/** Boots a machine with each clock reading in turn, and returns the store times. Both are hours after the first run. */
+function hoursAtBoots(readings: readonly number[]): number[] {
+  let time = new StoreTime(machine("first", year2026));
+  return readings.map((hours) => {
+    const mark = time.mark();
+    time = new StoreTime(machine(`boot ${hours}`, year2026 + hours * hour));
+    time.resume(mark);
+    return (time.now() - year2026) / hour;
+  });
+}
+
 describe("the time of the store", () => {
   it("advances by the wall clock while the broker is down", () => {
     assert.equal(passed(new ManualClock(year2026), new ManualClock(year2026 + hour)), hour);
@@ -67,8 +78,31 @@ describe("the time of the store", () => {
   it("stands still while the elapsed time is unknown", () => {
     assert.equal(passed(machine("a", 1000), machine("b", year2026)), 0);
     assert.equal(passed(machine("a", year2026), machine("b", year2026 - hour)), 0);
-    assert.equal(passed(machine("a", year2026), machine("b", year2026 + hour + 1000)), 0);
-    assert.equal(passed(new ManualClock(year2026), new ManualClock(year2026 + 1000 * hour)), 0);
+  });
+
+  it("counts a night without power", () => {
+    assert.equal(passed(machine("a", year2026), machine("b", year2026 + 12 * hour)), 12 * hour);
+  });
+
+  it("counts seven days at most, unless the clock is synchronized", () => {
+    const later = machine("b", year2026 + 1000 * hour);
+    assert.equal(passed(machine("a", year2026), later), 7 * 24 * hour);
+    assert.equal(passed(machine("a", year2026), Object.assign(later, { isSynchronized: () => true })), 1000 * hour);
+  });
+
+  it("does not count the correction of a clock that was behind", () => {
+    for (const behind of [0.5, 20, 1500]) assert.deepEqual(hoursAtBoots([-behind, 2]), [0, 2]);
+  });
+
+  it("counts the nights after a boot in the future", () => {
+    assert.deepEqual(hoursAtBoots([1500, 1, 13]), [168, 168, 180]);
+  });
+
+  it("keeps a difference of less than a millisecond to a confirmed clock, so that exported times are exact", () => {
+    const time = new StoreTime(machine("b", year2026 + 1000 * hour));
+    time.resume({ ...new StoreTime(machine("a", year2026)).mark(), stored: year2026 + 0.75 });
+    time.confirmClock();
+    assert.equal(time.ahead, 0.75);
   });
 
   it("keeps the wall clock times from before and after each reboot that it has not counted", () => {
@@ -95,7 +129,7 @@ describe("the time of the store", () => {
       const earlier = new StoreTime(before);
       before.setWallTime(year2026 + error);
       const time = new StoreTime(machine("b", year2026 + 12 * hour));
-      time.resume(earlier.mark());
+      time.resume(earlier.mark(), "replica");
       time.confirmClock();
       assert.deepEqual([time.now(), time.gaps], [year2026 + 12 * hour, []]);
     }

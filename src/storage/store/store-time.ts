@@ -2,7 +2,7 @@ import type { Clock, MachineUptime } from "../../foundation/base/mod.ts";
 import { type ClockSteps, initialSteps } from "./clock-steps.ts";
 import { setUint16, setUint32 } from "./events/big-endian.ts";
 
-/** A reboot whose downtime store time has not counted. */
+/** A reboot whose downtime store time has not counted as the wall clock shows it. */
 export interface TimeGap {
   /** The store time at which the next run began. */
   readonly at: number;
@@ -26,7 +26,7 @@ export interface TimeMark {
   readonly gaps: readonly TimeGap[];
 }
 
-/** Interval at which the time record is rewritten, and thus the longest reboot that the wall clock alone can prove. */
+/** Interval at which the time record is rewritten. */
 export const timeRecordMilliseconds = 3_600_000;
 
 /** A commit that passes the stored bound moves it this far ahead, so that a gap follows all stored times. */
@@ -38,13 +38,21 @@ const stepMillisecondsMin = 750;
 /** Drift beyond which the wall clock is considered to have jumped. */
 const toleratedMilliseconds = 2000;
 
-/** Limits the history of a machine that is switched off every night. */
+/** The most that a reboot counts by an unconfirmed clock. A clock that is far ahead cannot end a default session. */
+const downtimeMillisecondsMax = 7 * 24 * 3_600_000;
+
+/** A clock before the year 2020 has never been set. */
+const firstValidTime = Date.UTC(2020, 0);
+
+/** Each gap can leave store time a second or two ahead of the real time. */
+const gapErrorMilliseconds = 30_000;
+
+/** Limits the history of a machine that often boots with a wrong clock. */
 const gapsMax = 100;
 
 /**
- * The time base of stored timestamps and of all expiry. It starts at wall clock time, and then counts only the time
- * that a second source confirms: the monotonic clock during a run, and the uptime or the other nodes between runs.
- * After a reboot, a long downtime looks the same as a clock that is wrong now or was wrong before, and is not counted.
+ * The time base of stored timestamps and of all expiry. It starts at wall clock time, and follows the monotonic clock
+ * during a run. Between runs it follows the machine's uptime, or after a reboot the wall clock. It never goes back.
  */
 export class StoreTime {
   /** The store's thread appends to this history, and sends it to the shards on other threads. */
@@ -146,20 +154,23 @@ export class StoreTime {
     this.#separatedAhead = this.ahead;
   }
 
-  /** Resumes from the time record of an earlier run. */
-  resume(mark: TimeMark): void {
+  /**
+   * Resumes from the time record of an earlier run.
+   * @param role a `replica` counts a long downtime only when its peers have confirmed its clock
+   */
+  resume(mark: TimeMark, role: "standalone" | "replica" = "standalone"): void {
     // The limit applies to messages from the future, which an import or another node can bring.
     this.stoppedAt = Math.max(mark.stored, Math.min(mark.latest ?? 0, mark.stored + timeRecordMilliseconds));
-    const passed = this.#passedSince(mark);
-    const at = Math.max(passed === null ? (mark.bound ?? 0) : mark.stored + passed, this.stoppedAt);
+    const { passed, isGap } = this.#downtimeSince(mark, role);
+    const at = Math.max(mark.stored + passed, isGap ? (mark.bound ?? 0) : 0, this.stoppedAt);
     this.#epoch = at - this.#clock.now();
     // With a shift of whole seconds, `wallOf` is exact.
-    if (passed === null) this.ahead = Math.ceil(this.ahead / 1000) * 1000;
+    if (isGap) this.ahead = Math.ceil(this.ahead / 1000) * 1000;
     this.steps = mark.steps;
     const ahead = mark.stored - mark.wall;
     this.#separatedAhead = ahead;
     // Stored times are rounded down to whole milliseconds.
-    this.#openGap = passed === null ? { at: Math.floor(at), ahead } : null;
+    this.#openGap = isGap ? { at: Math.floor(at), ahead } : null;
     this.gaps = mark.gaps.concat(this.#openGap ?? []).slice(-gapsMax);
   }
 
@@ -174,7 +185,9 @@ export class StoreTime {
    */
   confirmClock(): void {
     if (this.#openGap === null) return;
-    this.#epoch += Math.max(0, Math.min(this.#openGap.ahead, 0) - this.ahead);
+    const { ahead } = this.#openGap;
+    // A small difference is only the drift of the two clocks, and removing it would shift every stored time.
+    this.#epoch += Math.max(0, (ahead > toleratedMilliseconds ? 0 : ahead) - this.ahead);
     this.gaps = this.gaps.slice(0, -1);
     this.#openGap = null;
   }
@@ -190,17 +203,30 @@ export class StoreTime {
     return Math.abs(this.ahead - (stored - wall)) > toleratedMilliseconds;
   }
 
-  /** Returns the time since the record, or null if it is unknown. */
-  #passedSince({ wall, uptime }: TimeMark): number | null {
+  /** Returns the downtime that counts, and whether the wall clock shows another downtime across a reboot. */
+  #downtimeSince(mark: TimeMark, role: "standalone" | "replica"): { passed: number; isGap: boolean } {
+    const { wall, uptime } = mark;
     const byWall = this.#clock.wallTime() - wall;
     const now = this.#clock.uptime?.() ?? null;
     if (uptime !== null && now !== null && now.boot === uptime.boot && now.milliseconds >= uptime.milliseconds) {
       // There was no reboot, so the uptime is reliable. It is coarse, so use it only if the wall clock disagrees.
       const byUptime = now.milliseconds - uptime.milliseconds;
-      return Math.abs(byWall - byUptime) > toleratedMilliseconds ? byUptime : byWall;
+      return { passed: Math.abs(byWall - byUptime) > toleratedMilliseconds ? byUptime : byWall, isGap: false };
     }
-    return byWall < -toleratedMilliseconds || byWall > timeRecordMilliseconds ? null : Math.max(0, byWall);
+    const awaitsPeers = role === "replica" && byWall > timeRecordMilliseconds;
+    const limit = this.#clock.isSynchronized?.() === true ? Infinity : downtimeMillisecondsMax;
+    const passed = awaitsPeers ? 0 : Math.max(0, Math.min(advanceOfClock(mark, wall + byWall), limit));
+    return { passed, isGap: Math.abs(byWall - passed) > toleratedMilliseconds };
   }
+}
+
+/** Returns how far the wall clock has advanced since the record, without the correction of a clock that was behind. */
+function advanceOfClock({ stored, wall }: TimeMark, now: number): number {
+  const wasBehind = stored - wall > toleratedMilliseconds;
+  // A clock that is still behind store time has not been corrected. Store time may have followed a clock in the future.
+  const isStillBehind = now < stored - gapErrorMilliseconds && now - wall <= downtimeMillisecondsMax;
+  const since = wasBehind && !isStillBehind ? stored : wall;
+  return since < firstValidTime && now >= firstValidTime ? 0 : now - since;
 }
 
 function wholeSeconds(milliseconds: number): number {

@@ -288,7 +288,7 @@ export class StoreWriter {
   async resumeTime(): Promise<void> {
     if (this.#timeMark !== null) return;
     this.#timeMark = await this.#guarded(() => readTimeMark(this.#database));
-    if (this.#timeMark !== null) this.time.resume(this.#timeMark);
+    if (this.#timeMark !== null) this.time.resume(this.#timeMark, this.directory === null ? "standalone" : "replica");
   }
 
   /** Deletes the time record, because it comes from a wrong clock. Call {@link resetTime} before the first write. */
