@@ -1,4 +1,4 @@
-// Upgrades a cluster of the last release, taken from the repository's history, node by node and under traffic.
+// Upgrades a cluster of the oldest release that this version runs beside, node by node and under traffic.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

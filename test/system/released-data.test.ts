@@ -5,21 +5,12 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { releasedSnapshots } from "../../scripts/compatibility/snapshots.ts";
-import { readTimeMark } from "../fixtures/store/stored-entries.ts";
-import { StoreView } from "../../src/storage/store/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
-import { machineVariables } from "../kit/machine-variables.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { featuresOf } from "./released-data/features.ts";
+import { recordingMachine } from "./released-data/recording-machine.ts";
 import { archiveOf, recordings, releases } from "./released-data/recordings.ts";
 import { Site } from "./released-data/site.ts";
-
-/** Simulates the machine that wrote the directory, running ever since. Its uptime confirms the years of downtime. */
-async function recordingMachine(path: string): Promise<string[]> {
-  await using view = await StoreView.ofStopped(path, {});
-  const { uptime = null, wall = 0 } = (await readTimeMark(view.borrow().database)) ?? {};
-  return uptime === null ? [] : machineVariables({ boot: uptime.boot, bootedAt: wall - uptime.milliseconds });
-}
 
 it("every release with a compatibility snapshot has recorded data", () => {
   assert.deepEqual([...releasedSnapshots().keys()], releases.toSorted());
