@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, rmSync, writeFileSync } from "node:fs";
 
 /** A third-party program that tests run against. */
 export interface DebianProgram {
@@ -19,6 +19,11 @@ const programs: readonly DebianProgram[] = [
     debianPackage: "mosquitto",
     usedFor: "tests that compare with another broker",
     isInstalled: () => existsSync("/usr/sbin/mosquitto"),
+  },
+  {
+    debianPackage: "libfaketime",
+    usedFor: "comparisons with mosquitto after a downtime",
+    isInstalled: () => globSync("/usr/lib/*/faketime/libfaketime.so.1").length > 0,
   },
   {
     debianPackage: "openssl",

@@ -19,7 +19,7 @@ const expectedReasons: readonly (string | RegExp)[] = [
   // A program that .ci/run does not install.
   /^(?:zsh|fish|man|moto) is not installed/,
   "pip is missing",
-  /^victoria-metrics is not in PATH/,
+  /^(?:victoria-metrics|telegraf) is not in PATH/,
   /^TEST_MYSQLD is not set/,
   /^(?:rustc|clang|go) .* does not find what is needed$/,
   "it is not built: cargo build --release in examples/wasm-model",

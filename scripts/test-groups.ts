@@ -35,7 +35,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "bench/**/*.test.ts",
     "scripts/**/*.test.ts",
     "examples/**/*.test.ts",
-    "test/{delivery,fuzz,kit,soak}/**/*.test.ts",
+    "test/{compare,delivery,fuzz,kit,soak}/**/*.test.ts",
     "test/*.test.ts",
   ],
   // Too slow for the check before each commit: these tests start processes or whole transports.

@@ -1,0 +1,182 @@
+// npm run compare: fails if a client or a script is worse off with this version than with another broker.
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { reportSkippedRun } from "../../scripts/expected-skips.ts";
+import { SkipTest } from "../kit/skip-test.ts";
+import { releases } from "../system/released-data/recordings.ts";
+import { intendedDifferences } from "./intended-differences.ts";
+import { covers, worseObservations } from "./observations.ts";
+import { type Layout, type Result, runRound } from "./round.ts";
+import type { Scenario } from "./scenario.ts";
+import { badDays } from "./scenarios/bad-days.ts";
+import { clients } from "./scenarios/clients.ts";
+import { history } from "./scenarios/history.ts";
+import { programs } from "./scenarios/programs.ts";
+import { scripts } from "./scenarios/scripts.ts";
+import { provideVersion, type Version } from "./versions.ts";
+
+const usualReferences = `${releases.at(-1)},mosquitto`;
+
+const usage = `npm run compare -- [options] [pattern...]
+
+Runs the scenarios whose name or kind matches a pattern. Default: all. A version is here, mosquitto or a commit.
+  --candidate VERSION  the version that must not be worse (default: here)
+  --against A,B        the references (default: ${usualReferences})
+  --shards N,M         Akasa's shard counts; scripts run only with the first (default: 1,2)
+  --nodes N            runs the scenarios of the kind clients on a cluster
+  --seed S             the seed of the first history (default: 1)
+  --seeds N            the number of histories (default: 3)
+  --once               reports differences without confirming them in a second run
+  --verbose            prints all observations
+  --list               prints the scenarios and their kinds
+`;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    candidate: { type: "string", default: "here" },
+    against: { type: "string", default: usualReferences },
+    shards: { type: "string", default: "1,2" },
+    nodes: { type: "string", default: "1" },
+    seed: { type: "string", default: "1" },
+    seeds: { type: "string", default: "3" },
+    once: { type: "boolean", default: false },
+    verbose: { type: "boolean", default: false },
+    list: { type: "boolean", default: false },
+    help: { type: "boolean", default: false },
+  },
+});
+
+/** More scenarios than this run in several rounds, so that many seeds do not overload the machine. */
+const scenariosPerRound = 40;
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+function positiveInteger(text: string): number {
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`${text} is not a positive integer`);
+  return Number(text);
+}
+
+function skip(subject: string, reason: string): void {
+  if (!reportSkippedRun(subject, reason)) process.exitCode = 1;
+}
+
+function selectScenarios(nodes: number): Scenario[] {
+  const histories = Array.from({ length: positiveInteger(values.seeds) }, (_, index) =>
+    history(positiveInteger(values.seed) + index),
+  );
+  const all = [...clients, ...programs, ...badDays, ...scripts, ...histories].filter(
+    ({ kind }) => nodes === 1 || kind === "clients",
+  );
+  if (positionals.length === 0) return all;
+  const selected = positionals.flatMap((pattern) => {
+    const matches = all.filter(({ name, kind }) => kind === pattern || new RegExp(pattern).test(name));
+    if (matches.length === 0) throw new Error(`no scenario matches ${pattern}; see --list`);
+    return matches;
+  });
+  return [...new Set(selected)];
+}
+
+function provideReferences(): Version[] {
+  const references = values.against.split(",").flatMap((name) => {
+    try {
+      return [provideVersion(name)];
+    } catch (error) {
+      if (!(error instanceof SkipTest) || values.against !== usualReferences) throw error;
+      skip(`the comparison with ${name}`, error.message);
+      return [];
+    }
+  });
+  if (references.length === 0) throw new Error("there is no broker to compare with");
+  return references;
+}
+
+function printObservations(results: readonly Result[]): void {
+  const observed = results.filter((result) => result.kind === "observed");
+  for (const name of new Set(observed.flatMap(({ observations }) => [...observations.keys()]))) {
+    const cells = observed.map(
+      ({ version, observations }) => `${version.name} ${String(observations.get(name)?.value ?? "-").slice(0, 80)}`,
+    );
+    print(`    ${name}: ${cells.join(" | ")}`);
+  }
+}
+
+/** Returns a line for each failed run, and for each unintended difference to a reference. */
+function findingsOf(own: Result | undefined, other: Result): string[] {
+  if (other.kind === "failed") return [`did not finish on ${other.version.name}: ${other.reason}`];
+  if (own?.kind !== "observed" || other.kind !== "observed") return [];
+  return worseObservations(own.observations, other.observations)
+    .map((worse) => ({ ...worse, scenario: other.scenario.name, reference: other.version.name }))
+    .filter((difference) => !intendedDifferences.some((intended) => covers(intended, difference)))
+    .map(({ observation, here, there, reference }) => `${observation}: ${here}, but ${there} with ${reference}`);
+}
+
+/** Compares the first version with the others, and returns the scenarios that have findings. */
+async function compare(
+  scenarios: readonly Scenario[],
+  versions: readonly Version[],
+  layout: Layout,
+): Promise<Scenario[]> {
+  const failed: Scenario[] = [];
+  for (let first = 0; first < scenarios.length; first += scenariosPerRound) {
+    const round = await runRound(scenarios.slice(first, first + scenariosPerRound), versions, layout);
+    for (const [scenario, results] of Map.groupBy(round, (result) => result.scenario)) {
+      const own = results.find(({ version }) => version === versions[0]);
+      const findings = results.flatMap((result) => findingsOf(own, result));
+      const seconds = results.flatMap((result) => (result.kind === "observed" ? [result.seconds] : []));
+      if (findings.length > 0) {
+        failed.push(scenario);
+        print([`✖ ${scenario.name}`, ...findings].join("\n  "));
+      } else if (own?.kind === "observed" && seconds.length > 1)
+        print(`✔ ${scenario.name} (${Math.max(...seconds).toFixed(0)} s)`);
+      else print(`- ${scenario.name} was not compared`);
+      for (const reason of new Set(results.flatMap((result) => (result.kind === "skipped" ? [result.reason] : []))))
+        skip(scenario.name, reason);
+      if (values.verbose) printObservations(results);
+    }
+  }
+  return failed;
+}
+
+async function main(): Promise<void> {
+  if (values.help) return print(usage);
+  const nodes = positiveInteger(values.nodes);
+  const shardCounts = values.shards.split(",").map(positiveInteger);
+  const scenarios = selectScenarios(nodes);
+  if (values.list) return print(scenarios.map(({ name, kind }) => `${kind.padEnd(9)}${name}`).join("\n"));
+  const versions = [provideVersion(values.candidate), ...provideReferences()];
+  for (const [index, shards] of shardCounts.entries()) {
+    print(`=== ${values.candidate} against ${values.against}, shards: ${shards}, nodes: ${nodes}`);
+    let failed = await compare(
+      scenarios.filter(({ kind }) => index === 0 || kind !== "script"),
+      versions,
+      { shards, nodes },
+    );
+    if (failed.length > 0 && !values.once) {
+      print("=== repeating the failed scenarios alone, because a stalled machine can also cause a difference");
+      failed = await compare(failed, versions, { shards, nodes });
+    }
+    if (failed.length === 0) continue;
+    process.exitCode = 1;
+    const { candidate, against, seed, seeds } = values;
+    const options = Object.entries({ candidate, against, shards, nodes, seed, seeds }).map(
+      ([key, value]) => `--${key} ${value}`,
+    );
+    print(`FAILED: npm run compare -- ${options.join(" ")} '^(${failed.map(({ name }) => name).join("|")})$'`);
+  }
+}
+
+process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "../../node_modules/.cache/compiled");
+// Each child process has a listener that kills it at the exit.
+process.setMaxListeners(0);
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+try {
+  await main();
+} catch (error) {
+  print(`compare: ${error instanceof Error ? error.message : String(error)}`);
+  process.exitCode = 1;
+}
+// A scenario that has timed out may still hold sockets.
+process.stdout.write("", () => process.exit());

@@ -1,0 +1,71 @@
+// What clients and scripts observe, and when an observation is worse than with another broker.
+
+/** One measurement. For all numbers, less is better. */
+export type Observation =
+  /** Events that harm a client, such as missing messages. */
+  | { readonly kind: "count"; readonly value: number }
+  /** How long a client waits, in time or in other messages. */
+  | { readonly kind: "seconds" | "position"; readonly value: number }
+  /** A result on which a script relies, such as an exit code. */
+  | { readonly kind: "fact"; readonly value: string }
+  /** The fields of a response, which may gain fields. */
+  | { readonly kind: "fields"; readonly value: readonly string[] };
+
+/** The observations of one scenario on one broker, by name. */
+export type Observations = Map<string, Observation>;
+
+/** An observation in which the candidate is worse than a reference. */
+export interface Difference {
+  readonly scenario: string;
+  readonly reference: string;
+  readonly observation: string;
+  readonly here: number | string;
+  readonly there: number | string;
+}
+
+/** A difference that is accepted, because a user gains more by it than it costs. */
+export interface IntendedDifference {
+  readonly scenario: RegExp;
+  readonly reference: RegExp;
+  readonly observation: RegExp;
+  /** The candidate's fact, or its highest accepted number. */
+  readonly here: number | string;
+  /** The user who gains, and how. */
+  readonly gain: string;
+}
+
+/** "Far later" is more than twice the reference plus this margin, which covers a busy machine. */
+const margins = { seconds: 10, position: 200 };
+
+function worseValues(here: Observation | undefined, there: Observation): Pick<Difference, "here" | "there"> | null {
+  if (there.kind === "fields") {
+    const lost = there.value.filter((field) => here?.kind !== "fields" || !here.value.includes(field));
+    return lost.length === 0 ? null : { here: "absent", there: lost.join(", ") };
+  }
+  if (here === undefined || here.kind === "fields") {
+    // A message that never arrives has no delay, and is reported as missing.
+    return there.kind in margins ? null : { here: "not observed", there: there.value };
+  }
+  const values = { here: here.value, there: there.value };
+  if (there.kind === "fact" || here.kind === "fact") return here.value === there.value ? null : values;
+  const limit = there.kind === "count" ? there.value : 2 * there.value + margins[there.kind];
+  return here.value > limit ? values : null;
+}
+
+/** Returns the observations in which `here` is worse than `there`. */
+export function worseObservations(
+  here: Observations,
+  there: Observations,
+): Omit<Difference, "scenario" | "reference">[] {
+  return [...there].flatMap(([observation, other]) => {
+    const values = worseValues(here.get(observation), other);
+    return values === null ? [] : [{ observation, ...values }];
+  });
+}
+
+/** True if the entry accepts the difference. */
+export function covers(intended: IntendedDifference, { scenario, reference, observation, here }: Difference): boolean {
+  if (!intended.scenario.test(scenario) || !intended.reference.test(reference)) return false;
+  if (!intended.observation.test(observation)) return false;
+  return typeof here === "number" && typeof intended.here === "number" ? here <= intended.here : here === intended.here;
+}

@@ -1,0 +1,99 @@
+// Runs scenarios on all versions at the same time, so that their waits overlap and each version meets the same load.
+import { SkipTest } from "../kit/skip-test.ts";
+import { withTimeout } from "../soak/wait.ts";
+import { type Broker, BrokerProcess, startCluster } from "./brokers.ts";
+import type { Observations } from "./observations.ts";
+import type { Scenario } from "./scenario.ts";
+import { Scene } from "./scene.ts";
+import { Shell } from "./shell.ts";
+import { predates, type Version } from "./versions.ts";
+
+export interface Layout {
+  readonly shards: number;
+  readonly nodes: number;
+}
+
+/** The result of one scenario on one version. */
+export type Result = { readonly scenario: Scenario; readonly version: Version } & (
+  | { readonly kind: "observed"; readonly observations: Observations; readonly seconds: number }
+  | { readonly kind: "skipped" | "failed"; readonly reason: string }
+);
+
+function runsOn({ kind, since }: Scenario, version: Version): boolean {
+  if (kind === "script" && version.main === null) return false;
+  return since === undefined || !predates(version, since);
+}
+
+class Round implements AsyncDisposable {
+  readonly #layout: Layout;
+  readonly #shared = new Map<Version, Promise<Broker>>();
+  readonly #lastScript = new Map<Version, Promise<unknown>>();
+  #lastStart: Promise<unknown> = Promise.resolve();
+
+  constructor(layout: Layout) {
+    this.#layout = layout;
+  }
+
+  async run(scenario: Scenario, version: Version): Promise<Result> {
+    const began = performance.now();
+    try {
+      const observations = await this.#observe(scenario, version);
+      return { scenario, version, kind: "observed", observations, seconds: (performance.now() - began) / 1000 };
+    } catch (error) {
+      if (error instanceof SkipTest) return { scenario, version, kind: "skipped", reason: error.message };
+      return { scenario, version, kind: "failed", reason: String(error) };
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const start of await Promise.allSettled(this.#shared.values()))
+      if (start.status === "fulfilled") await start.value[Symbol.asyncDispose]();
+  }
+
+  /** Brokers start one at a time, because dozens of starts would starve the running scenarios. */
+  #inTurn<Started>(start: () => Promise<Started>): Promise<Started> {
+    const started = this.#lastStart.then(start, start);
+    this.#lastStart = started;
+    return started;
+  }
+
+  async #observe(scenario: Scenario, version: Version): Promise<Observations> {
+    const { shards, nodes } = this.#layout;
+    if (scenario.kind === "script") {
+      await using shell = new Shell(version.main ?? "", shards);
+      // The scripts of a version run one at a time, because their commands never wait.
+      const run = (): Promise<void> => withTimeout(scenario.name, scenario.run(shell));
+      const script = (this.#lastScript.get(version) ?? this.#lastStart).then(run, run);
+      this.#lastScript.set(version, script);
+      await script;
+      return shell.observations;
+    }
+    if (scenario.kind === "bad-day") {
+      await using broker = await this.#inTurn(() => BrokerProcess.start(version, shards, scenario.setup));
+      using scene = new Scene(broker, "site");
+      await withTimeout(scenario.name, scenario.run(scene, broker));
+      return scene.observations;
+    }
+    const shared = this.#shared.get(version) ?? this.#inTurn(() => startCluster(version, shards, nodes));
+    this.#shared.set(version, shared);
+    using scene = new Scene(await shared, scenario.name);
+    await withTimeout(
+      scenario.name,
+      scene.watchConnections(() => scenario.run(scene)),
+    );
+    return scene.observations;
+  }
+}
+
+/** Runs each scenario on each version that can run it. */
+export async function runRound(
+  scenarios: readonly Scenario[],
+  versions: readonly Version[],
+  layout: Layout,
+): Promise<Result[]> {
+  await using round = new Round(layout);
+  const runs = scenarios.flatMap((scenario) =>
+    versions.filter((version) => runsOn(scenario, version)).map((version) => round.run(scenario, version)),
+  );
+  return await Promise.all(runs);
+}

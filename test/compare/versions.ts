@@ -1,0 +1,73 @@
+// Builds versions of Akasa as users get them, with the native transport, whose buffers decide what a slow reader loses.
+import { execFileSync, spawnSync } from "node:child_process";
+import { hash } from "node:crypto";
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { extractCommit } from "../../scripts/compatibility/check-out.ts";
+import { cliFile } from "../../scripts/compatibility/source-layout.ts";
+import { isBuildCurrent } from "../../scripts/current-build.ts";
+import { provideNativeTransport } from "../../scripts/native-transport.ts";
+import { SkipTest } from "../kit/skip-test.ts";
+
+/** A broker to compare. */
+export interface Version {
+  /** `here`, `mosquitto` or a commit. */
+  readonly name: string;
+  /** The entry point of Akasa's command line; null for mosquitto. */
+  readonly main: string | null;
+}
+
+export const mosquittoProgram = "/usr/sbin/mosquitto";
+
+const root = join(import.meta.dirname, "../..");
+const cache = join(homedir(), ".cache/akasa-tests/builds", hash("sha256", root).slice(0, 12));
+
+function runScript(cwd: string, script: string): void {
+  execFileSync(process.execPath, [script], { cwd, env: { ...process.env, TEST_PROGRAM: undefined } });
+}
+
+function builtMain(folder: string): string {
+  return cliFile(folder, "main.ts").replace(join(folder, "src"), join(folder, "dist")).replace(/ts$/, "js");
+}
+
+function buildCommit(name: string): string {
+  const { status, stdout } = spawnSync("git", ["rev-parse", "--verify", `${name}^{commit}`], { cwd: root });
+  if (status !== 0) throw new SkipTest(`the git history does not contain commit ${name}`);
+  const folder = join(cache, stdout.toString().trim());
+  if (existsSync(folder)) return folder;
+  process.stdout.write(`building ${name}\n`);
+  const unfinished = `${folder}.${process.pid}`;
+  mkdirSync(unfinished, { recursive: true });
+  try {
+    extractCommit(name, unfinished);
+    const hasSameAddon = spawnSync("git", ["diff", "--quiet", name, "--", "native"], { cwd: root }).status === 0;
+    if (hasSameAddon) cpSync(join(root, "native/.build"), join(unfinished, "native/.build"), { recursive: true });
+    else runScript(unfinished, "native/install.js");
+    runScript(unfinished, "scripts/build.ts");
+    // Another process may have been faster.
+    if (!existsSync(folder)) renameSync(unfinished, folder);
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+  return folder;
+}
+
+/** Builds a version, unless its build is current. @throws SkipTest if this machine lacks the version */
+export function provideVersion(name: string): Version {
+  if (name === "mosquitto") {
+    if (!existsSync(mosquittoProgram)) throw new SkipTest("mosquitto is not installed (Debian package mosquitto)");
+    return { name, main: null };
+  }
+  provideNativeTransport();
+  if (name !== "here") return { name, main: builtMain(buildCommit(name)) };
+  // In the queue of the test runner, other tests are running the build.
+  if (process.env["TEST_PROGRAM"] !== "build" && !isBuildCurrent()) runScript(root, "scripts/build.ts");
+  return { name, main: builtMain(root) };
+}
+
+/** True if the version is a commit from before `commit`. */
+export function predates({ name, main }: Version, commit: string): boolean {
+  if (main === null || name === "here") return false;
+  return spawnSync("git", ["merge-base", "--is-ancestor", commit, name], { cwd: root }).status === 1;
+}
