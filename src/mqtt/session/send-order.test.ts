@@ -199,7 +199,7 @@ for (const kind of kinds) {
       });
     }
 
-    it("sends a will at once if only the messages of other publishers wait", async () => {
+    it("sends a will immediately if only the messages of other publishers wait", async () => {
       await using pool = await Pool.start(kind);
       const reader = await pool.connect("reader", 1, slow, ["t"]);
       await pool.publish(jobs(30));

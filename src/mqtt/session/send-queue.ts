@@ -12,7 +12,7 @@ import { JobTurns } from "./job-turns.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
-import { QueuedWills } from "./queued-wills.ts";
+import { mayHaveQueued, QueuedWills } from "./queued-wills.ts";
 import { QueuePolicies } from "./queue-policies.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Mailbox } from "./mailbox.ts";
@@ -101,8 +101,20 @@ export class SendQueue {
   postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
     const isNext = this.waiting === null && (this.mailbox.queued === 0 || this.mailbox.sendRoom === 0);
     if (isNext && (!writer.congested || writer.admitQos0?.() === "burst")) return false;
+    if (!writer.congested && this.#passesCommit(publication)) return false;
     this.wait(writer, { publication, subscription, retain });
     return true;
+  }
+
+  /** Returns true if the queue waits for a commit of other publishers, so that a slow disk does not delay bystanders. */
+  #passesCommit({ publisherId }: Publication): boolean {
+    const { outbox } = this.mailbox;
+    if (!outbox?.queued || !this.#awaitsCommit(outbox, outbox.next)) return false;
+    return this.waiting?.has(publisherId) !== true && !mayHaveQueued(this.mailbox, publisherId);
+  }
+
+  #awaitsCommit(outbox: Outbox, position: number): boolean {
+    return outbox.qos(position) === 2 && !this.#context.journal.isSafe(outbox.handle(position));
   }
 
   /** Lets a QoS 0 message wait, or drops it at the output limits. */
@@ -316,7 +328,7 @@ export class SendQueue {
     // Gaps let the packet identifiers wrap early. Only the derived identifier is known after a restart.
     const hasGaps = this.mailbox.subscriptions.hasShared || Boolean(writer.consumers);
     if (this.mailbox.isWindowFull() || (qos === 2 && hasGaps && outbox.isIdTaken(position))) return "blocked";
-    if (qos === 2 && !this.#context.journal.isSafe(outbox.handle(position))) {
+    if (this.#awaitsCommit(outbox, position)) {
       this.#policies?.pin(outbox.sequence(position));
       this.#context.pumpWhenCommitted(this.mailbox);
       return this.#storeAttempt;

@@ -23,6 +23,8 @@ export class WaitingQos0 {
   /** The part of {@link count} that came through shared subscriptions. */
   jobs = 0;
   readonly #mailbox: Mailbox;
+  /** The number of messages by publisher. */
+  readonly #publishers = new Map<string, number>();
   #first: Waiting | null = null;
   #last: Waiting | null = null;
   #added = 0;
@@ -42,6 +44,10 @@ export class WaitingQos0 {
     const { statistics, totals } = this.#mailbox.context;
     if (this.count * heapCost.message <= statistics.memory.allowanceBytes) return false;
     return totals.waitingQos0 >= shardMessagesMax || !statistics.memory.hasRoom(MemoryUse.cache);
+  }
+
+  has(publisherId: string): boolean {
+    return this.#publishers.has(publisherId);
   }
 
   add({ publication, subscription, retain }: Arrival, after: number): void {
@@ -78,7 +84,7 @@ export class WaitingQos0 {
   /** Drops all messages, because the connection has ended. */
   clear(): void {
     while (this.#first !== null) this.#mailbox.drop(DropReason.slowConsumer, this.#remove(this.#first));
-    assert(this.count === 0 && this.bytes === 0 && this.jobs === 0, "an empty list has no totals");
+    assert(this.count + this.bytes + this.jobs + this.#publishers.size === 0, "an empty list has no totals");
   }
 
   #remove(first: Waiting): Publication {
@@ -92,6 +98,9 @@ export class WaitingQos0 {
 
   #count({ publication, subscription }: Waiting, change: 1 | -1): void {
     const { statistics, totals, withWaitingQos0 } = this.#mailbox.context;
+    const ofPublisher = (this.#publishers.get(publication.publisherId) ?? 0) + change;
+    if (ofPublisher === 0) this.#publishers.delete(publication.publisherId);
+    else this.#publishers.set(publication.publisherId, ofPublisher);
     this.count += change;
     this.bytes += change * packetBytesOf(publication);
     if (subscription.group !== null) this.jobs += change;

@@ -305,12 +305,12 @@ describe("QoS 0 behind a QoS 2 delivery that waits for its commit", () => {
     assert.deepEqual(take(setup.subscriber), ["other", ...numbers(4)]);
   });
 
-  it("is dropped and counted if the disk hangs", async () => {
+  it("is kept for as long as the disk hangs", async () => {
     await using setup = await stalled();
     await run(setup.cluster, 70);
     await setup.resume();
-    assert.deepEqual(take(setup.subscriber), ["0", "2"]);
-    assert.equal(setup.cluster.shards[0]?.statistics.messagesDropped[DropReason.slowConsumer], 2);
+    assert.deepEqual(take(setup.subscriber), numbers(4));
+    assert.equal(setup.cluster.shards[0]?.statistics.messagesDropped[DropReason.slowConsumer], 0);
   });
 
   it("is not kept for the next connection", async () => {
