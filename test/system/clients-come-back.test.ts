@@ -13,13 +13,13 @@ import { scenario } from "./scenario.ts";
 /** More messages than the window of mosquitto_pub. */
 const burst = 30;
 
-/** Resolves when the broker has closed the connections of the three 3.1.1 publishers, the bridge and its publisher. */
-function closesPublishers(running: RunningBroker): Promise<void> {
+/** Resolves when the broker has refused the three 3.1.1 publishers, the bridge and its publisher. */
+function refusesPublishers(running: RunningBroker): Promise<void> {
   return eventually(async () => {
-    const closed = (await running.logged()).filter(
+    const refused = (await running.logged()).filter(
       ({ fields }) => fields["reason"] === "the message cannot be stored now",
     );
-    assert.ok(new Set(closed.map(({ fields }) => fields["clientId"])).size >= 5);
+    assert.ok(new Set(refused.map(({ fields }) => fields["clientId"])).size >= 5);
   });
 }
 
@@ -53,7 +53,7 @@ scenario(
     clients.publish(burst);
     bridge.publish(burst);
     const subscribed = clients.subscribeReaders("late");
-    await closesPublishers(second);
+    await refusesPublishers(second);
     for (let index = 0; index < count; index++) await retain(index, 0);
     await eventually(async () => assert.equal((await second.broker.stats()).gauges.storeRefuses, false));
     await Promise.all([clients.expectWorking(), bridge.expectWorking()]);

@@ -1,11 +1,12 @@
 // MQTT 3.x cannot refuse a PUBLISH, and its clients resend only after a reconnect. A full store or queue can last for
 // hours, so the connection keeps working, and is closed when the resend can succeed.
 import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
-import type { TopicName } from "../../foundation/protocol/mod.ts";
+import { localName, type TopicName } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import { Publication } from "../../storage/store/mod.ts";
 import { closeConnection, guarded } from "./close.ts";
 import type { Connection } from "./connection.ts";
+import { logUnacknowledged } from "./report-denial.ts";
 import { pauseMilliseconds, pausePublisher, type PublishRefusal } from "./temporary-refusals.ts";
 
 /** About 10,000 topics. Beyond this memory, a connection's messages are refused on all topics. */
@@ -41,6 +42,8 @@ export class RefusedTopics {
     const { memory } = this.#connection.context.statistics;
     const { name } = publication.topic;
     const bytes = heapCost.message + 2 * name.length;
+    if (this.#byTopic.size === 0)
+      logUnacknowledged(this.#connection, localName(name), refusal.reasonCode, refusal.reason);
     this.#byTopic.set(name, { outline: outlineOf(publication), refusal, persists });
     this.#heapBytes += bytes;
     memory.charge(bytes);

@@ -14,6 +14,13 @@ export function logClosedByBroker(connection: Connection, reasonCode: ReasonCode
   );
 }
 
+/** Logs why a 3.x client gets no acknowledgement, because the protocol cannot report that to the client. */
+export function logUnacknowledged(connection: Connection, topic: string, reasonCode: ReasonCode, reason: string): void {
+  connection.context.denials.log("publish not acknowledged; the client has to resend it", () =>
+    denialOf(connection, { action: "publish", reasonCode, reason, topic }),
+  );
+}
+
 /** Reports a denied PUBLISH or subscription. */
 export function reportDenied(
   connection: Connection,
