@@ -6,7 +6,7 @@ import { type ClusterSite, oneMachine, TestCluster } from "./cluster-processes.t
 import { scenario } from "./scenario.ts";
 
 const login = `export const hooks = {
-  authenticate: ({ userName }) => (userName === null ? null : { kind: "accepted", tenant: userName }),
+  authenticate: ({ userName }) => (userName === null ? { kind: "accepted" } : { kind: "accepted", tenant: userName }),
 };`;
 
 scenario(

@@ -36,7 +36,7 @@ writeFileSync(
   hookFile,
   `export const hooks = {
     authenticate: ({ userName }) =>
-      userName === "acme" ? { kind: "accepted", tenant: "acme", userName, groups: ["meters"] } : null,
+      userName === "acme" ? { kind: "accepted", tenant: "acme", userName, groups: ["meters"] } : { kind: "accepted", userName: null },
     beforePublish({ topic }) {
       if (topic === "hang") return new Promise(() => {});
       if (topic === "block") for (const end = performance.now() + 120; performance.now() < end; );

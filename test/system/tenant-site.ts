@@ -7,7 +7,7 @@ import { startTestAdmin, type TestAdmin } from "../kit/admin-under-test.ts";
 import { type ConfigOverrides, type ConnectOptions, RawClient, temporaryFolder } from "../kit/mod.ts";
 
 const login = `export const hooks = {
-  authenticate: ({ userName }) => (userName === null ? null : { kind: "accepted", tenant: userName }),
+  authenticate: ({ userName }) => (userName === null ? { kind: "accepted" } : { kind: "accepted", tenant: userName }),
 };`;
 
 /** A running broker. */

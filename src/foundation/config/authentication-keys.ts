@@ -9,6 +9,13 @@ export const passwordKeys = {
       "machines. If it is not set, password_file, users, users_file or scram_users turns it on.",
     ],
   },
+  enabled_by_hook: {
+    type: "boolean",
+    default: true,
+    description: [
+      "An authenticate hook turns authentication on, as a password file does. If enable is set, the default is false.",
+    ],
+  },
   allow_anonymous: {
     type: "boolean",
     default: false,

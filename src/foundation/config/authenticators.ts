@@ -62,8 +62,10 @@ export function withImpliedAuthentication(config: Config, given: unknown): Confi
   const hasScramUsers = sasl_mechanisms.length > 0 && Object.keys(scram_users).length > 0;
   const hasUsers =
     (auth.password_file ?? auth.users ?? auth.users_file) !== null || hasScramUsers || authenticators.length > 0;
-  if (!hasUsers || typeof valueAt(given, ["auth", "enable"]) === "boolean") return config;
-  return { ...config, auth: { ...auth, enable: true } };
+  if (typeof valueAt(given, ["auth", "enable"]) !== "boolean")
+    return { ...config, auth: { ...auth, enable: hasUsers } };
+  // Hooks are loaded later, when the configuration no longer shows which keys were set.
+  return { ...config, auth: { ...auth, enabled_by_hook: valueAt(given, ["auth", "enabled_by_hook"]) === true } };
 }
 
 /** Validates the authenticators and the listeners' references to them. */

@@ -188,7 +188,7 @@ describe("an error in a configuration file", () => {
     [
       "a value where keys belong",
       "auth: true",
-      "line 1: auth: expected a section with enable, allow_anonymous, password_file, users, users_file, recheck_seconds, disconnect_on_password_change, max_revocations_per_second, jwt, got true (column 1)",
+      "line 1: auth: expected a section with enable, enabled_by_hook, allow_anonymous, password_file, users, users_file, recheck_seconds, disconnect_on_password_change, max_revocations_per_second, jwt, got true (column 1)",
     ],
     [
       "keys where a value belongs",
@@ -457,7 +457,7 @@ describe("an environment variable", () => {
   it("does not hide that the file has something else in its place", () => {
     const found = problems(() => load("auth: 1", { AKASA_AUTH_ENABLE: "false" }));
     assert.deepEqual(found, [
-      "line 1: auth: expected a section with enable, allow_anonymous, password_file, users, users_file, recheck_seconds, disconnect_on_password_change, max_revocations_per_second, jwt, got a number (column 1)",
+      "line 1: auth: expected a section with enable, enabled_by_hook, allow_anonymous, password_file, users, users_file, recheck_seconds, disconnect_on_password_change, max_revocations_per_second, jwt, got a number (column 1)",
     ]);
   });
 

@@ -1,6 +1,6 @@
 // Applies changes of users, keys, certificates and access rules to connected clients.
 
-import { type AuthenticationResult, Credential, nobody, type Recheck } from "../../security/authentication/mod.ts";
+import { type AuthenticationResult, type Credential, nobody, type Recheck } from "../../security/authentication/mod.ts";
 import { type Clock, coalesced, nextTurn, pause, type Timer } from "../../foundation/base/mod.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
 import { type ArmedWill, DeniedAction, type RemovedUserCheck } from "../session/mod.ts";
@@ -343,9 +343,8 @@ function closeFor(connection: Connection, { reason, isRevoked }: Problem): void 
   closeConnection(connection, ReasonCode.notAuthorized, reason);
 }
 
-/** A hook written in JavaScript can return any value in this field. */
 function credentialOf({ identity }: Connection): Credential | null {
-  return identity.credential instanceof Credential ? identity.credential : null;
+  return identity.credential ?? null;
 }
 
 /** Returns the connection's listener as a reload has reopened it, or null if its settings are unchanged. */

@@ -1,9 +1,10 @@
 import { noRates, rateNames, type Replaced } from "../admission/mod.ts";
 import type { Accepted, AuthenticationResult, Refused, Verdict } from "../../security/authentication/mod.ts";
-import { qualified, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { PacketType, qualified, ReasonCode } from "../../foundation/protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
 import { closeConnection, ConnectRefused, guarded, type RefusalKind } from "./close.ts";
+import { failureIn } from "./failure-code.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
 import type { ConnectParameters } from "./negotiate.ts";
@@ -115,7 +116,12 @@ export function checkLogin(connection: Connection, verdict: Verdict): Accepted {
   const refusal =
     verdict.kind === "unknown"
       ? new ConnectRefused(badUserNameOrPassword, reasonString, "no authenticator recognizes the client")
-      : new ConnectRefused(verdict.reasonCode, verdict.told ?? reasonString, verdict.reason, kindOf(verdict));
+      : new ConnectRefused(
+          failureIn(PacketType.connack, verdict.reasonCode),
+          verdict.told ?? reasonString,
+          verdict.reason,
+          kindOf(verdict),
+        );
   noteFailedLogin(connection, verdict.kind === "refused" ? verdict : refusal);
   throw refusal;
 }

@@ -44,7 +44,7 @@ import { connectBytesOf } from "./connect-memory.ts";
 import type { Connection } from "./connection.ts";
 import { describeConnection } from "./connection-record.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
-import { authenticateByHooks, authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
+import { authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
 import { limiterOf } from "./input-limiter.ts";
 import {
   type ConnectParameters,
@@ -199,18 +199,18 @@ function checkWill(connection: Connection, { clientId, will }: ConnectParameters
   checkTenantWill(connection, clientId, will);
 }
 
-/** Authenticates by AUTH packets if a method is set; otherwise by hooks, then by the listener's authenticators. */
+/** Authenticates by AUTH packets if a method is set; otherwise by the listener's authenticators. */
 function* authenticate(
   connection: Connection,
   packet: ConnectPacket,
   clientId: string,
 ): PacketSteps<AuthenticationOutcome> {
-  const { hooks } = connection.context.dependencies;
   const { authenticator, name: listener } = connection.listener;
   const request: AuthenticationRequest = withPeer(connection, {
     clientId,
     userName: packet.userName,
     password: packet.password,
+    connect: packet,
     listener,
     tenant: connection.listener.tenant ?? connection.listener.certificateTenant?.(connection.channel.peer) ?? undefined,
     // Concurrent login attempts must not get more password checks than sequential ones.
@@ -221,10 +221,7 @@ function* authenticate(
     connection.enhanced = new EnhancedAuthentication(connection, method);
     return yield* connection.enhanced.prove(request, authenticationData);
   }
-  const answer =
-    hooks.authenticate === null
-      ? authenticator.authenticate(request)
-      : authenticateByHooks(connection, packet, hooks.authenticate, request);
+  const answer = authenticator.authenticate(request);
   return { verdict: answer instanceof Promise ? yield* awaitLogin(connection, answer) : answer, data: null };
 }
 

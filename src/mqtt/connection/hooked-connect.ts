@@ -1,6 +1,4 @@
-import type { AuthenticationRequest, Verdict } from "../../security/authentication/mod.ts";
-import type { Peer } from "../../foundation/base/mod.ts";
-import { type Accepted, type ConnectAttempt, hookFailureOf, type HookPoint, type Refused } from "../hooks/mod.ts";
+import { attemptOf, type ConnectAttempt, hookFailureOf, type HookPoint, type Refused } from "../hooks/mod.ts";
 import { type ConnectPacket, PacketType } from "../../foundation/protocol/mod.ts";
 import type { ArmedWill, Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
@@ -9,7 +7,6 @@ import type { Connection } from "./connection.ts";
 import type { ConnectionEnd } from "./context.ts";
 import { ConnectRefused } from "./close.ts";
 import { type PacketSteps, resultOf } from "./packet-steps.ts";
-import { withPeer } from "./principal.ts";
 import { authorizeByHooks } from "./authorize-target.ts";
 
 /**
@@ -21,35 +18,11 @@ export function* changedByHooks(
   packet: ConnectPacket,
   point: HookPoint<"beforeConnect">,
 ): PacketSteps<ConnectPacket> {
-  const attempt = attemptOf(connection, packet);
+  const { channel, listener } = connection;
+  const attempt = attemptOf({ ...packet, connect: packet, peer: channel.peer, listener: listener.name });
   const verdict = yield* resultOf(connection.context.dependencies.hooks.decide(point, attempt));
-  if (verdict !== null) throw refusedByHook(verdict, refusedText);
+  if (verdict !== null) throw refusedByHook(verdict, "a hook refused the connection");
   return changed(packet, attempt);
-}
-
-/** Runs the `authenticate` hooks, and falls back to the listener's authenticators if they return no verdict. */
-export function authenticateByHooks(
-  connection: Connection,
-  packet: ConnectPacket,
-  point: HookPoint<"authenticate">,
-  request: AuthenticationRequest,
-): Verdict | Promise<Verdict> {
-  const attempt = attemptOf(connection, packet);
-  const { hooks } = connection.context.dependencies;
-  const { authenticator } = connection.listener;
-  const { clientId, userName, listener, tenant, isWaiting = (): boolean => true } = request;
-  const own = withPeer(connection, { isWaiting, clientId, userName, password: attempt.password, listener, tenant });
-  const resolveVerdict = (verdict: Accepted | Refused | null): Verdict | Promise<Verdict> => {
-    if (verdict === null) return authenticator.authenticate(own);
-    if (verdict.kind === "accepted")
-      return { ...verdict, userName: verdict.userName === undefined ? userName : verdict.userName };
-    const reasonCode = failureIn(PacketType.connack, verdict.reasonCode);
-    const reason = verdict.reason ?? refusedText;
-    const isUncertain = hookFailureOf(verdict) !== null;
-    return { kind: "refused", reasonCode, reason, told: reason, isUncertain, isFinal: !isUncertain };
-  };
-  const answer = hooks.decide(point, attempt);
-  return answer instanceof Promise ? answer.then(resolveVerdict) : resolveVerdict(answer);
 }
 
 /**
@@ -88,30 +61,6 @@ export function notifyDisconnected(connection: Connection, session: Session, end
   const takenOver = end.takenOverBy !== undefined;
   const client = new ConnectedClient(connection);
   hooks.observe(hooks.disconnected, { client, reasonCode, reason, takenOver });
-}
-
-const refusedText = "a hook refused the connection";
-
-function attemptOf(connection: Connection, packet: ConnectPacket): ConnectAttempt {
-  const { clientId, userName, password, cleanStart, keepAlive, will, version, properties } = packet;
-  return {
-    clientId,
-    userName,
-    password: password === null ? null : Buffer.from(password),
-    cleanStart,
-    keepAlive,
-    sessionExpirySeconds: null,
-    will: will === null ? null : { topic: will.topic, qos: will.qos, retain: will.retain },
-    protocolVersion: version,
-    get remoteAddress(): string {
-      return connection.channel.remoteAddress;
-    },
-    get peer(): Peer {
-      return connection.channel.peer;
-    },
-    listener: connection.listener.name,
-    properties,
-  };
 }
 
 function changed(packet: ConnectPacket, attempt: ConnectAttempt): ConnectPacket {

@@ -118,6 +118,8 @@ export class HookRunner {
   readonly statistics: HookStatistics = new HookStatistics();
   beforeConnect: HookPoint<"beforeConnect"> | null = null;
   authenticate: HookPoint<"authenticate"> | null = null;
+  /** True once there has been an `authenticate` hook, so that a reload that loses the hook cannot open the broker. */
+  hasHadAuthenticate = false;
   afterConnect: HookPoint<"afterConnect"> | null = null;
   disconnected: HookPoint<"disconnected"> | null = null;
   authorizePublish: HookPoint<"authorizePublish"> | null = null;
@@ -303,6 +305,7 @@ export class HookRunner {
       disabled?.has(name) === true ? null : hookPoint(name, generation, modules);
     this.beforeConnect = point("beforeConnect");
     this.authenticate = point("authenticate");
+    this.hasHadAuthenticate ||= this.authenticate !== null;
     this.afterConnect = point("afterConnect");
     this.disconnected = point("disconnected");
     this.authorizePublish = point("authorizePublish");

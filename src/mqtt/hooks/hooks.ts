@@ -58,13 +58,13 @@ export interface Hooks {
   /**
    * A CONNECT has arrived and has not been checked yet.
    * @change Client identifier, user name, password, Clean Start, Keep Alive, session expiry; can remove the will.
-   * @failure The client is refused with 0x83.
+   * @failure An outage: the hook is retried for 3 s, and then the connection is closed without a CONNACK.
    */
   beforeConnect?(attempt: ConnectAttempt, broker: HookBroker): AsyncHookResult<Refused>;
   /**
-   * Authenticates the client. The configured authenticators run only if no hook returns a verdict. With
-   * `auth.enable: true` and no authenticator, a client without a verdict is refused.
-   * @failure The client is refused with 0x83.
+   * Authenticates the client. The configured authenticators run only if no hook returns a verdict. A client that
+   * nothing accepts is refused, unless `auth.enable` is set to false.
+   * @failure An outage: the hook is retried for 3 s, and then the connection is closed without a CONNACK.
    */
   authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused>;
   /**

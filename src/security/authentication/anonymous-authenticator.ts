@@ -1,6 +1,6 @@
 import { nobody } from "./authentication-result.ts";
 import type { Accepted, AuthenticationRequest, Authenticator, Verdict } from "./authenticator.ts";
-import { Credential } from "./credential.ts";
+import { Credential, type Recheck, rechecks, revoked } from "./credential.ts";
 
 const unknown: Verdict = { kind: "unknown" };
 
@@ -16,25 +16,33 @@ export type Anonymity =
 /** Accepts clients without credentials. */
 export class AnonymousAuthenticator implements Authenticator {
   readonly #anonymity: Anonymity;
+  readonly #isAllowed: () => boolean;
   readonly #accepted: Accepted = { kind: "accepted", ...nobody, credential: new Credential(this, null) };
 
-  constructor(anonymity: Anonymity = "everyone") {
+  /** @param isAllowed while it returns false, no client is accepted, and the accepted clients lose their access */
+  constructor(anonymity: Anonymity = "everyone", isAllowed: () => boolean = () => true) {
+    this.#isAllowed = isAllowed;
     this.#anonymity = anonymity;
   }
 
   authenticate({ userName, password }: AuthenticationRequest): Verdict {
+    if (!this.#isAllowed()) return unknown;
     const accepted = this.#accepted;
     if (this.#anonymity === "trusted") return userName === "" ? accepted : { ...accepted, userName };
     const hasNoCredentials = (userName === null || userName === "") && (password === null || password.length === 0);
     return this.#anonymity === "everyone" || hasNoCredentials ? accepted : unknown;
   }
 
+  recheck(): Recheck {
+    return this.#isAllowed() ? rechecks.valid : revoked("anonymous access has been turned off");
+  }
+
   mayKnowUser(userName: string): boolean {
-    return this.#anonymity !== "nameless" || userName === "";
+    return this.#isAllowed() && (this.#anonymity !== "nameless" || userName === "");
   }
 
   lacksUser(): boolean {
-    return this.#anonymity !== "trusted";
+    return !this.#isAllowed() || this.#anonymity !== "trusted";
   }
 
   close(): void {

@@ -1,7 +1,4 @@
 import { AkasaError, loadTextFile, WatchedFile, type WatchedFileDependencies } from "../../foundation/base/mod.ts";
-import type { AnonymousAuthenticator } from "./anonymous-authenticator.ts";
-import type { Authenticator } from "./authenticator.ts";
-import { Credential, type CredentialSource, rechecks, revoked } from "./credential.ts";
 
 /**
  * Reads `anonymous_file`, and returns true if it allows anonymous clients. A missing file denies them.
@@ -34,20 +31,4 @@ export function watchAnonymousFile(
     onChange: () => services.onChange?.(),
   };
   return WatchedFile.open(options, services);
-}
-
-/** Returns an authenticator that acts as `anonymous` while the file allows anonymous clients. */
-export function whileAllowed(file: WatchedFile<boolean>, anonymous: AnonymousAuthenticator): Authenticator {
-  const link: Authenticator & CredentialSource<null> = {
-    authenticate(request) {
-      const verdict = file.content ? anonymous.authenticate(request) : ({ kind: "unknown" } as const);
-      return verdict.kind === "accepted" ? { ...verdict, credential } : verdict;
-    },
-    recheck: () => (file.content ? rechecks.valid : revoked("anonymous access has been turned off")),
-    mayKnowUser: () => file.content,
-    lacksUser: () => !file.content || anonymous.lacksUser(),
-    close: () => anonymous.close(),
-  };
-  const credential = new Credential(link, null);
-  return link;
 }

@@ -1,7 +1,7 @@
 // The interface that all authenticators implement, with its request and verdict types.
 
 import type { Peer } from "../../foundation/base/mod.ts";
-import type { ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { ConnectPacket, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { AuthenticationResult } from "./authentication-result.ts";
 
 /** The credentials and origin of a CONNECT. */
@@ -17,6 +17,8 @@ export interface AuthenticationRequest {
   readonly listener: string;
   /** The tenant that the listener or the client's certificate specifies, if any. */
   readonly tenant?: string | undefined;
+  /** The rest of the CONNECT, valid only during the first call. Absent if the request is only being explained. */
+  readonly connect?: Pick<ConnectPacket, "clientId" | "cleanStart" | "keepAlive" | "will" | "version" | "properties">;
   /** Returns false once the result is no longer needed, such as after a disconnect, so queued work can be skipped. */
   readonly isWaiting?: () => boolean;
 }

@@ -30,7 +30,7 @@ export {
   type Principal,
   type ReceiveGate,
 } from "./authorizer.ts";
-export { Credential, type Recheck } from "./credential.ts";
+export { Credential, type Recheck, rechecks, revoked } from "./credential.ts";
 export { declaredNames, type DeclaredUsers } from "./declared-users.ts";
 export { emqxDigestOf, formatEmqxHash } from "./emqx-hash.ts";
 export { importedHash } from "./imported-hash.ts";
@@ -80,7 +80,7 @@ export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
 export { parsePasswords, type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { splitUserKey, userKey } from "./password-users.ts";
-export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";
+export { readAnonymousFile, watchAnonymousFile } from "./anonymous-file.ts";
 export {
   loginTenantsOf,
   type MisplacedUser,

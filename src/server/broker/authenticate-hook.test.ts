@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { it } from "node:test";
 import mqtt from "mqtt";
@@ -71,5 +73,55 @@ it("a hook module must authenticate at startup, and a reload without the hook re
   await using broker = await startBroker(configOf(login).config);
   assert.deepEqual(await codesOf(broker), [0, 0x86, 0x86]);
   await broker.reloadHooks(configOf(other).config.hooks);
+  assert.deepEqual(await codesOf(broker), [0x86, 0x86, 0x86]);
+});
+
+const { auth: _, ...unset } = settings;
+
+function loginModule(): string {
+  const file = join(temporaryFolder("hooks"), "login.mjs");
+  const verdict = JSON.stringify(accept());
+  writeFileSync(file, `export const hooks = { authenticate: (a) => (a.userName === "ann" ? ${verdict} : null) };`);
+  return file;
+}
+
+for (const [name, auth, codes] of [
+  ["turns authentication on", {}, [0, 0x86, 0x86]],
+  ["leaves allow_anonymous in effect", { allow_anonymous: true }, [0, 0x86, 0]],
+  ["does not override auth.enable: false", { enable: false }, [0, 0, 0]],
+] as const) {
+  it(`an authenticate hook ${name}`, async () => {
+    await using broker = await startBroker(createConfig({ ...unset, auth }), { hooks });
+    assert.deepEqual(await codesOf(broker), codes);
+  });
+}
+
+it("an authenticate hook module turns authentication on with two shards and managed files", async () => {
+  const managed = { managed_files: true, data_dir: temporaryFolder("data") };
+  await using broker = await startBroker(createConfig({ ...unset, ...managed, shards: 2, hooks: [loginModule()] }));
+  assert.deepEqual(await codesOf(broker), [0, 0x86, 0x86]);
+});
+
+it("an authenticate hook protects an attached WebSocket listener without auth.enable", async () => {
+  await using server = createServer().listen(0, "127.0.0.1");
+  await using broker = createBroker({ listeners: { mqtt: null } }, { hooks });
+  await broker.start();
+  await broker.attachWebSocket(server);
+  const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}/mqtt`;
+  await assert.rejects(mqtt.connectAsync(url, { username: "eve", reconnectPeriod: 0 }), { code: 4 });
+  await (await mqtt.connectAsync(url, { username: "ann" })).endAsync();
+});
+
+it("a reload that adds or removes the authenticate hook disconnects the clients that lose access", async () => {
+  await using broker = await startBroker(createConfig(unset));
+  for (const modules of [[loginModule()], []]) {
+    const options = { username: "ann", protocolVersion: 5, reconnectPeriod: 0 } as const;
+    const client = await mqtt.connectAsync(`mqtt://127.0.0.1:${broker.listeners[0]?.port}`, options);
+    const code = new Promise((resolve) => client.once("disconnect", ({ reasonCode }) => resolve(reasonCode)));
+    await broker.reloadHooks(createConfig({ hooks: modules }).hooks);
+    await broker.reload();
+    assert.equal(await code, 0x87);
+    await client.endAsync(true);
+  }
   assert.deepEqual(await codesOf(broker), [0x86, 0x86, 0x86]);
 });

@@ -13,11 +13,10 @@ import {
   resolveTenant,
   topicLimit,
 } from "../../mqtt/connection/mod.ts";
-import { type Client, type ConnectAttempt, predictTopic } from "../../mqtt/hooks/mod.ts";
+import { type Client, predictTopic } from "../../mqtt/hooks/mod.ts";
 import {
   hasWildcard,
   isTopicName,
-  noProperties,
   parseAddress,
   parseFilter,
   ProtocolError,
@@ -208,8 +207,7 @@ async function explainConnect(
   if (denial !== null) return denial;
   const known =
     args.password === undefined && args.isAuthenticated !== true ? await lookUpIdentity(args, listener) : null;
-  const verdict: Verdict =
-    known === null ? await authenticate(context, args, listener) : { ...known, kind: "accepted" };
+  const verdict: Verdict = known === null ? await authenticate(args, listener) : { ...known, kind: "accepted" };
   if (verdict.kind !== "accepted") {
     const reason = verdict.kind === "refused" ? verdict.reason : "no authenticator recognizes the client";
     return denied("authentication", `authentication: ${reason}`, { reason });
@@ -325,44 +323,20 @@ function checkAdmission(
   });
 }
 
-/** Runs the hooks and the listener's authenticators as CONNECT does, but a failure does not count towards a ban. */
+/** Runs the listener's authenticators as CONNECT does, but a failure does not count towards a ban. */
 async function authenticate(
-  { dependencies: { hooks } }: ConnectionContext,
   args: RequestArgs,
   { authenticator, name, tenant: listenerTenant }: ListenerContext,
 ): Promise<Verdict> {
   const { clientId, userName = null, password } = args;
   if (args.isAuthenticated === true) return { kind: "accepted", ...identityOf(args) };
   if (userName !== null && password === undefined) {
-    const isChecked = args.checksUser === true && hooks.authenticate === null;
-    if (!isChecked || authenticator.mayKnowUser?.(userName) !== false) return { kind: "accepted", ...identityOf(args) };
+    if (args.checksUser !== true || authenticator.mayKnowUser?.(userName) !== false)
+      return { kind: "accepted", ...identityOf(args) };
     return { kind: "refused", reasonCode: ReasonCode.badUserNameOrPassword, reason: "there is no such user" };
   }
   const secret = password === undefined ? null : Buffer.from(password);
   const peer = peerOf(args);
-  if (hooks.authenticate !== null) {
-    const attempt: ConnectAttempt = {
-      clientId,
-      userName,
-      password: secret,
-      cleanStart: true,
-      keepAlive: 0,
-      sessionExpirySeconds: null,
-      will: null,
-      protocolVersion: 5,
-      remoteAddress: peerText(peer),
-      peer,
-      listener: name,
-      properties: noProperties,
-    };
-    const decision = await hooks.decide(hooks.authenticate, attempt);
-    if (decision?.kind === "accepted")
-      return { ...decision, userName: decision.userName === undefined ? userName : decision.userName };
-    if (decision?.kind === "refused") {
-      const { reasonCode, reason = "no reason given" } = decision;
-      return { kind: "refused", reasonCode, reason: `a hook refuses the client: ${reason}` };
-    }
-  }
   const tenant = listenerTenant ?? checkedTenant(args.tenant);
   return authenticator.authenticate({ clientId, userName, password: secret, peer, listener: name, tenant });
 }

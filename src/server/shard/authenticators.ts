@@ -14,7 +14,6 @@ import {
   PasswordFileAuthenticator,
   type ReconnectEstimate,
   watchAnonymousFile,
-  whileAllowed,
   type WorkLimits,
 } from "../../security/authentication/mod.ts";
 import { assert, type Clock, type Logger, type WatchedFile } from "../../foundation/base/mod.ts";
@@ -25,6 +24,7 @@ import {
   type NamedAuthenticator,
   namedAuthenticators,
 } from "../../foundation/config/mod.ts";
+import { HookAuthenticator, type HookRunner } from "../../mqtt/hooks/mod.ts";
 import { originalScramUsers } from "./original-scram-users.ts";
 
 /** Dependencies of the authenticators. */
@@ -32,6 +32,8 @@ export interface AuthenticatorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly counters: AuthenticationCounters;
+  /** Absent if no broker is running. */
+  readonly hooks?: HookRunner;
   /** Called after a file or a key set has changed. */
   readonly onChange?: () => void;
 }
@@ -86,13 +88,22 @@ export class Authenticators {
     trusted: new AnonymousAuthenticator("trusted"),
     nameless: new AnonymousAuthenticator("nameless"),
   };
-  readonly #whileAllowed = new Map<AnonymousAuthenticator, Authenticator>();
+  /** The last link of a broker that requires no login. */
+  readonly #whileOpen = {
+    everyone: new AnonymousAuthenticator("everyone", () => this.isOpen),
+    trusted: new AnonymousAuthenticator("trusted", () => this.isOpen),
+  };
+  readonly #hooks: HookRunner | undefined;
+  readonly #hookLinks: readonly Authenticator[];
 
   private constructor(
     config: Config,
     links: ReadonlyMap<string, Authenticator>,
     anonymous: WatchedFile<boolean> | null,
+    hooks: HookRunner | undefined,
   ) {
+    this.#hooks = hooks;
+    this.#hookLinks = hooks === undefined ? [] : [new HookAuthenticator(hooks)];
     this.#anonymous = anonymous;
     this.#config = config;
     this.#links = links;
@@ -110,16 +121,24 @@ export class Authenticators {
     try {
       for (const named of namedAuthenticators(config)) links.set(named.name, await openOne(config, named, opening));
       const { anonymous_file: path } = config;
-      return new Authenticators(config, links, path === null ? null : await watchAnonymousFile(path, services));
+      const anonymous = path === null ? null : await watchAnonymousFile(path, services);
+      return new Authenticators(config, links, anonymous, services.hooks);
     } catch (error) {
       for (const link of links.values()) link.close();
       throw error;
     }
   }
 
+  /** True while a client that no authenticator recognizes may connect. */
+  get isOpen(): boolean {
+    const { enable, enabled_by_hook } = this.#config.auth;
+    if (enabled_by_hook && this.#hooks?.hasHadAuthenticate === true) return false;
+    return !enable || this.#anonymous?.content === true;
+  }
+
   /** Returns a listener's authenticator chain. */
   chain(listener: ClientListener): Authenticator {
-    return new AuthenticatorChain(this.#linksOf(listener));
+    return new AuthenticatorChain([...this.#hookLinks, ...this.#linksOf(listener)]);
   }
 
   /** Returns true if the user can log in on none of the listeners; see `Authenticator.lacksUser`. */
@@ -154,15 +173,12 @@ export class Authenticators {
     // A certificate authenticator in the configured chain keeps its position and its options.
     const placed = chain.some((link) => link instanceof CertificateAuthenticator);
     if (settings.use_identity_as_username !== null && !placed) chain.unshift(this.#implicit.certificate);
-    const everyone = this.#implicit[settings.trust_user_name ? "trusted" : "everyone"];
+    const anonymity = settings.trust_user_name ? "trusted" : "everyone";
+    const everyone = this.#implicit[anonymity];
     for (const [index, link] of chain.entries()) if (link instanceof AnonymousAuthenticator) chain[index] = everyone;
-    if (!enable) chain.push(everyone);
-    else if (settings.allow_anonymous ?? allow_anonymous) chain.push(this.#implicit.nameless);
-    if (this.#anonymous !== null && settings.allow_anonymous !== false) {
-      const link = this.#whileAllowed.get(everyone) ?? whileAllowed(this.#anonymous, everyone);
-      this.#whileAllowed.set(everyone, link);
-      chain.push(link);
-    }
+    if (!enable) chain.push(this.#whileOpen[anonymity]);
+    if (settings.allow_anonymous ?? allow_anonymous) chain.push(this.#implicit.nameless);
+    if (this.#anonymous !== null && settings.allow_anonymous !== false) chain.push(this.#whileOpen[anonymity]);
     return chain;
   }
 

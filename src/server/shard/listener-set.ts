@@ -170,7 +170,7 @@ export class ListenerSet {
     this.#gates.get(name)?.renew(config, client.settings.limits, shard.turn.now);
     const open = await this.#openWith(client, config, (dependencies) => attachListener(server, client, dependencies));
     this.#attached.add(client);
-    if (!config.auth.enable) {
+    if (this.#dependencies.authenticators.isOpen) {
       logger.warn("authentication is disabled; any client that reaches the server may connect", { listener: name });
     }
     const detach = (): void => {

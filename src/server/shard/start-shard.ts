@@ -246,10 +246,11 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const counters = new AuthenticationCounters();
   let rechecks: AccessRechecks | null = null;
   const onChange = (): void => rechecks?.sourceChanged();
+  const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
   using opening = new DisposableStack();
   const authenticators = await Authenticators.open(
     { ...config, shards: services.localShards ?? config.shards },
-    { clock, logger, counters, onChange },
+    { clock, logger, counters, onChange, hooks },
   );
   opening.defer(() => authenticators.close());
   await authenticators.logReconnectTime(logger);
@@ -262,7 +263,6 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const accessSources = opening.move();
   const choice = transportOf(config, descriptors, logger);
   const { transport } = choice;
-  const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
   const random = services.random ?? unpredictableRandom();
   const own = { clock, random, logger, ...(await meshServicesOf(services)) };
   const settings = settingsOf(config, descriptors, services.localShards);
@@ -276,6 +276,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   // All shards have the same configuration, so one of them logs its warnings. In a cluster, each node does.
   const warns = config.cluster !== null || shard.mesh === null || shard.mesh.shard % Number(config.shards) === 0;
   const hookSet = new HookSet(hooks, services.hooks, logger, () => {
+    if (hooks.hasHadAuthenticate && hooks.statistics.reloads > 0) onChange();
     if (warns) warnOfUncheckedRewrites(applied, hooks.modules, logger);
   });
   const { ticketSecret = null, certificates = null } = services;
