@@ -1,15 +1,11 @@
-import {
-  allowed,
-  type Accepted,
-  type AuthenticationRequest,
-  type Permissions,
-} from "../../security/authentication/mod.ts";
+import { allowed, type Accepted, type AuthenticationRequest } from "../../security/authentication/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../../foundation/codec/mod.ts";
 import {
   clientFields,
   type ConnackPacket,
   type ConnectPacket,
   isAnnouncement,
+  PacketType,
   ReasonCode,
 } from "../../foundation/protocol/mod.ts";
 import {
@@ -38,13 +34,15 @@ import {
   applyRates,
   refuseForeignSession,
 } from "./admit.ts";
+import { decidePublish } from "./access-chain.ts";
+import { failureIn } from "./failure-code.ts";
 import { ConnectRefused } from "./close.ts";
 import { makeConnack, sendConnackWhenStored } from "./connack.ts";
 import { connectBytesOf } from "./connect-memory.ts";
 import type { Connection } from "./connection.ts";
 import { describeConnection } from "./connection-record.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
-import { authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
+import { changedByHooks, notifyConnected } from "./hooked-connect.ts";
 import { limiterOf } from "./input-limiter.ts";
 import {
   type ConnectParameters,
@@ -54,7 +52,7 @@ import {
   withUserNameAsClientId,
 } from "./negotiate.ts";
 import { withPeer } from "./principal.ts";
-import { awaitLogin, awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { awaitLogin, awaitResult, handleInSteps, type PacketSteps, resultOf } from "./packet-steps.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 import { checkTenantLock } from "./locked-tenants.ts";
 import { isOvertaken, withRetries } from "./temporary-refusals.ts";
@@ -134,7 +132,7 @@ function* admit(
   { wanted, terms, identity, data }: Login,
   { isRetry }: { readonly isRetry: boolean },
 ): PacketSteps {
-  const { hooks, claims, dispatcher } = connection.context.dependencies;
+  const { claims, dispatcher } = connection.context.dependencies;
   if (isRetry) connection.context.rechecks?.checkCutOff();
   checkTenantLock(connection);
 
@@ -151,9 +149,7 @@ function* admit(
       hasAuthor ? connection.context.retainedAuthors.of(connection) : null,
     );
   }
-  const will =
-    connection.permissions === null ? terms.will : yield* authorize(connection, connection.permissions, terms.will);
-  if (will !== null && hooks.authorizePublish !== null) yield* authorizeWill(connection, will);
+  const will = yield* authorize(connection, terms.will);
 
   // 5. Limits for authenticated clients. These checks run before the session is changed.
   const keyed = qualifiedTerms(connection, { ...terms, will });
@@ -231,29 +227,24 @@ function* authenticate(
  * `drop_denied_wills` extends that to every will.
  * @returns the will to keep
  */
-function* authorize(
-  connection: Connection,
-  permissions: Permissions,
-  will: ArmedWill | null,
-): PacketSteps<ArmedWill | null> {
+function* authorize(connection: Connection, will: ArmedWill | null): PacketSteps<ArmedWill | null> {
   const topic = will?.publication.topic.name;
-  let toConnect = permissions.mayConnect();
-  let toPublish = topic === undefined ? allowed : permissions.mayPublish(topic);
-  if (toConnect instanceof Promise || toPublish instanceof Promise) {
-    [toConnect, toPublish] = yield* awaitResult(Promise.all([toConnect, toPublish]));
-  }
-  if (toConnect.allowed && toPublish.allowed) return will;
-  const refusal = toConnect.allowed ? toPublish : toConnect;
-  if (!refusal.allowed && refusal.isTemporary === true) {
-    throw new ConnectRefused(ReasonCode.notAuthorized, refusal.reason, refusal.reason, "temporary");
-  }
+  const toConnect = yield* resultOf(connection.permissions?.mayConnect() ?? allowed);
+  const decision =
+    toConnect.allowed && will !== null
+      ? yield* resultOf(decidePublish(connection, will.publication.topic.name, will.publication, "will"))
+      : toConnect;
+  if (decision.allowed) return will;
+  const { reason, isTemporary } = decision;
+  const code = failureIn(PacketType.connack, decision.reasonCode ?? ReasonCode.notAuthorized);
+  if (isTemporary === true) throw new ConnectRefused(code, reason, reason, "temporary");
   if (toConnect.allowed && topic !== undefined && isAnnouncement(topic)) return null;
   const { denied } = connection.context.statistics;
   const action = toConnect.allowed ? DeniedAction.will : DeniedAction.connect;
   denied[action] = (denied[action] as number) + 1;
   if (toConnect.allowed && connection.context.settings.dropsDeniedWills) return null;
   // [MQTT-3.1.4-2]
-  throw new ConnectRefused(ReasonCode.notAuthorized, refusal.allowed ? "" : refusal.reason);
+  throw new ConnectRefused(code, reason, reason, "final");
 }
 
 /** Moves the client's session to this shard. */

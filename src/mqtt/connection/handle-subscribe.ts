@@ -1,4 +1,4 @@
-import { allowed, type Decision, type Permissions } from "../../security/authentication/mod.ts";
+import { allowed, type Decision } from "../../security/authentication/mod.ts";
 import {
   isFailure,
   noProperties,
@@ -11,9 +11,11 @@ import {
   type SubscribePacket,
 } from "../../foundation/protocol/mod.ts";
 import { DeniedAction, type Session } from "../session/mod.ts";
+import { decideSubscribe } from "./access-chain.ts";
+import { failureIn } from "./failure-code.ts";
 import { checkResponseSize } from "./check-response-size.ts";
 import type { Connection } from "./connection.ts";
-import { nothingDecided, subscribeThroughHooks, notifySubscribed } from "./hooked-subscribe.ts";
+import { type Decided, nothingDecided, subscribeThroughHooks, notifySubscribed } from "./hooked-subscribe.ts";
 import { sendPacket } from "./send-packet.ts";
 import { awaitResult, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
 import { reasonOf, subscribe } from "./subscribe.ts";
@@ -34,16 +36,16 @@ export function* handleSubscribe(connection: Connection, session: Session, recei
           entries: received.entries.map((entry) => ({ ...entry, filter: namespace.mount(entry.filter) })),
         };
   const { hooks, claims, journal } = connection.context.dependencies;
-  const hasHooks = hooks.beforeSubscribe !== null || hooks.authorizeSubscribe !== null;
-  const { packet, decided } = hasHooks
-    ? yield* subscribeThroughHooks(connection, sent)
-    : { packet: sent, decided: nothingDecided };
-  // A hook may have disconnected the client.
-  if (connection.isOver) return;
+  const { packet, decided } =
+    hooks.beforeSubscribe !== null
+      ? yield* subscribeThroughHooks(connection, sent, hooks.beforeSubscribe)
+      : { packet: sent, decided: nothingDecided };
   const { entries, packetId } = packet;
   checkResponseSize(connection, entries.length);
-  const { permissions } = connection;
-  const decisions = permissions === null ? [] : yield* authorizeFilters(connection, permissions, entries);
+  const isRestricted = connection.permissions !== null || hooks.authorizeSubscribe !== null;
+  const decisions = isRestricted ? yield* authorizeFilters(connection, entries, decided) : [];
+  // A hook may have disconnected the client.
+  if (connection.isOver) return;
   const isAllowed = (index: number): boolean => decided[index] === undefined && (decisions[index] ?? allowed).allowed;
   const preparing = connection.context.streams?.prepare(connection, packet, isAllowed) ?? null;
   const prepared = preparing === null ? null : yield* awaitResult(preparing);
@@ -71,7 +73,7 @@ export function* handleSubscribe(connection: Connection, session: Session, recei
       if (isFailure(code)) reason ??= reasonOf(code);
       else if (consumer?.next !== undefined) userProperties.push(["akasa-next-offset", String(consumer.next)]);
     } else {
-      code = deny(connection, entry.filter, decision.reason);
+      code = deny(connection, entry.filter, decision);
       reason ??= decision.reason;
     }
     reasonCodes.push(code);
@@ -104,38 +106,42 @@ function* awaitRetainedChanges({ context, namespace }: Connection, entries: read
   if (entries.length > filtersPerStep || entries.some(mayMatch)) yield claims.delivered();
 }
 
-/** Returns the access rules' decision for each filter. */
+/** Returns the decision for each filter that no hook has refused already. */
 function* authorizeFilters(
   connection: Connection,
-  permissions: Permissions,
   entries: readonly SubscribeEntry[],
+  decided: Decided,
 ): PacketSteps<readonly Decision[]> {
   const decisions: Decision[] = [];
   const late: Promise<void>[] = [];
-  for (const [index, { filter }] of entries.entries()) {
+  for (const [index, { filter, qos }] of entries.entries()) {
     if (index > 0 && index % filtersPerStep === 0) yield yieldToOthers;
     const target = parseFilter(filter);
     const decision =
-      target === null
-        ? allowed
-        : permissions.maySubscribe(connection.context.streams?.withoutPosition(connection, target) ?? target);
+      target === null || decided[index] !== undefined ? allowed : decideSubscribe(connection, target, qos);
     if (decision instanceof Promise) late.push(decision.then((answer) => void (decisions[index] = answer)));
     else decisions[index] = decision;
+    // Hooks get one request of a client at a time, so that one packet cannot use up `hook.max_parked_packets`.
+    if (late.length > 0 && connection.context.dependencies.hooks.authorizeSubscribe !== null)
+      yield Promise.all(late.splice(0));
+    throwIfOutage(decisions[index] ?? allowed);
   }
   if (late.length > 0) yield Promise.all(late);
-  for (const decision of decisions) {
-    // Clients repeat their subscriptions after a disconnect, but not after a refusal.
-    if (!decision.allowed && decision.isTemporary === true) {
-      throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
-    }
-  }
+  for (const decision of decisions) throwIfOutage(decision);
   return decisions;
 }
 
+/** Clients repeat their subscriptions after a disconnect, but not after a refusal. */
+function throwIfOutage(decision: Decision): void {
+  if (!decision.allowed && decision.isTemporary === true)
+    throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
+}
+
 /** [MQTT-3.9.3-1] */
-function deny(connection: Connection, filter: string, reason: string): ReasonCode {
+function deny(connection: Connection, filter: string, denial: Decision & { allowed: false }): ReasonCode {
+  const code = failureIn(PacketType.suback, denial.reasonCode ?? ReasonCode.notAuthorized);
   const { statistics } = connection.context;
   statistics.denied[DeniedAction.subscribe] = (statistics.denied[DeniedAction.subscribe] as number) + 1;
-  reportDenied(connection, "subscribe", filter, ReasonCode.notAuthorized, reason);
-  return ReasonCode.notAuthorized;
+  reportDenied(connection, "subscribe", filter, code, denial.reason);
+  return code;
 }

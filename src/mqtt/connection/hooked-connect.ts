@@ -1,13 +1,12 @@
-import { attemptOf, type ConnectAttempt, hookFailureOf, type HookPoint, type Refused } from "../hooks/mod.ts";
+import { attemptOf, type ConnectAttempt, hookFailureOf, type HookPoint } from "../hooks/mod.ts";
 import { type ConnectPacket, PacketType } from "../../foundation/protocol/mod.ts";
-import type { ArmedWill, Session } from "../session/mod.ts";
+import type { Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionEnd } from "./context.ts";
 import { ConnectRefused } from "./close.ts";
 import { type PacketSteps, resultOf } from "./packet-steps.ts";
-import { authorizeByHooks } from "./authorize-target.ts";
 
 /**
  * Runs the `beforeConnect` hooks and returns the modified CONNECT. `packet` must own its bytes.
@@ -21,26 +20,10 @@ export function* changedByHooks(
   const { channel, listener } = connection;
   const attempt = attemptOf({ ...packet, connect: packet, peer: channel.peer, listener: listener.name });
   const verdict = yield* resultOf(connection.context.dependencies.hooks.decide(point, attempt));
-  if (verdict !== null) throw refusedByHook(verdict, "a hook refused the connection");
-  return changed(packet, attempt);
-}
-
-/**
- * Runs the `authorizePublish` hooks for the client's will.
- * @throws ConnectRefused if a hook rejects the will
- */
-export function* authorizeWill(connection: Connection, will: ArmedWill): PacketSteps {
-  const { topic, qos, retain } = will.publication;
-  const client = new ConnectedClient(connection);
-  const right = { client, topic: topic.name, qos, retain, will: true };
-  const verdict = yield* resultOf(authorizeByHooks(connection.context.dependencies.hooks, right));
-  if (verdict !== null) throw refusedByHook(verdict, "a hook refused the will");
-}
-
-function refusedByHook(verdict: Refused, otherwise: string): ConnectRefused {
-  const { reasonCode, reason = otherwise } = verdict;
+  if (verdict === null) return changed(packet, attempt);
+  const { reasonCode, reason = "a hook refused the connection" } = verdict;
   const kind = hookFailureOf(verdict) === null ? "final" : "temporary";
-  return new ConnectRefused(failureIn(PacketType.connack, reasonCode), reason, reason, kind);
+  throw new ConnectRefused(failureIn(PacketType.connack, reasonCode), reason, reason, kind);
 }
 
 /** Reports an accepted connection to the checks of its will and to the `afterConnect` hooks. */

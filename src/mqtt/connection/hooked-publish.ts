@@ -1,12 +1,5 @@
-import {
-  type Delayed,
-  type Dropped,
-  hookFailureOf,
-  HookMessage,
-  type HookRunner,
-  type PublishRight,
-  type Refused,
-} from "../hooks/mod.ts";
+import { allowed, type Decision } from "../../security/authentication/mod.ts";
+import { type Delayed, type Dropped, hookFailureOf, HookMessage, type HookRunner, type Refused } from "../hooks/mod.ts";
 import { PacketType, ReasonCode } from "../../foundation/protocol/mod.ts";
 import { DropReason, PublishOutcome, type Session } from "../session/mod.ts";
 import { failureIn } from "./failure-code.ts";
@@ -18,7 +11,7 @@ import {
   refusePublish,
   countForTenant,
 } from "./acknowledge-publish.ts";
-import { authorizeByHooks, authorizeTarget, targetDenied, targetUnchecked } from "./authorize-target.ts";
+import { applyDecision, decideTarget, targetDenied } from "./access-chain.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import { reportDenied } from "./report-denial.ts";
@@ -28,7 +21,7 @@ import { isHooked } from "./read-publish.ts";
 
 type PublishVerdict = Refused | Dropped | Delayed | null;
 
-/** Runs the publish hooks, and applies their verdict. */
+/** Runs the `beforePublish` hooks, and applies their verdict. */
 export const hooksGate: Gate = (connection, passage) => {
   const { dependencies, turn, hookBudget, lookaheads } = connection.context;
   if (!isHooked(dependencies.hooks, passage.topic)) return "pass";
@@ -41,7 +34,7 @@ export const hooksGate: Gate = (connection, passage) => {
   }
   passage.message = new HookMessage(passage.publication, new ConnectedClient(connection));
   const begin = turn.elapsed;
-  const verdict = lookahead?.decide(passage.message) ?? runHooks(dependencies.hooks, passage.message);
+  const verdict = lookahead?.decide(passage.message) ?? runBeforePublish(dependencies.hooks, passage.message);
   hookBudget.use(turn.elapsed - begin);
   return verdict instanceof Promise ? verdict.then(lateVerdictGate) : applyVerdict(connection, passage, verdict);
 };
@@ -55,18 +48,8 @@ function lateVerdictGate(verdict: PublishVerdict): Gate {
   };
 }
 
-function runHooks(hooks: HookRunner, message: HookMessage): PublishVerdict | Promise<PublishVerdict> {
-  const refusal = hooks.authorizePublish === null ? null : authorizeByHooks(hooks, rightOf(message));
-  if (refusal instanceof Promise) return refusal.then((later) => later ?? runBeforePublish(hooks, message));
-  return refusal ?? runBeforePublish(hooks, message);
-}
-
 function runBeforePublish(hooks: HookRunner, message: HookMessage): PublishVerdict | Promise<PublishVerdict> {
   return hooks.beforePublish === null ? null : hooks.decide(hooks.beforePublish, message);
-}
-
-function rightOf({ client, topic, qos, retain }: HookMessage): PublishRight {
-  return { client: client as ConnectedClient, topic, qos, retain, will: false };
 }
 
 function applyVerdict(connection: Connection, passage: Passage, verdict: PublishVerdict): GateResult {
@@ -86,19 +69,21 @@ function applyVerdict(connection: Connection, passage: Passage, verdict: Publish
   const { routedTopic } = message;
   if (routedTopic === passage.topic.name) return "pass";
   passage.topic = context.dependencies.router.topics.findName(routedTopic);
-  const denial = context.settings.checksRewrittenTopics ? authorizeTarget(connection, rightOf(message)) : null;
-  if (!(denial instanceof Promise)) return checkTarget(connection, passage, denial);
-  return denial.then(
+  const decision = context.settings.checksRewrittenTopics
+    ? decideTarget(connection, routedTopic, message, "message")
+    : allowed;
+  if (!(decision instanceof Promise)) return checkTarget(connection, passage, decision);
+  return decision.then(
     (later): Gate =>
       (...resumed) =>
         checkTarget(...resumed, later),
   );
 }
 
-/** Checks the topic that the hooks have set. @param denial the result of {@link authorizeTarget} */
-function checkTarget(connection: Connection, passage: Passage, denial: Refused | null): GateResult {
+/** Checks the topic that the hooks have set. */
+function checkTarget(connection: Connection, passage: Passage, decision: Decision): GateResult {
   if (connection.isOver) return "end";
-  if (denial !== null) return refuse(connection, passage, denial);
+  if (!decision.allowed) return applyDecision(connection, passage, decision);
   const refusal = connection.context.dependencies.router.refusalOf(passage.topic);
   if (refusal === null) return "pass";
   passage.message?.seal();
@@ -114,7 +99,7 @@ function refuse(connection: Connection, passage: Passage, verdict: Refused): "en
   reportDenied(connection, "publish", message.topic, code, summary);
   message.seal();
   // An error is not temporary: a message that makes a hook throw would block its publisher forever.
-  const isTemporary = verdict === targetUnchecked || hookFailureOf(verdict) === "overload";
+  const isTemporary = hookFailureOf(verdict) === "overload";
   if (isTemporary) refuseForNow(connection, passage, { reasonCode: code, reason, dropReason: DropReason.rateLimited });
   else refusePublish(connection, passage, code, reason);
   return "end";

@@ -50,33 +50,18 @@ class Request<Entry> {
   }
 }
 
-/** Runs the subscribe hooks. Returns the modified packet and the hooks' decisions. */
+/** Runs the `beforeSubscribe` hooks. Returns the modified packet and the hooks' decisions. */
 export function* subscribeThroughHooks(
   connection: Connection,
   packet: SubscribePacket,
+  point: HookPoint<"beforeSubscribe">,
 ): PacketSteps<{ packet: SubscribePacket; decided: Decided }> {
   const { hooks } = connection.context.dependencies;
   const request = new Request(connection, packet.entries, packet.properties, PacketType.suback);
   const event: SubscribeRequest = request;
-  const verdict = yield* resultOf(hooks.beforeSubscribe === null ? null : hooks.decide(hooks.beforeSubscribe, event));
+  const verdict = yield* resultOf(hooks.decide(point, event));
   if (verdict !== null) request.refuseAll(verdict);
-  if (hooks.authorizeSubscribe !== null) yield* authorizeEach(connection, request, hooks.authorizeSubscribe);
   return { packet: { ...packet, entries: entriesOf(packet, request) }, decided: request.decided };
-}
-
-function* authorizeEach(
-  connection: Connection,
-  request: Request<SubscribeEntry>,
-  point: HookPoint<"authorizeSubscribe">,
-): PacketSteps {
-  const { hooks } = connection.context.dependencies;
-  for (const [index, entry] of request.entries.entries()) {
-    if (request.decided[index] !== undefined) continue;
-    const verdict = yield* resultOf(
-      hooks.decide(point, { client: request.client, filter: entry.filter, qos: entry.qos }),
-    );
-    if (verdict?.kind === "refused") request.refuse(index, verdict.reasonCode);
-  }
 }
 
 /** Returns the entries as modified by hooks. An invalid entry reverts to what the client sent. */

@@ -1,14 +1,12 @@
 // Everything that a PUBLISH may wait for. Meanwhile its client's later packets wait too, and other clients are served.
-import type { Decision } from "../../security/authentication/mod.ts";
 import { assert } from "../../foundation/base/mod.ts";
-import { localName, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import { DeniedAction, dropUnhandled, PublishFlag } from "../session/mod.ts";
-import { publishAndAcknowledge, refusePublish, countForTenant } from "./acknowledge-publish.ts";
+import { dropUnhandled, PublishFlag } from "../session/mod.ts";
+import { publishAndAcknowledge, countForTenant } from "./acknowledge-publish.ts";
 import type { Connection } from "./connection.ts";
 import { hooksGate, publishHooked } from "./hooked-publish.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
-import { reportDenied } from "./report-denial.ts";
+import { applyDecision, decidePublish } from "./access-chain.ts";
 import { Hold } from "./state.ts";
 import { type Gate, type GateResult, type Passage } from "./passage.ts";
 
@@ -25,8 +23,9 @@ const broadcast: Gate = ({ context, clientId }) =>
   context.dependencies.dispatcher.broadcasts.pendingOf(clientId) ?? "disarm";
 
 const authorization: Gate = (connection, passage) => {
-  const decision = connection.permissions?.mayPublish(passage.topic.name);
-  if (decision === undefined) return "disarm";
+  if (connection.permissions === null && connection.context.dependencies.hooks.authorizePublish === null)
+    return "disarm";
+  const decision = decidePublish(connection, passage.topic.name, passage.publication, "message");
   if (!(decision instanceof Promise)) return applyDecision(connection, passage, decision);
   return decision.then(
     (later): Gate =>
@@ -61,13 +60,14 @@ const links: Gate = (connection, { qos, publication, topic, message, delay }) =>
 const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe, hooksGate, links];
 
 const hooksBit = 1 << gates.indexOf(hooksGate);
+const hookedGates = hooksBit | (1 << gates.indexOf(authorization));
 
 /** The set that a connection arms at first, and when its permissions change or it starts a broadcast. */
 export const connectionGates: number = (1 << gates.length) - 1 - hooksBit;
 
-/** Returns the set of gates that may stop the connection's next message. The shard's hooks arm their own gate. */
+/** Returns the set of gates that may stop the connection's next message. The shard's hooks arm their own gates. */
 export function armedGates(connection: Connection): number {
-  return connection.input.gates | (connection.context.dependencies.hooks.publishes ? hooksBit : 0);
+  return connection.input.gates | (connection.context.dependencies.hooks.publishes ? hookedGates : 0);
 }
 
 /** Takes the shard's current PUBLISH, whose first byte is `first`, through the armed gates, and publishes it. */
@@ -133,17 +133,4 @@ export function isSkipped({ input, context, clientId }: Connection, first: numbe
   if (refusal === null || isQos0) return leftover?.skips(first) === true;
   dropUnhandled(context.dependencies, clientId, 1, refusal.dropReason);
   return true;
-}
-
-function applyDecision(connection: Connection, passage: Passage, decision: Decision): GateResult {
-  if (decision.allowed) return "pass";
-  // MQTT 3.1.1 could only acknowledge and discard the message. After a disconnect, the client sends it again.
-  if (decision.isTemporary === true && passage.qos > 0) {
-    throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
-  }
-  const { denied } = connection.context.statistics;
-  denied[DeniedAction.publish] = (denied[DeniedAction.publish] as number) + 1;
-  reportDenied(connection, "publish", localName(passage.topic.name), ReasonCode.notAuthorized, decision.reason);
-  refusePublish(connection, passage, ReasonCode.notAuthorized, decision.reason);
-  return "end";
 }

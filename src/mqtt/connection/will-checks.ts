@@ -1,9 +1,10 @@
 // Applies the rules and built-in validators to a will when it is due, so that the current rules decide.
+import type { Decision } from "../../security/authentication/mod.ts";
 import { type Client, type Delayed, type Dropped, HookMessage, type Refused } from "../hooks/mod.ts";
 import { localName, ReasonCode, tenantOf } from "../../foundation/protocol/mod.ts";
-import type { Session, WillCheck } from "../session/mod.ts";
+import { DeniedAction, type Session, type WillCheck } from "../session/mod.ts";
 import { decodeLastConnection, decodeSender, type Publication } from "../../storage/store/mod.ts";
-import { authorizeTarget, targetDenied } from "./authorize-target.ts";
+import { decideTarget, targetDenied } from "./access-chain.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
@@ -95,15 +96,22 @@ export class WillChecks implements WillCheck {
     return refusal instanceof Promise ? refusal.then(finish) : finish(refusal);
   }
 
-  #refusalOfTarget({ sender, client, message }: CheckedWill): Refused | null | Promise<Refused | null> {
+  #refusalOfTarget({ sender, message }: CheckedWill): Refused | null | Promise<Refused | null> {
     const { router } = this.#context.dependencies;
     const limit = router.refusalOf(router.topics.findName(message.routedTopic));
     if (limit !== null) return { kind: "refused", reasonCode: ReasonCode.topicNameInvalid, reason: limit.reason };
     if (!this.#context.settings.checksRewrittenTopics) return null;
     // Without the connection, the client's permissions are unknown.
     if (sender === undefined) return targetDenied;
-    const { topic, qos, retain } = message;
-    return authorizeTarget(sender, { client, topic, qos, retain, will: true });
+    const decision = decideTarget(sender, message.routedTopic, message, "will");
+    return decision instanceof Promise ? decision.then((later) => this.#refusalIn(later)) : this.#refusalIn(decision);
+  }
+
+  #refusalIn(decision: Decision): Refused | null {
+    if (decision.allowed) return null;
+    const { denied } = this.#context.statistics;
+    denied[DeniedAction.publish] = (denied[DeniedAction.publish] as number) + 1;
+    return { kind: "refused", reasonCode: decision.reasonCode ?? ReasonCode.notAuthorized, reason: decision.reason };
   }
 
   #refuse({ client, message }: CheckedWill, { reasonCode, reason = "", summary = reason }: Refused): null {

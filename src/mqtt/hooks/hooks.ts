@@ -81,12 +81,12 @@ export interface Hooks {
   /**
    * Decides whether the client may publish to the topic. Called for each PUBLISH, after the configured access rules,
    * and for a will at CONNECT.
-   * @failure The message is refused with 0x83. For a will, the connection is refused.
+   * @failure An outage: a QoS 0 message is dropped. Otherwise the connection is closed, so that the client resends.
    */
   authorizePublish?(right: PublishRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
   /**
-   * Decides whether the client may subscribe to the filter. Called for each filter of a SUBSCRIBE.
-   * @failure This filter is refused with 0x83.
+   * Decides whether the client may subscribe to the filter. Called for each filter that the access rules allow.
+   * @failure An outage: the connection is closed, so that the client subscribes again.
    */
   authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
 

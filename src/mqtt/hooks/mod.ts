@@ -93,3 +93,4 @@ export {
 } from "./read-option.ts";
 export { type RuleExpression, type RuleFailure, ruleOptionNames, type RuleOptions } from "./rule-options.ts";
 export { type DescribedHooks, noTopicChanges, type TopicChanges, topicChanges } from "./topic-changes.ts";
+export { subscribeRight } from "./subscribe-right.ts";

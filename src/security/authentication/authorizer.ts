@@ -1,5 +1,5 @@
 import type { Peer } from "../../foundation/base/mod.ts";
-import type { FilterTarget, TopicName } from "../../foundation/protocol/mod.ts";
+import type { FilterTarget, ReasonCode, TopicName } from "../../foundation/protocol/mod.ts";
 import type { AuthenticationResult } from "./authentication-result.ts";
 
 /**
@@ -25,6 +25,8 @@ export type Decision =
       readonly allowed: false;
       /** The Reason String. Never reveals the permissions of other clients. */
       readonly reason: string;
+      /** Default: 0x87 Not authorized. */
+      readonly reasonCode?: ReasonCode;
       /** True if the request could not be checked, so the client should try again later. */
       readonly isTemporary?: boolean;
     };

@@ -10,3 +10,4 @@ export { noRules } from "./rule-text.ts";
 export { AddressSet, type Subject } from "./subject.ts";
 export { mayPublishAnything, type NewUser } from "./may-publish.ts";
 export { findHiddenRules, type HiddenRule, type HiddenRules } from "./hidden-rules.ts";
+export { coversFilter, overlapsFilter, type TopicPattern } from "./topic-pattern.ts";
