@@ -1,5 +1,5 @@
 // Validates, starts, reloads and stops hook modules, including the state transfer on reload.
-import { AkasaError, errorDetail } from "../../foundation/base/mod.ts";
+import { AkasaError, errorDetail, guardCallback } from "../../foundation/base/mod.ts";
 import { type Generation, type HookModule, hookPointNames, lifecycleNames } from "./hook-point.ts";
 import type { HookRunner } from "./hook-runner.ts";
 import { isRuleHooks } from "./hook-statistics.ts";
@@ -144,7 +144,10 @@ function handOver(runner: HookRunner, from: readonly HookModule[], to: readonly 
     const { name, hooks } = module;
     if (hooks.handOver === undefined || !successors.has(stateKeyOf(module))) continue;
     try {
-      states.set(stateKeyOf(module), hooks.handOver());
+      const state = hooks.handOver();
+      // The state may be a promise that no successor awaits.
+      attempt(runner, "handOver", name, () => state);
+      states.set(stateKeyOf(module), state);
     } catch (error) {
       takeOver(from);
       const text = errorDetail(error);
@@ -154,10 +157,6 @@ function handOver(runner: HookRunner, from: readonly HookModule[], to: readonly 
   takeOver(to);
 }
 
-function attempt(runner: HookRunner, what: string, name: string, run: () => void): void {
-  try {
-    run();
-  } catch (error) {
-    runner.warn(`${what} hook`, name, error);
-  }
+function attempt(runner: HookRunner, what: string, name: string, run: () => unknown): void {
+  guardCallback(run, (error) => runner.warn(`${what} hook`, name, error))();
 }

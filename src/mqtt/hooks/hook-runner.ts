@@ -4,6 +4,7 @@ import {
   errorDetail,
   errorStack,
   errorSummaryWithStack,
+  isPromise,
   type Logger,
   nextTurn,
   withSummary,
@@ -27,15 +28,7 @@ import {
   type VerdictOf,
 } from "./hook-point.ts";
 import { isRuleHooks, type CountingHooks, HookStatistics, noRuleCounts } from "./hook-statistics.ts";
-import {
-  type Accepted,
-  type Allowed,
-  type Delayed,
-  type Dropped,
-  isPromise,
-  refuse,
-  type Refused,
-} from "./hook-verdict.ts";
+import { type Accepted, type Allowed, type Delayed, type Dropped, refuse, type Refused } from "./hook-verdict.ts";
 import { checkingDelayed, messageChecks } from "./message-checks.ts";
 
 /** Hooks that receive a payload or a password. Their error messages may quote it, as `JSON.parse` errors do. */

@@ -80,8 +80,3 @@ export const allow: Allowed = Object.freeze({ kind: "allowed" });
 export function accept(known: Partial<AuthenticationResult> = {}): Accepted {
   return { kind: "accepted", ...known };
 }
-
-/** True if a hook has returned a promise, which may come from any library. */
-export function isPromise(result: unknown): result is Promise<unknown> {
-  return typeof result === "object" && result !== null && "then" in result && typeof result.then === "function";
-}

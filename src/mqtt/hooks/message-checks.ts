@@ -1,5 +1,6 @@
 // Message checks are the rules and the built-in validators. Unlike other `beforePublish` hooks, they see every message
 // of a client, including wills and delayed messages.
+import { isPromise } from "../../foundation/base/mod.ts";
 import { isBuiltIn } from "./event-data.ts";
 import type { HookBroker } from "./hook-broker.ts";
 import { hookPoint } from "./hook-calls.ts";
@@ -7,7 +8,7 @@ import type { Message } from "./hook-events.ts";
 import type { HookMessage } from "./hook-message.ts";
 import type { Generation, HookCall, HookModule, HookPoint, ReturnOf } from "./hook-point.ts";
 import { isRuleHooks } from "./hook-statistics.ts";
-import { type Delayed, isPromise } from "./hook-verdict.ts";
+import type { Delayed } from "./hook-verdict.ts";
 import { noTopicChanges, topicChanges } from "./topic-changes.ts";
 
 type Result = ReturnOf<"beforePublish">;

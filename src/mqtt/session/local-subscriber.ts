@@ -8,9 +8,8 @@ import { DropReason } from "./statistics.ts";
 
 /** Dependencies of {@link LocalSubscriber}. */
 export interface LocalSubscriberDependencies extends DropReports {
+  /** Must not throw. */
   readonly receive: (message: ReadonlyMessage) => void;
-  /** Reports an error thrown by `receive`. */
-  readonly onFailure: (error: unknown) => void;
   /** Calls `step` at the end of each turn until it returns true. */
   readonly atTurnEnd: (step: () => boolean) => void;
   readonly settings: Pick<SessionSettings, "queuedBytesMax" | "queuedBytesOfAllMax">;
@@ -69,11 +68,7 @@ export class LocalSubscriber implements Receiver {
       const message = new HookMessage(publication, null);
       message.retain = retain;
       this.#count(-memoryBytesOf(publication));
-      try {
-        this.#dependencies.receive(messageData(message));
-      } catch (error) {
-        this.#dependencies.onFailure(error);
-      }
+      this.#dependencies.receive(messageData(message));
     }
     this.#waiting.splice(0, messages.length);
     return this.#waiting.length === 0;

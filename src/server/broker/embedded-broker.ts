@@ -33,6 +33,7 @@ import {
   type WebSocketAttachment,
   type WebSocketSettings,
 } from "../shard/mod.ts";
+import { guardServices } from "./guard-services.ts";
 import { checkOwnHooks, startBroker } from "./start-broker.ts";
 
 /** A broker that an application creates and starts in its own process. */
@@ -55,8 +56,9 @@ export interface EmbeddedBroker extends Omit<Broker, "state"> {
  */
 export function createBroker(config: ConfigSettings = {}, services: BrokerServices = {}): EmbeddedBroker {
   const complete = createConfig({ durability: "memory", ...config });
+  const { logger } = guardServices(services);
   for (const { key, message } of settingsWarnings(complete, config)) {
-    services.logger?.warn(`configuration: ${key}: ${message}`);
+    logger.warn(`configuration: ${key}: ${message}`);
   }
   checkOwnHooks(complete, services);
   return new StartedOnce(complete, services);

@@ -18,19 +18,45 @@ writeFileSync(
     if (name.endsWith("later")) return Promise.reject(new Error("the database is down"));
     throw new Error("the database is down");
   }
+  const fail = async () => { throw new Error("a bug"); };
   export const hooks = {
+    async start(broker) {
+      await broker.subscribe("poison", fail);
+      broker.clock.after(0, fail);
+    },
+    handOver: fail,
+    takeOver: fail,
     authorizePublish: ({ topic }) => lookUp(topic),
     authorizeSubscribe: ({ filter }) => lookUp(filter),
   };`,
 );
 
+const fail = (): unknown => Promise.reject(new Error("a bug"));
+
 for (const shards of [1, 2]) {
   describe(`with ${shards} shard(s)`, async () => {
     const listeners = { mqtt: { addr: "127.0.0.1:0" } };
-    const broker = createBroker({ listeners, shards, hooks: [module] }, { logger: silentLogger });
+    const broker = createBroker(
+      { listeners, shards, hooks: [module] },
+      { logger: { ...silentLogger, error: fail }, onStatistics: fail },
+    );
     after(() => broker.stop());
     await broker.start();
     const address = { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 };
+
+    it("callbacks that reject do not end the process or a shard", async () => {
+      await using bystander = await MqttJs.connected(address, 4);
+      await bystander.client.subscribeAsync("poison");
+      using _listener = broker.on("afterPublish", fail);
+      using _subscription = await broker.subscribe("poison", fail);
+      await bystander.client.publishAsync("poison", "1", { qos: 1, retain: true });
+      await broker.reloadHooks();
+      await bystander.client.publishAsync("poison", "2", { qos: 1 });
+      assert.deepEqual(
+        (await bystander.receive(2)).map(({ text }) => text),
+        ["1", "2"],
+      );
+    });
 
     for (const version of [4, 5] as const) {
       it(`an outage of authorizePublish loses no message of protocol level ${version}`, async () => {

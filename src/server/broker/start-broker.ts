@@ -1,11 +1,4 @@
-import {
-  FaultLogger,
-  type Logger,
-  silentLogger,
-  systemClock,
-  withoutDetails,
-  AkasaError,
-} from "../../foundation/base/mod.ts";
+import { FaultLogger, type Logger, systemClock, withoutDetails, AkasaError } from "../../foundation/base/mod.ts";
 import {
   type ChangedConfig,
   type Config,
@@ -24,6 +17,7 @@ import {
   startShard,
 } from "../shard/mod.ts";
 import { BrokerCertificates } from "./broker-certificates.ts";
+import { guardServices } from "./guard-services.ts";
 import { checkRuntime } from "./check-runtime.ts";
 import type { ClusterNodeConfig } from "../cluster/mod.ts";
 import { whyNoThreads, shardCountOf } from "./shard-count.ts";
@@ -36,9 +30,10 @@ import type { LoadedPlugin } from "../plugins/mod.ts";
  * @throws AkasaError if an address cannot be bound, a password file cannot be read, a hook is invalid, or the shard
  * count is not possible (`config_invalid`). Nothing is left running.
  */
-export async function startBroker(input: ChangedConfig, services: BrokerServices = {}): Promise<Broker> {
+export async function startBroker(input: ChangedConfig, given: BrokerServices = {}): Promise<Broker> {
+  const services = guardServices(given);
   const config = completeConfig(input);
-  for (const { key, message } of securityWarnings(config)) services.logger?.warn(`configuration: ${key}: ${message}`);
+  for (const { key, message } of securityWarnings(config)) services.logger.warn(`configuration: ${key}: ${message}`);
   if (config.cluster?.witness === true)
     throw new AkasaError("config_invalid", "cluster.witness: a witness is not a broker; run it with akasa start");
   checkOwnHooks(config, services);
@@ -56,13 +51,13 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
 
 async function startShards(
   config: Config,
-  services: BrokerServices,
+  services: BrokerServices & { readonly logger: Logger },
   loadedPlugins: readonly LoadedPlugin[],
 ): Promise<Broker> {
   const blocker = config.cluster === null ? null : whyNoThreads(services);
   if (blocker !== null) throw new AkasaError("config_invalid", `cluster: not supported here: ${blocker}`);
   const { count: wanted, reason } = shardCountOf(config, services);
-  const logger = withoutDetails(services.logger ?? silentLogger);
+  const logger = withoutDetails(services.logger);
   if (reason !== null) logger.warn("falling back to one shard", { reason });
   const memory = memoryWarning(config);
   if (memory !== null) logger.warn(memory.message, memory.fields);

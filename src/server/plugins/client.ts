@@ -1,5 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
 import { MqttClient } from "mqtt";
+import { guardCallback } from "../../foundation/base/mod.ts";
 import { isTopicName, type Qos } from "../../foundation/protocol/mod.ts";
 import { portStream } from "../../network/transport/mod.ts";
 
@@ -70,9 +71,8 @@ export async function connectClient(
     await Promise.race([sent, promise]).finally(() => pending.delete(reject));
   };
   client.on("error", fail).once("close", () => fail(new Error("the connection is closed")));
-  client.on("message", (topic, payload, { qos, retain }) => {
-    (async () => onMessage?.({ topic, payload, qos, retain }))().catch(onError);
-  });
+  const receive = onMessage && guardCallback(onMessage, onError);
+  client.on("message", (topic, payload, { qos, retain }) => receive?.({ topic, payload, qos, retain }));
   await whileOpen(() => new Promise((resolve) => client.once("connect", resolve)));
   return {
     publish: ({ topic, payload, qos = 1, retain = false }) =>

@@ -1,6 +1,14 @@
 import { type MessagePort, MessageChannel } from "node:worker_threads";
 import { isIP } from "node:net";
-import { type Clock, errorDetail, errorSummaryWithStack, type Logger, plainFields } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  errorDetail,
+  errorSummaryWithStack,
+  guardCallback,
+  guardClock,
+  type Logger,
+  plainFields,
+} from "../../foundation/base/mod.ts";
 import { type LoadedPlugin, pluginError, redacted } from "./loader.ts";
 import type { PluginContext } from "./plugin.ts";
 
@@ -40,7 +48,7 @@ export class Service {
 
   async start(): Promise<void> {
     const { plugin, options } = this.#loaded;
-    const { clock } = this.#dependencies;
+    const clock = guardClock(this.#dependencies.clock, this.#onCallbackError);
     const logger = this.#logger();
     try {
       await this.#run("start", this.#loaded, async () => {
@@ -99,18 +107,6 @@ export class Service {
     }
   }
 
-  /** A rejection of an async callback would otherwise end the process, on a message that any client can send. */
-  #guarded<Message>(receive: (message: Message) => unknown): (message: Message) => void {
-    return (message) => {
-      try {
-        const result = receive(message);
-        if (result instanceof Promise) result.catch(this.#onCallbackError);
-      } catch (error) {
-        this.#onCallbackError(error);
-      }
-    };
-  }
-
   /** Logs at most once a second. The error's text may quote a payload. */
   readonly #onCallbackError = (error: unknown): void => {
     const { clock, logger } = this.#dependencies;
@@ -162,7 +158,7 @@ export class Service {
       unsubscribeClient: broker.unsubscribeClient.bind(broker),
       disconnectClient: broker.disconnectClient.bind(broker),
       subscribe: (filter, receive, options) =>
-        broker.subscribe(filter, this.#guarded(receive), options).then((subscription) => {
+        broker.subscribe(filter, guardCallback(receive, this.#onCallbackError), options).then((subscription) => {
           const unsubscribe = this.#untilStop(() => subscription.unsubscribe());
           return { filter, unsubscribe, [Symbol.dispose]: unsubscribe };
         }),

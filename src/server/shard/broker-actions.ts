@@ -1,4 +1,4 @@
-import type { Clock, Logger } from "../../foundation/base/mod.ts";
+import { guardCallback, guardClock, type Clock, type Logger } from "../../foundation/base/mod.ts";
 import { mayPublish } from "../../mqtt/connection/mod.ts";
 import type {
   HookBroker,
@@ -51,7 +51,7 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     this.#shard = shard;
     this.nodeId = settings.nodeId;
     this.logger = shard.hooks.logger;
-    this.clock = clock;
+    this.clock = guardClock(clock, (error) => shard.hooks.warn("timer", "broker.clock", error));
     const { mesh } = shard;
     this.#operations = new ShardOperations({
       context: shard.context,
@@ -113,7 +113,13 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     const entry = subscribeEntry(filter, options);
     const { settings } = this.#shard.sessions;
     const onFailure = (error: unknown): void => hooks.warn(`subscription to ${filter}`, "broker.subscribe", error);
-    const subscriber = new LocalSubscriber({ receive, onFailure, atTurnEnd, settings, statistics, hooks });
+    const subscriber = new LocalSubscriber({
+      receive: guardCallback(receive, onFailure),
+      atTurnEnd,
+      settings,
+      statistics,
+      hooks,
+    });
     const subscriptions = targets.map((target) => router.subscribe(subscriber, target, entry, 0));
     for (const routed of subscriptions) {
       if (entry.retainHandling === 2 || routed.group !== null) continue;

@@ -1,4 +1,4 @@
-import { errorStack, type Logger } from "../../foundation/base/mod.ts";
+import { errorStack, guardCallback, type Logger } from "../../foundation/base/mod.ts";
 import type {
   EventOf,
   LocalSubscription,
@@ -110,11 +110,9 @@ export class ThreadAudience {
 
   /** Isolates an application callback, so that an exception does not prevent the other callbacks. */
   #run(what: string, run: () => void): void {
-    try {
-      run();
-    } catch (error) {
-      this.#logger.warn(`application callback failed: ${what}`, { error: errorStack(error) });
-    }
+    guardCallback(run, (error) =>
+      this.#logger.warn(`application callback failed: ${what}`, { error: errorStack(error) }),
+    )();
   }
 }
 
