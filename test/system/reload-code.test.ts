@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { findLocalBroker } from "../../src/admin/cli/local-broker.ts";
+import { silentLogger } from "../../src/foundation/base/mod.ts";
+import { createBroker } from "../../src/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
 import { UserFolder } from "./user-folder.ts";
@@ -66,3 +69,48 @@ scenario(
   },
   within,
 );
+
+scenario(
+  "the reload command of the systemd unit fails if the new hooks fail to start",
+  async () => {
+    using folder = new UserFolder();
+    const start = (body: string): void => write(folder, { "hooks.mjs": `export default { start() { ${body} } };` });
+    start("");
+    write(folder, { "akasa.yaml": "data_dir: data\nhooks: [./hooks.mjs]\nmanaged_files: true\n" });
+    await using broker = await folder.start(["--config", "akasa.yaml"]);
+    const unit = readFileSync(join(import.meta.dirname, "../../packaging/debian/akasa.service"), "utf8");
+    const line = /^ExecReload=\/usr\/bin\/akasa (.*)$/m.exec(unit)?.[1] ?? "";
+    const command = line.replace("$MAINPID", String(findLocalBroker(join(folder.path, "data"))?.key.pid)).split(" ");
+    start('throw new Error("no database");');
+    const { exitCode, errors } = await folder.spawn(command).finished;
+    assert.notEqual(exitCode, 0);
+    assert.match(errors, /failed to start: no database/);
+    await folder.spawn([...command, "--data-dir", "elsewhere"]).finished;
+    await broker.program.line(/hook reload failed/);
+  },
+  within,
+);
+
+for (const [extension, exporting, load] of [
+  ["mjs", "export default", '(await import("./late.mjs")).default'],
+  ["cjs", "module.exports =", 'require("./late.cjs")'],
+]) {
+  scenario(`a reload restarts a plugin only if the .${extension} file that start() imports has changed`, async () => {
+    using folder = new UserFolder();
+    const plugin = `${exporting} { name: "late", async start({ logger }) { logger.warn(${load}); } };`;
+    const deploy = (version: string): void => write(folder, { [`late.${extension}`]: `${exporting} "${version}";` });
+    write(folder, { [`plugin.${extension}`]: plugin });
+    deploy("one");
+    const started: string[] = [];
+    await using broker = createBroker(
+      { listeners: { mqtt: null }, plugins: [join(folder.path, `plugin.${extension}`)] },
+      { logger: { ...silentLogger, warn: (text, fields) => void (fields?.["plugin"] && started.push(text)) } },
+    );
+    await broker.start();
+    for (const version of ["one", "two", "two", "one"]) {
+      deploy(version);
+      await broker.reloadHooks();
+    }
+    assert.deepEqual(started, ["one", "two", "one"]);
+  });
+}

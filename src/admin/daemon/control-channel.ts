@@ -26,6 +26,8 @@ export interface ControlKey {
   readonly directory: string;
   /** The absolute path of the broker's configuration file, if it has one. */
   readonly configFile?: string;
+  /** The broker's process id. Absent up to version 0.5.0. */
+  readonly pid?: number;
 }
 
 /** Dependencies of {@link openControlChannel}. */
@@ -55,6 +57,7 @@ export async function openControlChannel(dataDirectory: string, services: Contro
     commandSecret: commandSecret.toString("hex"),
     brokerSecret: brokerSecret.toString("hex"),
     directory: inodeOf(dataDirectory),
+    pid: process.pid,
     ...(configFile === null ? {} : { configFile: resolve(configFile) }),
   };
   const [open, pending] = [new Set<Socket>(), new Set<Socket>()];

@@ -22,6 +22,8 @@ interface Source {
   generation: string | null;
   /** The file as it was evaluated; null if its next import evaluates it again. */
   loaded: { readonly stamp: string; readonly digest: string } | null;
+  /** By digest, the number of the latest evaluation of each version of the file. */
+  readonly evaluations: Map<string, number>;
   readonly imports: Set<string>;
   /** The paths, possibly through links, by which the file was imported. */
   readonly aliases: Set<string>;
@@ -37,12 +39,15 @@ export interface ImportedCode {
   readonly digest: string;
   /** True if a file has been written or replaced since the load. */
   hasChanged(): boolean;
+  /** True if a file that the code has imported after the load, which `digest` cannot cover, now has other content. */
+  hasOutdatedImport(): boolean;
 }
 
 /** The files that users' modules have imported on this thread, by real path. */
 export class ModuleGraph {
   readonly #sources = new Map<string, Source>();
   #isRefusing = false;
+  #evaluationCount = 0;
 
   /** The resolve hook. It passes on the imports of all other code unchanged. */
   readonly resolve: ResolveHookSync = (wanted, context, next) => {
@@ -72,6 +77,7 @@ export class ModuleGraph {
       if (isRequire) source.requests.set(importer, new Set(source.requests.get(importer)).add(wanted));
     }
     source.loaded ??= { stamp: stampOf(path), digest: digestOf(path) };
+    if (isReloaded) source.evaluations.set(source.loaded.digest, ++this.#evaluationCount);
     const manifest = alias === null ? manifestOf(wanted, dirname(importer)) : manifestIn(file);
     if (manifest !== null && !source.manifests.has(manifest)) source.manifests.set(manifest, resolutionOf(manifest));
     if (!isReloaded || isRequire) return resolved;
@@ -99,7 +105,13 @@ export class ModuleGraph {
     );
     const paths = sources.flatMap(([path, { generation, aliases }]) => (generation === null ? [] : [path, ...aliases]));
     const stamps = paths.map(stampOf).join();
+    const covered = new Set(sources.flatMap(([path, { loaded }]) => (loaded === null ? [] : path)));
+    const loadedAt = this.#evaluationCount;
     return {
+      hasOutdatedImport: () =>
+        [...this.#reachedFrom(entry)].some(
+          ([path, source]) => !covered.has(path) && differsSince(loadedAt, path, source),
+        ),
       digest: createHash("sha256").update(digests.toSorted().join()).digest("base64"),
       hasChanged: () => paths.map(stampOf).join() !== stamps || this.outdatedFile(entry) !== null,
     };
@@ -111,6 +123,7 @@ export class ModuleGraph {
       source = {
         generation: null,
         loaded: null,
+        evaluations: new Map(),
         imports: new Set(),
         aliases: new Set(),
         requests: new Map(),
@@ -241,6 +254,14 @@ function resolutionOf(manifest: string): string {
 function isOutdated(path: string, { loaded }: Source): boolean {
   const stamp = stampOf(path);
   return loaded !== null && stamp !== "" && stamp !== loaded.stamp && digestOf(path) !== loaded.digest;
+}
+
+/** True if a version of the file that was evaluated after evaluation number `since` is no longer the current one. */
+function differsSince(since: number, path: string, { evaluations, aliases }: Source): boolean {
+  const versions = [...evaluations].filter(([, number]) => number > since);
+  // An alias of `require` may lack its extension.
+  const paths = [path, ...[...aliases].filter((alias) => statOf(alias)?.isFile())];
+  return versions.some(([digest]) => paths.some((each) => digestOf(each) !== digest));
 }
 
 function stampOf(path: string): string {

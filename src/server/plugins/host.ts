@@ -145,9 +145,9 @@ export class PluginHost {
    * The HTTP server cannot change its routes, and a new handler must not run under the old role or schema. The flow
    * thread imports a sink once.
    */
-  #checkReloadable({ plugin, digest }: LoadedPlugin): void {
+  #checkReloadable({ plugin, code }: LoadedPlugin): void {
     const initial = this.#initial.find((other) => other.plugin.name === plugin.name);
-    const hasOldSinks = Object.keys(plugin.sinks ?? {}).length > 0 && digest !== initial?.digest;
+    const hasOldSinks = Object.keys(plugin.sinks ?? {}).length > 0 && code?.digest !== initial?.code?.digest;
     if (!hasOldSinks && declarationsOf(initial?.plugin ?? {}) === declarationsOf(plugin)) return;
     throw new AkasaError("config_invalid", `plugin ${plugin.name}: new or changed routes and sinks need a restart`);
   }
@@ -214,8 +214,9 @@ function declarationsOf({ routes = [], sinks = {} }: Partial<Plugin>): string {
  * options that fit its own schemas.
  */
 function keepsRunning(before: LoadedPlugin, next: LoadedPlugin): boolean {
-  const identityOf = ({ plugin, reference, digest }: LoadedPlugin): string =>
-    JSON.stringify([reference?.module, reference?.from, plugin.options, digest]);
+  if (before.code?.hasOutdatedImport() === true) return false;
+  const identityOf = ({ plugin, reference, code }: LoadedPlugin): string =>
+    JSON.stringify([reference?.module, reference?.from, plugin.options, code?.digest]);
   const hasSameOptions = isDeepStrictEqual(before.options, next.options) && before.fileStamps === next.fileStamps;
   return identityOf(before) === identityOf(next) && (hasSameOptions || before.plugin.reload !== undefined);
 }

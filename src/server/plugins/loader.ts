@@ -1,6 +1,6 @@
 // Imports plugins and validates their options. Each thread that runs a part of a plugin imports the plugin itself.
 import { statSync } from "node:fs";
-import { AkasaError, importPlugin, randomToken, Redactor } from "../../foundation/base/mod.ts";
+import { AkasaError, type ImportedCode, importPlugin, randomToken, Redactor } from "../../foundation/base/mod.ts";
 import { loadErrorText } from "../../processing/builtins/mod.ts";
 import { dotted, type HookReference, schemaProblems, section, withDefaults } from "../../foundation/config/mod.ts";
 import { checkHooks, type HookModule } from "../../mqtt/hooks/mod.ts";
@@ -14,8 +14,8 @@ export interface LoadedPlugin {
   readonly options: PluginContext["options"];
   /** Null for a plugin object of the embedding application. */
   readonly reference: HookReference | null;
-  /** Identifies the content of the plugin's files; absent without a reference. */
-  readonly digest?: string;
+  /** The plugin's files; absent without a reference. */
+  readonly code?: ImportedCode;
   /** Identifies the versions of the files that the `*_file` options name. */
   readonly fileStamps?: string;
 }
@@ -29,7 +29,7 @@ export async function loadPlugins(
   const add = async (
     exported: unknown,
     given: object,
-    origin: Pick<LoadedPlugin, "reference" | "digest">,
+    origin: Pick<LoadedPlugin, "reference" | "code">,
   ): Promise<void> => {
     const { reference } = origin;
     const plugin = checkPlugin(exported);
@@ -49,7 +49,7 @@ export async function loadPlugins(
       const { module, from, options, places } = reference;
       label = `${places?.[""] === undefined ? "" : `${places[""]}: `}plugins: ${module}`;
       const { plugin, code } = await importPlugin(module, from, randomToken());
-      await add(plugin, options, { reference, digest: code.digest });
+      await add(plugin, options, { reference, code });
     }
     for (const use of own) {
       const { plugin, options } = "plugin" in use ? use : { plugin: use, options: {} };
