@@ -6,9 +6,11 @@ import { after, it } from "node:test";
 import { promisify } from "node:util";
 
 import type { ApiSchemas } from "../../src/admin/http/mod.ts";
-import { rule } from "../../src/mod.ts";
+import { createBroker, ManualClock, rule } from "../../src/mod.ts";
+import { silentLogger } from "../../src/foundation/base/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
+import { MqttJs } from "./mqttjs-client.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { pollInterval } from "../kit/poll-interval.ts";
 
@@ -35,7 +37,7 @@ async function start(models: Readonly<Record<string, object>>, settings: object 
   await subscriber.subscribe("+");
   const headers = { authorization: `Bearer ${api.keys.admin}` };
   const next = async (): Promise<unknown> => JSON.parse(String((await subscriber.receive()).payload));
-  return {
+  const broker = {
     rules_dir,
     publisher,
     connect,
@@ -54,6 +56,8 @@ async function start(models: Readonly<Record<string, object>>, settings: object 
     },
     [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
   };
+  for (const name of Object.keys(models)) while (!(await broker.report(name))?.model) await pollInterval();
+  return broker;
 }
 
 function leavesOf(value: unknown): unknown[] {
@@ -250,4 +254,39 @@ it("a flow step passes the outputs to later steps, skips a bad message, and take
   await assert.rejects(broker.cli("flows upload score torch-embedding.onnx --step 1"), /for each input/);
   await broker.cli("flows upload score square.onnx --step 1");
   while (String(await broker.burst("in/1", [[[3, 4]]])) !== "9,16") await pollInterval();
+});
+
+/** Starts a broker whose wait for its model is over immediately. */
+async function startImpatiently(model: string) {
+  const clock = new ManualClock();
+  const hooks = [{ module: "akasa:rule", options: { filter: "scored", model, input: "payload", select: "output" } }];
+  const broker = createBroker({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, hooks }, { clock, logger: silentLogger });
+  const ticks = setInterval(() => clock.advance(3000), 1);
+  await broker.start().finally(() => clearInterval(ticks));
+  return Object.assign(broker, { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 });
+}
+
+it("while a model loads, the broker serves other topics, and the messages of its rule wait in order", async () => {
+  await using broker = await startImpatiently(fileOf("double"));
+  assert.equal((await broker.call("rules", null))[0]?.model, null);
+  await using device = await MqttJs.connected(broker, 4);
+  await using bystander = await MqttJs.connected(broker, 5);
+  await bystander.client.subscribeAsync("+");
+  for (const payload of ["[1,1]", "[2,2]"]) device.client.publish("scored", payload, { qos: 1 });
+  bystander.client.publish("other", "first");
+  assert.deepEqual(
+    (await bystander.receive(3)).map(({ text }) => text),
+    ["first", "[2,2]", "[4,4]"],
+  );
+});
+
+it("a model that fails after the start refuses its messages until a reload finds a valid file", async () => {
+  const model = join(temporaryFolder("late-model"), "model.onnx");
+  copyFileSync(fileOf("external-data"), model);
+  await using broker = await startImpatiently(model);
+  await using device = await MqttJs.connected(broker, 5);
+  await assert.rejects(device.client.publishAsync("scored", "[1,1]", { qos: 1 }), { code: 0x83 });
+  copyFileSync(fileOf("double"), model);
+  await broker.reload();
+  await device.client.publishAsync("scored", "[1,1]", { qos: 1 });
 });

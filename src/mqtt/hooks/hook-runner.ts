@@ -97,10 +97,13 @@ const failed = refuse(ReasonCode.implementationSpecificError, "a hook has failed
 const timedOut = refuse(ReasonCode.implementationSpecificError, "a hook timed out");
 const tooManyPending = refuse(ReasonCode.quotaExceeded, "too many packets are waiting for hooks");
 
+/** The temporary refusal of a rule that cannot run yet. */
+export const unavailable: Refused = refuse(ReasonCode.implementationSpecificError, "a rule is not available now");
+
 /** Returns why the hooks gave no verdict, or null if the refusal is a hook's own. */
 export function hookFailureOf(verdict: Refused): "error" | "overload" | null {
   if (verdict === failed) return "error";
-  return verdict === timedOut || verdict === tooManyPending ? "overload" : null;
+  return verdict === timedOut || verdict === tooManyPending || verdict === unavailable ? "overload" : null;
 }
 
 /**

@@ -57,6 +57,7 @@ export {
   HookRunner,
   type HookDependencies,
   type MessageDecision,
+  unavailable,
 } from "./hook-runner.ts";
 export { clientControlledTopics, predictTopic, type TopicPrediction, type TopicPublisher } from "./topic-changes.ts";
 export type { TrialMessage } from "./trial-message.ts";
@@ -91,6 +92,12 @@ export {
   type RawOptions,
   switchOption,
 } from "./read-option.ts";
-export { type RuleExpression, type RuleFailure, ruleOptionNames, type RuleOptions } from "./rule-options.ts";
+export {
+  type ModelLoading,
+  type RuleExpression,
+  type RuleFailure,
+  ruleOptionNames,
+  type RuleOptions,
+} from "./rule-options.ts";
 export { type DescribedHooks, noTopicChanges, type TopicChanges, topicChanges } from "./topic-changes.ts";
 export { subscribeRight } from "./subscribe-right.ts";

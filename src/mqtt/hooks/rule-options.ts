@@ -99,3 +99,6 @@ export const ruleOptionNames: readonly (keyof RuleOptions)[] = [
   "max_values",
   "text_bytes_max",
 ];
+
+/** Whether opening a rule waits for its model. Only a starting broker loads models in the background. */
+export type ModelLoading = "wait" | "background";

@@ -1,11 +1,11 @@
 /** The built-in hooks, available as `akasa:NAME` in the configuration. Each is small enough to copy and adapt. */
-import type { Hooks } from "../../mqtt/hooks/mod.ts";
+import type { Hooks, ModelLoading } from "../../mqtt/hooks/mod.ts";
 import { auditLog } from "./audit-log.ts";
 import { autoSubscribe } from "./auto-subscribe.ts";
 import { delayedPublish } from "./delayed-publish.ts";
 import { payloadSchema } from "./payload-schema.ts";
 import { presence } from "./presence.ts";
-import { rule } from "./rule.ts";
+import { openRule } from "./rule.ts";
 import { topicRewrite } from "./topic-rewrite.ts";
 
 export { auditLog, type AuditLogOptions } from "./audit-log.ts";
@@ -25,7 +25,11 @@ export async function sparkplug(options: Readonly<Record<string, unknown>> = {})
 }
 
 /** Creates hooks from configured options. Paths are relative to `from`. Throws a TypeError for invalid options. */
-export type HookFactory = (options: Readonly<Record<string, unknown>>, from: string) => Hooks | Promise<Hooks>;
+export type HookFactory = (
+  options: Readonly<Record<string, unknown>>,
+  from: string,
+  models: ModelLoading,
+) => Hooks | Promise<Hooks>;
 
 /** The built-in hooks by the name after `akasa:`. Each factory validates its own options. */
 export const builtInHooks: ReadonlyMap<string, HookFactory> = new Map<string, HookFactory>(
@@ -35,7 +39,7 @@ export const builtInHooks: ReadonlyMap<string, HookFactory> = new Map<string, Ho
     "delayed-publish": delayedPublish,
     "payload-schema": payloadSchema,
     presence,
-    rule,
+    rule: openRule,
     sparkplug,
     "topic-rewrite": topicRewrite,
   }) as [string, HookFactory][],

@@ -1,5 +1,5 @@
 import { importUncached, nextTurn, AkasaError } from "../../foundation/base/mod.ts";
-import { checkHooks, type HookModule } from "../../mqtt/hooks/mod.ts";
+import { checkHooks, type HookModule, type ModelLoading } from "../../mqtt/hooks/mod.ts";
 import { OptionError, builtInHooks } from "./builtin-hooks.ts";
 
 /** A hook module entry in the configuration. */
@@ -23,11 +23,12 @@ export interface HookReference {
 export async function loadHookModules(
   references: readonly HookReference[],
   generation: string,
+  models: ModelLoading = "wait",
 ): Promise<readonly HookModule[]> {
   const modules: HookModule[] = [];
   for (const reference of references) {
     try {
-      modules.push(await loadOne(reference, generation));
+      modules.push(await loadOne(reference, generation, models));
       // A reload may load hundreds of rules, so yield to the event loop between modules.
       await nextTurn();
     } catch (error) {
@@ -54,12 +55,16 @@ export function loadErrorText(error: unknown): string {
   return error instanceof SyntaxError && /:\d+$/.test(location) ? `${error.message} (${location})` : error.message;
 }
 
-async function loadOne({ module, options, from }: HookReference, generation: string): Promise<HookModule> {
+async function loadOne(
+  { module, options, from }: HookReference,
+  generation: string,
+  models: ModelLoading,
+): Promise<HookModule> {
   const builtIn = module.startsWith("akasa:") ? builtInHooks.get(module.slice("akasa:".length)) : undefined;
   if (module.startsWith("akasa:")) {
     if (builtIn === undefined)
       throw new Error(`unknown built-in hook; available: ${[...builtInHooks.keys()].join(", ")}`);
-    return moduleOf(module, await builtIn(options ?? {}, from));
+    return moduleOf(module, await builtIn(options ?? {}, from, models));
   }
   const exported = exportOf((await importUncached(module, from, generation)).exports);
   if (typeof exported !== "function") {

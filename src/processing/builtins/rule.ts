@@ -1,4 +1,4 @@
-import type { Hooks, RuleOptions } from "../../mqtt/hooks/mod.ts";
+import type { Hooks, ModelLoading, RuleOptions } from "../../mqtt/hooks/mod.ts";
 
 /**
  * Validates, transforms, drops or refuses published messages with CEL expressions. A condition that cannot be
@@ -6,8 +6,13 @@ import type { Hooks, RuleOptions } from "../../mqtt/hooks/mod.ts";
  * @param from base directory for module paths; default: the working directory
  * @throws TypeError if an expression is invalid, with the column and a hint
  */
-export async function rule(options: RuleOptions, from: string = "."): Promise<Hooks> {
+export function rule(options: RuleOptions, from: string = "."): Promise<Hooks> {
+  return openRule(options, from, "wait");
+}
+
+/** {@link rule} for the configuration. */
+export async function openRule(options: RuleOptions, from: string, models: ModelLoading): Promise<Hooks> {
   // Loaded lazily, so that a broker without rules does not load the expression engine.
   const { RuleHooks } = await import("../rules/mod.ts");
-  return RuleHooks.open(options, from);
+  return RuleHooks.open(options, from, models);
 }

@@ -18,6 +18,7 @@ import {
   type Hooks,
   type HookSwitch,
   hookSwitches,
+  type ModelLoading,
   replaceHooks,
   startHooks,
   stopHooks,
@@ -41,10 +42,13 @@ export function disabledPoints({ hook }: Config): ReadonlySet<HookPointName> {
 }
 
 /** Loads hook modules from scratch. A broker without any does not load the loader and the built-in hooks. */
-export async function loadModules(references: readonly HookReference[]): Promise<readonly HookModule[]> {
+export async function loadModules(
+  references: readonly HookReference[],
+  models?: ModelLoading,
+): Promise<readonly HookModule[]> {
   if (references.length === 0) return [];
   const { loadHookModules } = await import("../../processing/builtins/mod.ts");
-  return loadHookModules(references, randomToken());
+  return loadHookModules(references, randomToken(), models);
 }
 
 /** Loads plugins, and registers their sinks on this thread. */
@@ -67,7 +71,7 @@ export async function pluginHooks(plugins: readonly LoadedPlugin[], runner?: Hoo
 /** An invalid rule prevents the start, because the broker would otherwise accept messages that the rule refuses. */
 async function loadRules(directory: string | null): Promise<ReadonlyMap<string, HookModule>> {
   const files = ruleFilesIn(directory);
-  const modules = await loadModules(files.map(ruleReferenceOf));
+  const modules = await loadModules(files.map(ruleReferenceOf), "background");
   return new Map(modules.map((module, index) => [files[index]?.path ?? "", module]));
 }
 
@@ -110,7 +114,7 @@ export class HookSet {
     this.#plugins = plugins.flatMap(({ reference }) => reference ?? []);
     const { own = [], listed = [] } = Object.groupBy(plugins, ({ reference }) => (reference ? "listed" : "own"));
     const ofPlugins = await pluginHooks(listed, this.#runner);
-    this.#configured = [...(await loadModules(hooks)), ...ofPlugins];
+    this.#configured = [...(await loadModules(hooks, "background")), ...ofPlugins];
     this.#own = [...(await pluginHooks(own, this.#runner)), ...this.#own];
     this.#rules = await loadRules(rules_dir);
     const modules = [...this.#configured, ...this.#rules.values(), ...this.#own];

@@ -22,6 +22,7 @@ import {
   type Dropped,
   type HookBroker,
   type Message,
+  type ModelLoading,
   noRuleCounts,
   OptionError,
   refuse,
@@ -33,9 +34,11 @@ import {
   type RuleReport,
   type TopicChanges,
   type TrialMessage,
+  unavailable,
 } from "../../../mqtt/hooks/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import { signatureText } from "../models/signature.ts";
+import { BackgroundStart } from "./background-start.ts";
 import { ClientMessageNames } from "./client-message-names.ts";
 import { type CompiledRule, compileRule } from "./compile-rule.ts";
 import { disabled, type GuestGate, type GuestState } from "./guest-gate.ts";
@@ -67,6 +70,7 @@ export class RuleHooks implements CountingHooks {
   readonly #decoding = new RuleDecoding();
   #protoWatch: Timer | null = null;
   #watched: WatchedFile<RuleVersion> | null = null;
+  #background: BackgroundStart | null = null;
   #name: string;
   #counts: RuleCounts = noRuleCounts();
   #calls = 0;
@@ -82,13 +86,18 @@ export class RuleHooks implements CountingHooks {
 
   /**
    * @param from base directory for file paths
+   * @param models `background` leaves the loading of a model to {@link start}, which waits only briefly
    * @throws TypeError if an option or a file is invalid
    */
-  static async open(options: RuleOptions, from: string): Promise<RuleHooks> {
+  static async open(options: RuleOptions, from: string, models: ModelLoading = "wait"): Promise<RuleHooks> {
     const source = expressionsFileOf(options, from);
-    if (source === null) return new RuleHooks(await RuleVersion.open(compileRule(options, from)), null);
+    const open = async (rule: CompiledRule): Promise<RuleHooks> => {
+      const isDeferred = models === "background" && rule.model !== null;
+      return new RuleHooks(isDeferred ? RuleVersion.unloaded(rule) : await versionOf(rule, source), source);
+    };
+    if (source === null) return open(compileRule(options, from));
     try {
-      return new RuleHooks(await RuleVersion.ofFile(readExpressionsFile(source), source.path), source);
+      return await open(readExpressionsFile(source));
     } catch (error) {
       throw new OptionError("file", `file: ${textOf(error)}`, error);
     }
@@ -110,7 +119,21 @@ export class RuleHooks implements CountingHooks {
     return new RuleHooks(await RuleVersion.ofFile(rule, path), null);
   }
 
-  async start(broker: HookBroker): Promise<void> {
+  start(broker: HookBroker): Promise<void> {
+    if (this.#rule.model === null || this.#version.gate !== null) return this.#start(broker);
+    this.#background = new BackgroundStart(() => this.#loadAndStart(broker), broker, this.#name);
+    return this.#background.begin();
+  }
+
+  async #loadAndStart(broker: HookBroker): Promise<void> {
+    const source = this.#source;
+    this.#version = await versionOf(source === null ? this.#rule : readExpressionsFile(source), source);
+    if (!this.#isStopped) await this.#start(broker);
+    // The rule may have been stopped during either step.
+    if (this.#isStopped) this.stop();
+  }
+
+  async #start(broker: HookBroker): Promise<void> {
     const source = this.#source;
     await this.#version.start(broker, this.#name);
     if (source !== null) {
@@ -122,7 +145,7 @@ export class RuleHooks implements CountingHooks {
         stays: "the previous contents",
       };
       this.#watched = await WatchedFile.open(options, broker).catch((error: unknown) => {
-        this.stop();
+        this.#version.stop();
         throw error;
       });
     }
@@ -149,6 +172,7 @@ export class RuleHooks implements CountingHooks {
   }
 
   stop(): void {
+    this.#background?.stop();
     this.#protoWatch?.cancel();
     this.#watched?.close();
     this.#version.stop();
@@ -221,7 +245,7 @@ export class RuleHooks implements CountingHooks {
   report(): RuleReport {
     const rule = this.#rule;
     const dataFile = rule.guest?.dataFile;
-    const model = this.#version.gate?.model ?? null;
+    const model = this.#background?.isLoaded === false ? null : (this.#version.gate?.model ?? null);
     const ofGate = (gate: GuestGate | null): RuleFile | null =>
       gate === null ? null : { ...fileReport(gate.options.file, gate.digest), isText: false };
     return {
@@ -240,26 +264,30 @@ export class RuleHooks implements CountingHooks {
       shadow: ofGate(this.#version.shadow?.gate ?? null),
       comparison: this.#version.shadow?.read() ?? null,
       counts: { ...this.#counts },
-      problem: this.#notes.problem,
+      problem: this.#background?.problem ?? this.#notes.problem,
       last: this.#notes.take(),
     };
   }
 
   async change(change: RuleChange): Promise<void> {
+    await this.#background?.attempt;
     await changeRuleFile({ name: this.#name, source: this.#source, version: this.#version }, change, replaceChecked);
     await this.loadChanges();
   }
 
-  check(change: RuleChange): Promise<CheckedFile> {
+  async check(change: RuleChange): Promise<CheckedFile> {
+    await this.#background?.attempt;
     return changeRuleFile({ name: this.#name, source: this.#source, version: this.#version }, change, checkOnly);
   }
 
   async loadChanges(): Promise<void> {
+    this.#background?.retry();
     await Promise.all([this.#watched?.reload(), ...this.#version.gates().map((gate) => gate.reload())]);
   }
 
   beforePublish(message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
     if (!this.matchesTopic(message.topic)) return null;
+    if (this.#background?.isLoaded === false) return this.#afterLoad(this.#background, message, broker);
     const rule = this.#rule;
     if (this.#samples.isSampling) this.#samples.note(message, broker.clock.wallTime());
     this.#calls = (this.#calls + 1) % timedEvery;
@@ -267,6 +295,11 @@ export class RuleHooks implements CountingHooks {
       this.#calls === 0 ? this.#evaluateTimed(rule, message, broker) : this.#evaluate(rule, message, broker);
     if (!this.#notes.isSampling) return verdict;
     return verdict instanceof Promise ? this.#notedLater(message, verdict) : this.#noted(message, verdict);
+  }
+
+  async #afterLoad(background: BackgroundStart, message: Message, broker: HookBroker): Promise<Verdict> {
+    await background.attempt;
+    return background.isLoaded ? this.beforePublish(message, broker) : unavailable;
   }
 
   async #notedLater(message: Message, verdict: Promise<Verdict>): Promise<Verdict> {
@@ -532,6 +565,10 @@ export class RuleHooks implements CountingHooks {
     const fields = { rule: this.ruleName, problem: errorSummary(error), restrictedDetail: textOf(error) };
     broker.logger.warn("rule failed on a message; further failures are counted but not logged", fields);
   }
+}
+
+function versionOf(rule: CompiledRule, source: ExpressionsFile | null): Promise<RuleVersion> {
+  return source === null ? RuleVersion.open(rule) : RuleVersion.ofFile(rule, source.path);
 }
 
 /** The guard that overrides `on_error: pass` if the model has no outputs for it. Bad input must not bypass a guard. */

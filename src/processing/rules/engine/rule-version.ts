@@ -33,6 +33,11 @@ export class RuleVersion {
     );
   }
 
+  /** Stands for a version whose modules are still loading. It must not evaluate messages. */
+  static unloaded(rule: CompiledRule): RuleVersion {
+    return new RuleVersion(rule, null, null);
+  }
+
   /** Like {@link open}, for the rule in the file at `path`. @throws AkasaError if a module is invalid */
   static async ofFile(rule: CompiledRule, path: string, before: RuleVersion | null = null): Promise<RuleVersion> {
     try {

@@ -27,7 +27,7 @@ export interface ModelVersion extends ModelCheck, Findings {
   readonly digest: string;
 }
 
-const [loadSeconds, batchTestSeconds] = [20, 10];
+const [loadSeconds, batchTestSeconds] = [600, 10];
 
 const program = new URL(`./model-check-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 

@@ -1,0 +1,79 @@
+// Loading a model can take minutes, so a starting broker waits only briefly, and then serves its other topics.
+
+import { errorDetail, FaultLogger, pause, type Timer } from "../../../foundation/base/mod.ts";
+import type { HookBroker } from "../../../mqtt/hooks/mod.ts";
+
+/** Long enough to find the errors of most models, which then prevent the start like those of any rule. */
+const waitMilliseconds = 3000;
+const retryMilliseconds = 30_000;
+
+/** The start of a rule with a model, which can outlast the broker's start. */
+export class BackgroundStart {
+  /** Resolves when the current attempt has ended. */
+  attempt: Promise<void> = Promise.resolve();
+  readonly #load: () => Promise<void>;
+  readonly #broker: HookBroker;
+  readonly #rule: string;
+  #state: "loading" | "failed" | "loaded" | "stopped" = "loading";
+  #problem: string | null = null;
+  #timer: Timer | null = null;
+
+  constructor(load: () => Promise<void>, broker: HookBroker, rule: string) {
+    this.#load = load;
+    this.#broker = broker;
+    this.#rule = rule;
+  }
+
+  get isLoaded(): boolean {
+    return this.#state === "loaded";
+  }
+
+  /** Why the last attempt has failed; null if none has. */
+  get problem(): string | null {
+    return this.#problem;
+  }
+
+  /** @throws the error of a load that fails during the wait */
+  async begin(): Promise<void> {
+    const loading = this.#load();
+    const timeout = pause(this.#broker.clock, waitMilliseconds);
+    if (await Promise.race([loading.then(() => true), timeout])) {
+      this.#state = "loaded";
+      return;
+    }
+    this.#broker.logger.info("model is still loading; the messages of its rule wait", { rule: this.#rule });
+    this.attempt = this.#follow(loading);
+  }
+
+  /** Repeats a failed load. */
+  retry(): void {
+    if (this.#state !== "failed") return;
+    this.#timer?.cancel();
+    this.#state = "loading";
+    this.attempt = this.#follow(this.#load());
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#timer?.cancel();
+    FaultLogger.report(this.#broker.logger, this, []);
+  }
+
+  async #follow(loading: Promise<void>): Promise<void> {
+    const { logger, clock } = this.#broker;
+    const rule = this.#rule;
+    const problem = await loading.then(() => null, errorDetail);
+    if (this.#state === "stopped") return;
+    this.#problem = problem;
+    if (problem === null) {
+      this.#state = "loaded";
+      FaultLogger.report(logger, this, []);
+      logger.info("model loaded", { rule });
+      return;
+    }
+    this.#state = "failed";
+    FaultLogger.report(logger, this, [{ kind: "ruleFailing", subject: `${rule}: its model cannot be loaded` }]);
+    logger.error("model failed to load; refusing the messages of its rule, retrying in 30 s", { rule, problem });
+    this.#timer = clock.after(retryMilliseconds, () => this.retry());
+  }
+}
