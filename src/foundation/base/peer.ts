@@ -1,3 +1,8 @@
+import type { IncomingMessage } from "node:http";
+
+/** The HTTP request that has opened a WebSocket. */
+export type UpgradeRequest = Readonly<Pick<IncomingMessage, "url" | "headers">>;
+
 /**
  * The remote end of a connection, as its listener sees it. Authentication, access control and limits use this
  * information in addition to the CONNECT packet.

@@ -1,5 +1,5 @@
 import type { Peer } from "../../foundation/base/mod.ts";
-import type { Client } from "../hooks/mod.ts";
+import { type Client, type ClientData, clientDataOf } from "../hooks/mod.ts";
 import { localName, type ProtocolVersion } from "../../foundation/protocol/mod.ts";
 import type { Connection } from "./connection.ts";
 
@@ -23,6 +23,10 @@ export class ConnectedClient implements Client {
 
   get groups(): readonly string[] {
     return this.#connection.identity.groups ?? [];
+  }
+
+  get data(): ClientData | undefined {
+    return clientDataOf(this.#connection.identity);
   }
 
   get listener(): string {

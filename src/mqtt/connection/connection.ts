@@ -149,6 +149,7 @@ export class Connection implements ChannelOwner, ClientWriter {
     this.#session = session;
     this.clientId = session.clientId;
     this.channel.markAdmitted();
+    this.channel.upgrade = null;
     this.#watchExpiry();
     this.input.expireIn(this.keepAliveTimeoutMilliseconds);
   }

@@ -207,6 +207,7 @@ function* authenticate(
     userName: packet.userName,
     password: packet.password,
     connect: packet,
+    upgrade: connection.channel.upgrade,
     listener,
     tenant: connection.listener.tenant ?? connection.listener.certificateTenant?.(connection.channel.peer) ?? undefined,
     // Concurrent login attempts must not get more password checks than sequential ones.

@@ -18,7 +18,13 @@ export function* changedByHooks(
   point: HookPoint<"beforeConnect">,
 ): PacketSteps<ConnectPacket> {
   const { channel, listener } = connection;
-  const attempt = attemptOf({ ...packet, connect: packet, peer: channel.peer, listener: listener.name });
+  const attempt = attemptOf({
+    ...packet,
+    connect: packet,
+    upgrade: channel.upgrade,
+    peer: channel.peer,
+    listener: listener.name,
+  });
   const verdict = yield* resultOf(connection.context.dependencies.hooks.decide(point, attempt));
   if (verdict === null) return changed(packet, attempt);
   const { reasonCode, reason = "a hook refused the connection" } = verdict;

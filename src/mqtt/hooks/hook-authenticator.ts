@@ -2,6 +2,7 @@
 
 import {
   type AuthenticationRequest,
+  type AuthenticationResult,
   type Authenticator,
   Credential,
   type Recheck,
@@ -11,16 +12,35 @@ import {
 } from "../../security/authentication/mod.ts";
 import { peerText } from "../../foundation/base/mod.ts";
 import { noProperties } from "../../foundation/protocol/mod.ts";
+import type { ClientData } from "./hook-client.ts";
 import type { ConnectAttempt } from "./hook-events.ts";
 import { hookFailureOf, type HookRunner } from "./hook-runner.ts";
 import type { Accepted, Refused } from "./hook-verdict.ts";
 
 const unknown: Verdict = { kind: "unknown" };
 
+/** Keeps a hook's data in a private field, which a copy of the identity omits. */
+class HookCredential extends Credential<null> {
+  readonly #data: ClientData | undefined;
+
+  constructor(source: HookAuthenticator, data: ClientData | undefined) {
+    super(source, null);
+    this.#data = data;
+  }
+
+  get data(): ClientData | undefined {
+    return this.#data;
+  }
+}
+
+/** Returns the data with which a hook has accepted the client. */
+export function clientDataOf({ credential }: AuthenticationResult): ClientData | undefined {
+  return credential instanceof HookCredential ? credential.data : undefined;
+}
+
 /** Asks the hooks that are active at the time of each login. */
 export class HookAuthenticator implements Authenticator {
   readonly #hooks: HookRunner;
-  readonly #credential = new Credential(this, null);
 
   constructor(hooks: HookRunner) {
     this.#hooks = hooks;
@@ -51,8 +71,8 @@ export class HookAuthenticator implements Authenticator {
   #verdictOf(result: Accepted | Refused | null, sentName: string | null): Verdict {
     if (result === null) return unknown;
     if (result.kind === "accepted") {
-      const { userName = sentName } = result;
-      return { ...result, userName, credential: this.#credential };
+      const { userName = sentName, data, ...known } = result;
+      return { ...known, userName, credential: new HookCredential(this, data) };
     }
     // After a failure the chain must not continue, because the hook might have refused a user of a later link.
     const isUncertain = hookFailureOf(result) !== null;
@@ -63,9 +83,9 @@ export class HookAuthenticator implements Authenticator {
 
 /** Describes a CONNECT for `beforeConnect` and `authenticate`. */
 export function attemptOf(request: AuthenticationRequest): ConnectAttempt {
-  const { userName, password, peer, listener, connect } = request;
+  const { userName, password, peer, listener, connect, upgrade } = request;
   const { cleanStart = true, keepAlive = 0, will = null, version = 5, properties = noProperties } = connect ?? {};
-  return {
+  const attempt = {
     clientId: (connect ?? request).clientId,
     userName,
     password: password === null ? null : Buffer.from(password),
@@ -79,4 +99,6 @@ export function attemptOf(request: AuthenticationRequest): ConnectAttempt {
     listener,
     properties,
   };
+  // Hooks may log or clone the attempt, and the request has cookies and a socket.
+  return upgrade ? Object.defineProperty(attempt, "request", { value: upgrade }) : attempt;
 }

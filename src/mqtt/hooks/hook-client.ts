@@ -1,6 +1,12 @@
 import type { Peer } from "../../foundation/base/mod.ts";
 import type { ProtocolVersion } from "../../foundation/protocol/mod.ts";
 
+/**
+ * Your own data about a client, from `accept({ data })`. Declare its fields with
+ * `declare module "akasa" { interface ClientData { role: string } }`.
+ */
+export interface ClientData {}
+
 /** A connected client. You may keep this object: it stays valid after the connection has ended. */
 export interface Client {
   readonly id: string;
@@ -10,6 +16,8 @@ export interface Client {
   readonly userName: string | null;
   /** Groups reported by the authenticator. */
   readonly groups: readonly string[];
+  /** The object that `authenticate` has passed to `accept`. Not enumerable, and absent on other threads. */
+  readonly data?: ClientData | undefined;
   /** Name of the listener, such as `mqtt`. */
   readonly listener: string;
   /** Address, proxy, TLS details and certificate of the client. */

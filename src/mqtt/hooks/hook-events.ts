@@ -1,4 +1,4 @@
-import type { Peer } from "../../foundation/base/mod.ts";
+import type { Peer, UpgradeRequest } from "../../foundation/base/mod.ts";
 import type { ProtocolVersion, Properties, Qos, ReasonCode, SubscribeEntry } from "../../foundation/protocol/mod.ts";
 import type { Client } from "./hook-client.ts";
 
@@ -23,6 +23,11 @@ export interface ConnectAttempt {
   readonly peer: Peer;
   /** Name of the listener, such as `mqtt`. */
   readonly listener: string;
+  /**
+   * The `url` and `headers` of a WebSocket, or the request that was passed to `broker.handle`. Not enumerable. Browsers
+   * send cookies for pages of other origins too, so a login by cookie must check `headers.origin`.
+   */
+  readonly request?: UpgradeRequest;
   /** Properties of CONNECT; empty before MQTT 5.0. */
   readonly properties: Readonly<Properties>;
 }
@@ -50,7 +55,10 @@ export interface Disconnected {
 
 /** A message, which before-hooks may change. You may keep it; later assignments do not reach subscribers. */
 export interface Message {
-  /** The publisher; null for the server, or if the client has disconnected (a will, a queued message). */
+  /**
+   * The publisher, in `beforePublish`, `afterPublish` and `subscribe`. Null for the server, and for a message that has
+   * waited (a will, or a retained, delayed or queued message) or has come from another shard.
+   */
   readonly client: Client | null;
   /** Client identifier of the publisher; empty for the server. */
   readonly publisherId: string;

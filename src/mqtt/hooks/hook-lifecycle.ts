@@ -20,6 +20,10 @@ export function checkHooks(value: unknown): Hooks {
   for (const [name, hook] of Object.entries(value)) {
     if (!known.has(name)) throw new TypeError(`${name} is not a hook point`);
     if (typeof hook !== (name === "name" ? "string" : "function")) throw new TypeError(`${name} is not a function`);
+    // A hook that waits to call a callback returns no verdict, and would allow every request.
+    if (typeof hook === "function" && hook.length > 2) {
+      throw new TypeError(`${name} gets (event, broker) and no callback: return its verdict, or a promise of it`);
+    }
   }
   return value;
 }

@@ -28,7 +28,8 @@ import {
   type VerdictOf,
 } from "./hook-point.ts";
 import { isRuleHooks, type CountingHooks, HookStatistics, noRuleCounts } from "./hook-statistics.ts";
-import { type Accepted, type Allowed, type Delayed, type Dropped, refuse, type Refused } from "./hook-verdict.ts";
+import { allow, type Delayed, type Dropped, refuse, type Refused } from "./hook-verdict.ts";
+import { isAuthorizing, readVerdict } from "./read-verdict.ts";
 import { checkingDelayed, messageChecks } from "./message-checks.ts";
 
 /** Hooks that receive a payload or a password. Their error messages may quote it, as `JSON.parse` errors do. */
@@ -144,6 +145,8 @@ export class HookRunner {
   willPublished: HookPoint<"willPublished"> | null = null;
   readonly #services: HookDependencies;
   readonly #reported = new Set<string>();
+  /** What the last hook of each authorizing point has returned so far. */
+  readonly #habits = new WeakMap<object, "allows" | "abstains" | "both">();
   #broker: HookBroker | null = null;
   readonly #tenantBrokers = new Map<string, HookBroker>();
   readonly #listeners = new Set<HookModule>();
@@ -349,17 +352,40 @@ export class HookRunner {
       const call = calls[index] as (typeof calls)[number];
       try {
         const result: unknown = call.run(event, this.#brokerFor(event));
-        if (result === undefined || result === null) continue;
         if (isPromise(result) && call.isRule === true) return this.#awaitRule(point, event, index, result);
         if (isPromise(result))
           return this.#park<VerdictOf<Name>>(point, this.#continueChain(point, event, index, result));
-        return validateVerdict(result) as VerdictOf<Name>;
+        const verdict = this.#read(point, call, result);
+        if (verdict !== null) return verdict;
       } catch (error) {
         this.report(point.name, call.module, error);
         return failed;
       }
     }
     return null;
+  }
+
+  #read<Name extends DecidingPoint>(
+    point: HookPoint<Name>,
+    call: HookCall<Name>,
+    result: unknown,
+  ): VerdictOf<Name> | null {
+    if (isAuthorizing(point.name) && call === point.calls.at(-1)) {
+      if (result === true || result === allow) this.#noteHabit(point, call.module, "allows");
+      else if (result === undefined || result === null) this.#noteHabit(point, call.module, "abstains");
+    }
+    return readVerdict(point.name, result) as VerdictOf<Name> | null;
+  }
+
+  /** Both results have the same effect in the last hook, so its author probably expects no verdict to refuse. */
+  #noteHabit(point: { readonly name: string }, module: string, habit: "allows" | "abstains"): void {
+    const known = this.#habits.get(point);
+    if (known === habit || known === "both") return;
+    this.#habits.set(point, known === undefined ? habit : "both");
+    if (known === undefined) return;
+    this.logger.warn(`${point.name} hook returned no verdict, which allows the request; return false to refuse`, {
+      module,
+    });
   }
 
   /** Notifies the observers of a point. `message` is the message in the event, if any. */
@@ -397,7 +423,7 @@ export class HookRunner {
             result.then(undefined, () => {});
             throw withSummary(new TypeError("a deliver hook must be synchronous, but it returned a promise"));
           }
-          if (validateVerdict(result).kind === "dropped") return false;
+          if (readVerdict(point.name, result)?.kind === "dropped") return false;
         } catch (error) {
           this.report(point.name, call.module, error);
           return false;
@@ -442,8 +468,8 @@ export class HookRunner {
       try {
         if (index > first) result = call.run(event, this.#brokerFor(event));
         if (isPromise(result) && call.isRule === true) return { rest: this.#awaitRule(point, event, index, result) };
-        result = await result;
-        if (result !== undefined && result !== null) return validateVerdict(result) as VerdictOf<Name>;
+        const verdict = this.#read(point, call, await result);
+        if (verdict !== null) return verdict;
       } catch (error) {
         this.report(point.name, call.module, error);
         return failed;
@@ -505,29 +531,4 @@ export class HookRunner {
       point.generation.leave();
     }
   }
-}
-
-/** Keeps the due time within the range that the store can hold. */
-const delaySecondsMax = 0xffff_ffff;
-
-const kinds: ReadonlySet<unknown> = new Set(["refused", "dropped", "delayed", "accepted", "allowed"]);
-
-/** @throws TypeError if the value is not a valid verdict, which is possible in plain JavaScript */
-function validateVerdict(result: unknown): Refused | Dropped | Delayed | Accepted | Allowed {
-  const verdict = result as { kind?: unknown; reasonCode?: unknown; seconds?: unknown };
-  if (typeof result !== "object" || !kinds.has(verdict.kind)) {
-    throw withSummary(
-      new TypeError("a hook returned an invalid verdict: use refuse(), drop, delay(), accept() or allow"),
-    );
-  }
-  if (verdict.kind === "refused" && !(Number(verdict.reasonCode) >= 0x80 && Number(verdict.reasonCode) <= 0xff)) {
-    throw withSummary(new TypeError("a hook refused with an invalid reason code: expected 0x80 to 0xff"));
-  }
-  if (verdict.kind === "delayed" && !(Number(verdict.seconds) >= 0 && Number(verdict.seconds) <= delaySecondsMax)) {
-    throw withSummary(
-      new TypeError(`a hook delayed a message by ${String(verdict.seconds)} seconds: expected 0 to ${delaySecondsMax}`),
-      `a hook delayed a message by an invalid time: expected 0 to ${delaySecondsMax} seconds`,
-    );
-  }
-  return result as Refused | Dropped | Delayed | Accepted | Allowed;
 }

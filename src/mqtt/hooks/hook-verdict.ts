@@ -1,5 +1,6 @@
 import type { AuthenticationResult } from "../../security/authentication/mod.ts";
 import type { ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { ClientData } from "./hook-client.ts";
 
 /** Refuses the request. The client gets the reason code and, with MQTT 5.0, the reason. */
 export interface Refused {
@@ -41,6 +42,8 @@ export interface Accepted extends Partial<AuthenticationResult> {
   readonly kind: "accepted";
   /** The authenticated user name. Default: the user name in CONNECT. */
   readonly userName?: string | null;
+  /** Becomes `client.data` for as long as the connection lasts. */
+  readonly data?: ClientData;
 }
 
 /** Allows the request, and skips later hooks of the same kind. */
@@ -77,6 +80,6 @@ export function delay(seconds: number, limits: Partial<Pick<Delayed, "messagesMa
 export const allow: Allowed = Object.freeze({ kind: "allowed" });
 
 /** Accepts a client, with its attributes; see {@link Accepted}. */
-export function accept(known: Partial<AuthenticationResult> = {}): Accepted {
+export function accept(known: Omit<Accepted, "kind"> = {}): Accepted {
   return { kind: "accepted", ...known };
 }

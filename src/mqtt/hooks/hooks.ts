@@ -62,11 +62,12 @@ export interface Hooks {
    */
   beforeConnect?(attempt: ConnectAttempt, broker: HookBroker): AsyncHookResult<Refused>;
   /**
-   * Authenticates the client. The configured authenticators run only if no hook returns a verdict. A client that
+   * Authenticates the client: `true` or `accept(...)` accepts it, and `false` or `refuse(...)` refuses it.
+   * The configured authenticators run only if no hook returns a verdict. A client that
    * nothing accepts is refused, unless `auth.enable` is set to false.
    * @failure An outage: the hook is retried for 3 s, and then the connection is closed without a CONNACK.
    */
-  authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused>;
+  authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused | boolean>;
   /**
    * A client has connected, and its CONNACK is being sent.
    * @failure No effect.
@@ -80,15 +81,16 @@ export interface Hooks {
 
   /**
    * Decides whether the client may publish to the topic. Called for each PUBLISH, after the configured access rules,
-   * and for a will at CONNECT.
+   * and for a will at CONNECT. `false` refuses; `true` and `undefined` leave the decision to later hooks.
    * @failure An outage: a QoS 0 message is dropped. Otherwise the connection is closed, so that the client resends.
    */
-  authorizePublish?(right: PublishRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
+  authorizePublish?(right: PublishRight, broker: HookBroker): AsyncHookResult<Allowed | Refused | boolean>;
   /**
    * Decides whether the client may subscribe to the filter. Called for each filter that the access rules allow.
+   * `false` refuses; `true` and `undefined` leave the decision to later hooks.
    * @failure An outage: the connection is closed, so that the client subscribes again.
    */
-  authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
+  authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused | boolean>;
 
   /**
    * A client publishes a message.

@@ -12,7 +12,7 @@ export type {
   SubscribeOptions,
   TenantChoice,
 } from "./hook-broker.ts";
-export type { Client } from "./hook-client.ts";
+export type { Client, ClientData } from "./hook-client.ts";
 export type {
   Acknowledged,
   ConnectAttempt,
@@ -36,7 +36,7 @@ export type {
 } from "./hook-events.ts";
 export { checkHooks, replaceHooks, startHooks, stopHooks, updateHooks } from "./hook-lifecycle.ts";
 export { builtIn, eventData } from "./event-data.ts";
-export { attemptOf, HookAuthenticator } from "./hook-authenticator.ts";
+export { attemptOf, clientDataOf, HookAuthenticator } from "./hook-authenticator.ts";
 export { HookMessage } from "./hook-message.ts";
 export { messageData } from "./message-data.ts";
 export { plainClient } from "./plain-client.ts";

@@ -6,5 +6,7 @@ export function plainClient(client: Client): Client {
   const { address, port, proxy, tls, certificate, identity } = client.peer;
   const peer = { address, port, proxy, tls, certificate, identity };
   const plain = { id, userName, groups, listener, peer, remoteAddress, protocolVersion };
-  return tenant === undefined ? plain : { ...plain, tenant };
+  const copy = tenant === undefined ? plain : { ...plain, tenant };
+  // The data may hold secrets or functions, so it must stay out of JSON and of messages to other threads.
+  return client.data === undefined ? copy : Object.defineProperty(copy, "data", { value: client.data });
 }

@@ -52,7 +52,7 @@ function candidateOf({ socket, peer, handshake }: IncomingConnection, options: W
     handshake,
     onOpen(webSocket, request) {
       const channel = new WebSocketChannel(webSocket, socket, options);
-      if (!open(channel, peerOf(peer, request, options), options)) webSocket.terminate();
+      if (!open(channel, peer, request, options)) webSocket.terminate();
     },
   };
 }
@@ -75,7 +75,7 @@ export function webSocketAdmit(options: WebSocketOptions & FramingOptions): Admi
         const early = stream.leave();
         const channel = new FramedChannel({ ...options, limits: limitsOf(options), carrier });
         carrier.owner = channel;
-        if (!open(channel, peerOf(carrier.peer, request, options), options)) channel.destroy();
+        if (!open(channel, carrier.peer, request, options)) channel.destroy();
         else for (const bytes of early) channel.onBytes(bytes, 0, bytes.length);
       },
     });
@@ -89,9 +89,10 @@ function limitsOf(options: WebSocketOptions): FrameLimits {
 }
 
 /** Passes the channel to `accept`. Returns false if the client is rejected. */
-function open(channel: Channel, peer: Peer, { accept }: WebSocketOptions): boolean {
-  channel.setPeer(peer);
-  const owner = accept(channel);
+function open(channel: Channel, peer: Peer, request: IncomingMessage, options: WebSocketOptions): boolean {
+  channel.setPeer(peerOf(peer, request, options));
+  channel.upgrade = request;
+  const owner = options.accept(channel);
   if (owner !== null) channel.owner = owner;
   return owner !== null;
 }

@@ -1,4 +1,4 @@
-import { type Peer, peerText } from "../../foundation/base/mod.ts";
+import { type Peer, peerText, type UpgradeRequest } from "../../foundation/base/mod.ts";
 
 /**
  * A byte stream to one peer, over any transport (TCP, Unix socket, memory, TLS, WebSocket). Callers do not write to a
@@ -20,6 +20,8 @@ export abstract class Channel {
   isFramed = false;
   /** Null if no large output is pending. Managed by the {@link Turn}. */
   large: LargeOutput | null = null;
+  /** The request of a WebSocket, until its client is accepted. */
+  upgrade: UpgradeRequest | null = null;
 
   #peer: Peer | null = null;
 

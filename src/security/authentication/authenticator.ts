@@ -1,6 +1,6 @@
 // The interface that all authenticators implement, with its request and verdict types.
 
-import type { Peer } from "../../foundation/base/mod.ts";
+import type { Peer, UpgradeRequest } from "../../foundation/base/mod.ts";
 import type { ConnectPacket, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { AuthenticationResult } from "./authentication-result.ts";
 
@@ -19,6 +19,8 @@ export interface AuthenticationRequest {
   readonly tenant?: string | undefined;
   /** The rest of the CONNECT, valid only during the first call. Absent if the request is only being explained. */
   readonly connect?: Pick<ConnectPacket, "clientId" | "cleanStart" | "keepAlive" | "will" | "version" | "properties">;
+  /** The request of a WebSocket, valid only during the first call. */
+  readonly upgrade?: UpgradeRequest | null;
   /** Returns false once the result is no longer needed, such as after a disconnect, so queued work can be skipped. */
   readonly isWaiting?: () => boolean;
 }
