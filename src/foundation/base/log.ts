@@ -43,7 +43,7 @@ function plain(value: unknown): unknown {
 
 const nothing = (): void => {};
 
-/** A logger that discards everything: the default of an embedded broker. */
+/** A logger that discards everything. */
 export const silentLogger: Logger = {
   debugEnabled: false,
   debug: nothing,

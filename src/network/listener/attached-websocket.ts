@@ -23,7 +23,7 @@ export class AttachedWebSocket {
   readonly #path: string;
   readonly #handshakes: PendingHandshakes;
   readonly #upgrade: ReturnType<typeof webSocketUpgrader>;
-  readonly #restoreServer: () => void;
+  readonly #serverChanges = new DisposableStack();
   #isClosed = false;
 
   /**
@@ -38,8 +38,30 @@ export class AttachedWebSocket {
     this.#path = options.path;
     this.#handshakes = new PendingHandshakes(options);
     this.#upgrade = webSocketUpgrader({ ...options, path: null });
-    server?.on("upgrade", Object.assign(this.#onUpgrade, { [mqttPath]: options.path }));
-    this.#restoreServer = server === null ? () => {} : ignoreOtherUpgrades(server);
+    if (server === null) return;
+    server.on("upgrade", Object.assign(this.#refuseUnclaimed, { [mqttPath]: options.path }));
+    this.#serverChanges.defer(ignoreOtherUpgrades(server));
+    this.#serverChanges.defer(this.#claimPath(server));
+  }
+
+  /**
+   * Takes the upgrades for the path before the server's listeners see them, because `ws` and `@fastify/websocket` close
+   * every upgrade that they do not know, and an emitter cannot stop an event.
+   * @returns a function that undoes the change
+   */
+  #claimPath(server: { emit: (event: string | symbol, ...args: unknown[]) => boolean }): () => void {
+    const { emit: before } = server;
+    const emit: typeof before = (event, ...args) => {
+      const upgrade = args as Parameters<AttachedWebSocket["handleUpgrade"]>;
+      if (event !== "upgrade" || this.#isClosed || pathOf(upgrade[0]) !== this.#path)
+        return before.call(server, event, ...args);
+      this.handleUpgrade(...upgrade);
+      return true;
+    };
+    server.emit = emit;
+    return () => {
+      if (server.emit === emit) server.emit = before;
+    };
   }
 
   /** Completes an upgrade, whatever its path. */
@@ -59,8 +81,8 @@ export class AttachedWebSocket {
   /** Stops accepting connections. The server and the open connections are not affected. */
   close(): void {
     this.#isClosed = true;
-    this.#server?.off("upgrade", this.#onUpgrade);
-    this.#restoreServer();
+    this.#server?.off("upgrade", this.#refuseUnclaimed);
+    this.#serverChanges.dispose();
     this.#handshakes.clear();
   }
 
@@ -68,12 +90,10 @@ export class AttachedWebSocket {
     return (this.#server as { address?: () => unknown } | null)?.address?.();
   }
 
-  readonly #onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
-    const asked = pathOf(request);
-    if (asked === this.#path) return this.handleUpgrade(request, stream, head);
+  readonly #refuseUnclaimed = (_: IncomingMessage, stream: Duplex): void => {
     // Node.js leaves an upgrade open without a timeout, so a request that no listener can take needs a response.
     const paths = this.#server === null ? [] : upgradePaths(this.#server);
-    if (paths.at(-1) === this.#path && paths.every((path) => path !== null && path !== asked)) {
+    if (paths.at(-1) === this.#path && !paths.includes(null)) {
       refuse(stream, 404, `the WebSocket for MQTT is at ${this.#path}`);
     }
   };

@@ -14,6 +14,7 @@ export {
   attachWebSocket,
   checkTlsFiles,
   loadPskFileCheck,
+  loadStreamChannel,
   openChannelListener,
   openClientListener,
   openFileMarks,
@@ -25,3 +26,4 @@ export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
 export { tlsExpiry, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";
+export type { StreamRequest } from "./stream-channel.ts";

@@ -2,6 +2,7 @@ import type { Server } from "node:net";
 import type { Logger } from "../../foundation/base/mod.ts";
 import type { ListeningSocket } from "../transport/mod.ts";
 import type { TlsMarks } from "./tls-credential.ts";
+import type { StreamChannel } from "./stream-channel.ts";
 import type { AttachedWebSocket, AttachOptions } from "./attached-websocket.ts";
 import type { ClientListener, ClientListenerOptions, ListenerOptions } from "./client-listener.ts";
 import type { Admit } from "./final-stage.ts";
@@ -90,4 +91,9 @@ export async function openFileMarks(
 export async function loadPskFileCheck(): Promise<(file: string) => void> {
   const { checkPskFile } = await import("./psk-file.ts");
   return checkPskFile;
+}
+
+/** Loads the channel for the application's streams. */
+export async function loadStreamChannel(): Promise<typeof StreamChannel> {
+  return (await import("./stream-channel.ts")).StreamChannel;
 }

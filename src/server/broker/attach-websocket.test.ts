@@ -113,3 +113,14 @@ it("invalid settings, a path in use and several shards are rejected", async (t) 
   const threaded = await application(t, { shards: 2, listeners: { mqtt: { addr: "127.0.0.1:0" } } });
   await assert.rejects(threaded.broker.attachWebSocket(threaded.server), { code: "usage", message: /shards: 1/ });
 });
+
+for (const order of ["before", "after"]) {
+  it(`MQTT works beside a ws server with its own path that is created ${order} the attachment`, async (t) => {
+    const { broker, server, host, connect } = await application(t);
+    if (order === "after") await broker.attachWebSocket(server);
+    new WebSocketServer({ server, path: "/chat" }).on("connection", (own) => own.close(1000, "chat"));
+    if (order === "before") await broker.attachWebSocket(server);
+    assert.equal(await echo(await connect()), "hello");
+    assert.equal(String((await once(new WebSocket(`ws://${host}/chat`), "close"))[1]), "chat");
+  });
+}

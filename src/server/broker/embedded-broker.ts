@@ -1,3 +1,4 @@
+import type { Logger } from "../../foundation/base/mod.ts";
 import {
   type Config,
   type ChangedConfig,
@@ -61,7 +62,7 @@ export function createBroker(config: ConfigSettings = {}, services: BrokerServic
     logger.warn(`configuration: ${key}: ${message}`);
   }
   checkOwnHooks(complete, services);
-  return new StartedOnce(complete, services);
+  return new StartedOnce(complete, services, logger);
 }
 
 class StartedOnce extends BrokerMethods implements EmbeddedBroker {
@@ -71,8 +72,8 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
   #broker: Broker | null = null;
   #stopped = false;
 
-  constructor(config: Config, services: BrokerServices) {
-    super();
+  constructor(config: Config, services: BrokerServices, logger: Logger) {
+    super(logger);
     this.#config = config;
     this.#services = services;
   }
@@ -125,7 +126,8 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
     this.#broker = await this.#starting;
   }
 
-  async stop(): Promise<void> {
+  async stop(...extra: unknown[]): Promise<void> {
+    this.hints.checkCallback("stop", extra);
     this.#stopped = true;
     const starting = this.#starting;
     if (starting === null) return;
@@ -164,7 +166,8 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
     return this.#running.attachWebSocket(server, settings);
   }
 
-  publish(message: OutgoingMessage): Promise<PublishReport> {
+  publish(message: OutgoingMessage, ...extra: unknown[]): Promise<PublishReport> {
+    this.hints.checkCallback("publish", extra);
     return this.#running.publish(message);
   }
 
@@ -182,6 +185,10 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  protected async acceptStream(...args: Parameters<Broker["handle"]>): Promise<void> {
+    (await (this.#starting ?? this.#running)).handle(...args);
   }
 
   get #running(): Broker {

@@ -1,3 +1,7 @@
+import type { Duplex } from "node:stream";
+import { errorDetail, type Logger } from "../../foundation/base/mod.ts";
+import type { StreamRequest } from "../../network/listener/mod.ts";
+import { PortingHints, rejectHandlers } from "./porting-hints.ts";
 import type { Client, HookBroker, TenantChoice } from "../../mqtt/hooks/mod.ts";
 import { type CallOperation, checkedTenant } from "../operations/mod.ts";
 import {
@@ -45,6 +49,29 @@ export abstract class ClientMethods implements Pick<
 /** Adds the methods that the embedding application has, but hooks do not have. */
 export abstract class BrokerMethods extends ClientMethods {
   abstract readonly state: string;
+  protected readonly hints: PortingHints;
+  readonly #logger: Logger;
+
+  constructor(logger: Logger) {
+    super();
+    this.#logger = logger;
+    this.hints = new PortingHints(logger);
+    rejectHandlers(this);
+  }
+
+  /** Only logs a failure, because an exception in a server's connection handler would end the process. */
+  readonly handle = (stream: Duplex, request?: StreamRequest): void => {
+    if (typeof stream.read !== "function")
+      throw new TypeError("expected a duplex stream; wrap a WebSocket with createWebSocketStream of ws");
+    // The stream can fail before it has a channel, which then finds it destroyed.
+    stream.on("error", () => {});
+    this.acceptStream(stream, request).catch((error: unknown) => {
+      this.#logger.error("broker.handle failed; closing the stream", { problem: errorDetail(error) });
+      stream.destroy();
+    });
+  };
+
+  protected abstract acceptStream(stream: Duplex, request: StreamRequest | undefined): Promise<void>;
 
   readonly readStream = (name: string, options: ReadStreamOptions = {}): AsyncIterableIterator<StreamMessage> =>
     iterate(this, options, (loaded, signal) => loaded.readStream(this, name, { ...options, signal }));

@@ -1,3 +1,4 @@
+import type { Duplex } from "node:stream";
 import type { MessagePort } from "node:worker_threads";
 import type { RuleAuthorizer } from "../../security/authorization/mod.ts";
 import { AkasaError, type Fault, FaultLogger, Semaphore } from "../../foundation/base/mod.ts";
@@ -9,8 +10,8 @@ import {
   tlsConfigOf,
 } from "../../foundation/config/mod.ts";
 import { type ClientIdRules, type ListenerContext, reserveConnectBytes } from "../../mqtt/connection/mod.ts";
-import { MemoryListener, servePort } from "../../network/transport/mod.ts";
-import { openFileMarks, tlsExpiry } from "../../network/listener/mod.ts";
+import { type Accept, MemoryListener, servePort } from "../../network/transport/mod.ts";
+import { loadStreamChannel, openFileMarks, type StreamRequest, tlsExpiry } from "../../network/listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
 import { attachListener, type ListenerDependencies, type OpenListener, openListener } from "./open-listeners.ts";
@@ -60,6 +61,8 @@ export class ListenerSet {
   /** The listeners whose sockets {@link setSuspended} has closed; null unless suspended. */
   #suspended: Set<OpenListener> | null = null;
   readonly #suspensions = new Set<"drain" | "isolation">();
+  /** Null until the application passes its first stream. */
+  #acceptStream: Accept | null = null;
   #retryAt = Infinity;
 
   constructor(dependencies: ListenerSetDependencies) {
@@ -163,20 +166,37 @@ export class ListenerSet {
     if (server !== null && typeof server.address !== "function") {
       throw new TypeError("expected an HTTP server, such as the result of app.listen(), or null");
     }
-    const { shard, logger } = this.#dependencies;
+    const { shard } = this.#dependencies;
     const client = attachedListenerOf(config, own, [...this.#entries.keys()]);
     const { name } = client;
     // A detached listener of this name leaves its limits behind.
     this.#gates.get(name)?.renew(config, client.settings.limits, shard.turn.now);
     const open = await this.#openWith(client, config, (dependencies) => attachListener(server, client, dependencies));
     this.#attached.add(client);
-    if (this.#dependencies.authenticators.isOpen) {
-      logger.warn("authentication is disabled; any client that reaches the server may connect", { listener: name });
-    }
+    this.#warnIfOpen(name);
     const detach = (): void => {
       if (this.#attached.delete(client)) void this.#remove({ client, open });
     };
     return { name, handleUpgrade: open.handleUpgrade, detach, [Symbol.dispose]: detach };
+  }
+
+  #warnIfOpen(listener: string): void {
+    const { authenticators, logger } = this.#dependencies;
+    if (authenticators.isOpen)
+      logger.warn("authentication is disabled; any client that reaches the server may connect", { listener });
+  }
+
+  /** See `Broker.handle`. The listener opens on first use, with the broker's global settings. */
+  acceptStream(stream: Duplex, request: StreamRequest | undefined): Promise<void> {
+    return this.#changes.run(async () => {
+      const StreamChannel = await loadStreamChannel();
+      if (this.#closed || this.#config === null) return void stream.destroy();
+      if (this.#acceptStream === null) {
+        this.#acceptStream = (await this.#openInMemory("handle", this.#config)).accept;
+        this.#warnIfOpen("handle");
+      }
+      new StreamChannel(stream, request, this.#dependencies.shard.turn).open(this.#acceptStream);
+    });
   }
 
   /** Serves an in-process client. Its listener opens on first use, with the broker's global settings. */
@@ -184,21 +204,23 @@ export class ListenerSet {
     return this.#changes.run(async () => {
       if (this.#closed || this.#config === null) return port.close();
       const known = this.#entries.get(name)?.open.listener;
-      const listener = known instanceof MemoryListener ? known : await this.#openInMemory(name, this.#config);
+      const listener =
+        known instanceof MemoryListener ? known : (await this.#openInMemory(name, this.#config)).listener;
       const peer = listener.connect(address);
       return peer === null ? port.close() : servePort(port, peer);
     });
   }
 
-  async #openInMemory(name: string, config: Config): Promise<MemoryListener> {
+  async #openInMemory(name: string, config: Config): Promise<{ listener: MemoryListener; accept: Accept }> {
     const client = attachedListenerOf(config, { name }, [...this.#entries.keys()]);
-    const { listener } = await this.#openWith(client, config, async ({ turn, accept, gate }) => ({
+    const open = await this.#openWith(client, config, async ({ turn, accept, gate }) => ({
       name,
+      accept,
       listener: new MemoryListener(turn, accept),
       counters: gate.counters,
     }));
     this.#attached.add(client);
-    return listener;
+    return open;
   }
 
   async #remove({ client: { name }, open }: Entry): Promise<void> {

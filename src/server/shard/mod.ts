@@ -70,3 +70,4 @@ export {
   type WebSocketSettings,
 } from "./websocket-attachment.ts";
 export { loadModules, openPlugins } from "./hook-set.ts";
+export { checkServiceNames } from "./porting-hints.ts";

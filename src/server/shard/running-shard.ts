@@ -26,7 +26,7 @@ export interface RunningShardDependencies extends ShardDependencies {
   readonly config: Config;
   readonly stopAll: (timeoutMilliseconds: number) => Promise<void>;
   readonly onStatistics: BrokerServices["onStatistics"];
-  readonly listenerSet: Pick<ListenerSet, "setSuspended" | "acceptPort">;
+  readonly listenerSet: Pick<ListenerSet, "setSuspended" | "acceptPort" | "acceptStream">;
   readonly logger: Logger;
   readonly choice: TransportChoice;
   readonly hookSet: HookSet;
@@ -54,7 +54,7 @@ export class RunningShard extends StartedBroker implements Broker {
   readonly #systemTopics: SystemTopics | null;
 
   constructor(dependencies: RunningShardDependencies) {
-    super();
+    super(dependencies.logger);
     const { config, shard, choice, clock, logger } = dependencies;
     this.#dependencies = dependencies;
     this.nodeId = shard.actions.nodeId;
@@ -107,9 +107,15 @@ export class RunningShard extends StartedBroker implements Broker {
 
   readonly attachWebSocket: Broker["attachWebSocket"] = (...args) => this.#dependencies.attachWebSocket(...args);
 
-  readonly publish: HookBroker["publish"] = (message) => this.#dependencies.shard.actions.publish(message);
+  readonly publish: HookBroker["publish"] = (message, ...extra: unknown[]) => {
+    this.hints.checkCallback("publish", extra);
+    return this.#dependencies.shard.actions.publish(message);
+  };
 
-  readonly subscribe: HookBroker["subscribe"] = (...args) => this.#dependencies.shard.actions.subscribe(...args);
+  readonly subscribe: HookBroker["subscribe"] = (filter, receive, options) => {
+    this.hints.checkCallback("subscribe", [options]);
+    return this.#dependencies.shard.actions.subscribe(filter, receive, options);
+  };
 
   readonly mayPublish: HookBroker["mayPublish"] = (...args) => this.#dependencies.shard.actions.mayPublish(...args);
 
@@ -135,9 +141,12 @@ export class RunningShard extends StartedBroker implements Broker {
   readonly readCounters = (): Promise<BrokerStats> =>
     Promise.resolve(withDeprecatedAliases(readShard(this.#dependencies, noneQueued)));
 
-  readonly on: Broker["on"] = (point, listener) => ({
-    [Symbol.dispose]: this.#dependencies.shard.hooks.listen(point, (event) => listener(eventData(point, event))),
-  });
+  readonly on: Broker["on"] = (point, listener) => {
+    this.hints.checkEvent(point);
+    return {
+      [Symbol.dispose]: this.#dependencies.shard.hooks.listen(point, (event) => listener(eventData(point, event))),
+    };
+  };
 
   readonly reloadHooks: Broker["reloadHooks"] = (modules, plugins) => {
     const { hookSet, shard } = this.#dependencies;
@@ -154,6 +163,10 @@ export class RunningShard extends StartedBroker implements Broker {
     await Promise.all([...listeners.map(async (listener) => listener.reload?.()), reloadFiles()]);
     shard.context.rechecks?.sourcesSettled();
   };
+
+  protected acceptStream(...args: Parameters<ListenerSet["acceptStream"]>): Promise<void> {
+    return this.#dependencies.listenerSet.acceptStream(...args);
+  }
 
   protected shutDown(): Promise<void> {
     this.#systemTopics?.stop();

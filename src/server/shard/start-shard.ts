@@ -1,5 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { Duplex } from "node:stream";
+import type { StreamRequest } from "../../network/listener/mod.ts";
 import { RuleAuthorizer } from "../../security/authorization/mod.ts";
 import {
   type Clock,
@@ -79,7 +81,7 @@ import type { DeviceRequest, DeviceResponse, LoadedPlugin, NodePlugins, PluginUs
 
 /** Optional dependencies of a broker. */
 export interface BrokerServices {
-  /** Default: no logging. */
+  /** Default: warnings and errors go to standard error, as process warnings. `silentLogger` turns that off. */
   readonly logger?: Logger;
   /** Default: the machine's clock. */
   readonly clock?: Clock;
@@ -203,6 +205,13 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * is a cluster node. TypeError if the server already serves MQTT at that path.
    */
   attachWebSocket(server: UpgradeServer | null, settings?: WebSocketSettings): Promise<WebSocketAttachment>;
+  /**
+   * Serves one MQTT connection on any duplex stream of bytes, as in `net.createServer(broker.handle)`. The listener is
+   * named `handle`, and has the broker's global limits, authenticators and access rules. Unless the broker is running,
+   * is standalone and has one shard, the stream is destroyed.
+   * @param request the HTTP request of a WebSocket, for hooks and for the client's address
+   */
+  readonly handle: (stream: Duplex, request?: StreamRequest) => void;
   /** Calls `listener` with the events of a hook point. Dispose of the result to stop listening. */
   on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable;
   /**

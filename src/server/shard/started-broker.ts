@@ -13,7 +13,10 @@ export abstract class StartedBroker extends BrokerMethods {
   readonly stats: Broker["stats"] = () => this.read();
   readonly request: Broker["request"] = (request) => this.plugins.request(request);
   /** A second call waits for the first. */
-  readonly stop: Broker["stop"] = () => this.plugins.stop(() => (this.#stopping ??= this.#stop()));
+  readonly stop: Broker["stop"] = (...extra: unknown[]) => {
+    this.hints.checkCallback("stop", extra);
+    return this.plugins.stop(() => (this.#stopping ??= this.#stop()));
+  };
   #stopping: Promise<void> | null = null;
 
   [Symbol.asyncDispose](): Promise<void> {

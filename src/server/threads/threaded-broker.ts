@@ -47,7 +47,7 @@ export class ThreadedBroker extends StartedBroker implements Broker {
   readonly #certificates: CertificateService | null;
 
   private constructor(options: ThreadedOptions, threads: ShardThreads, audience: ThreadAudience) {
-    super();
+    super(options.logger);
     const { config, clock, peers = null } = options;
     this.#peers = peers;
     this.#certificates = options.certificates ?? null;
@@ -148,12 +148,14 @@ export class ThreadedBroker extends StartedBroker implements Broker {
     return Promise.resolve(answer) as Promise<never>;
   };
 
-  readonly publish: Broker["publish"] = (message) => {
+  readonly publish: Broker["publish"] = (message, ...extra: unknown[]) => {
+    this.hints.checkCallback("publish", extra);
     checkOutgoing(message);
     return this.call("publish", plainOutgoing(message));
   };
 
   readonly subscribe: Broker["subscribe"] = (filter, receive, options) => {
+    this.hints.checkCallback("subscribe", [options]);
     // Validated here, so that the caller gets the error.
     subscriptionTargets(filter, options?.tenant);
     return this.#audience.subscribe({ filter, receive, options });
@@ -164,7 +166,14 @@ export class ThreadedBroker extends StartedBroker implements Broker {
     return clientId === "" || (await this.call("mayPublish", { clientId, tenant, topic })) === true;
   }
 
-  readonly on: Broker["on"] = (point, listener) => this.#audience.listen(point, listener);
+  readonly on: Broker["on"] = (point, listener) => {
+    this.hints.checkEvent(point);
+    return this.#audience.listen(point, listener);
+  };
+
+  protected acceptStream(): Promise<void> {
+    return Promise.reject(new Error("handle needs a standalone broker with shards: 1; configure a listener instead"));
+  }
 
   protected async shutDown(): Promise<void> {
     this.#systemTopics?.stop();
