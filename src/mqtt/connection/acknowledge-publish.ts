@@ -39,6 +39,21 @@ export function publishAndAcknowledge(
   publication: Publication,
   topic: Topic,
 ): PublishOutcome {
+  connection.context.publisher = connection;
+  try {
+    return dispatch(connection, session, origin, publication, topic);
+  } finally {
+    connection.context.publisher = null;
+  }
+}
+
+function dispatch(
+  connection: Connection,
+  session: Session,
+  origin: PublishOrigin,
+  publication: Publication,
+  topic: Topic,
+): PublishOutcome {
   const { dispatcher, journal, claims } = connection.context.dependencies;
   if (followsRefused(connection, origin, topic)) return PublishOutcome.queueRefused;
   journal.begin();

@@ -39,6 +39,11 @@ export function clientStatusOf(context: ConnectionContext, clientId: string): Cl
   };
 }
 
+/** Returns the sender of a message that is being delivered. A lookup by identifier could find a later client. */
+export function publisherOf({ publisher }: ConnectionContext, publisherId: string): Client | null {
+  return publisher?.clientId === publisherId ? new ConnectedClient(publisher) : null;
+}
+
 /** Subscribes on behalf of a client. Returns null if the client is not connected. */
 export function subscribeClient(
   context: ConnectionContext,

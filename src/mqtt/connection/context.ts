@@ -100,6 +100,8 @@ export class ConnectionContext {
   readonly live: LivePublication = new LivePublication({ name: topicName("-"), bytes: Buffer.from("-") });
   /** That message at its gates; null before the first message. */
   passage: Passage | null = null;
+  /** The connection whose PUBLISH is being delivered right now. */
+  publisher: Connection | null = null;
   readonly publishWriter: PublishWriter;
   readonly namespaces: Namespaces;
   readonly retainedAuthors: RetainedAuthors = new RetainedAuthors();

@@ -5,6 +5,7 @@ export { checkClientId, checkListenerRules } from "./negotiate.ts";
 export {
   disconnectClient,
   mayPublish,
+  publisherOf,
   type ClientStatus,
   clientStatusOf,
   subscribeClient,

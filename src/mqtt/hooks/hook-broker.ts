@@ -36,6 +36,11 @@ export interface OutgoingMessage {
 export interface PublishReport {
   /** `refused`: a limit was reached, a rule has rejected the message, or the broker has stopped. */
   readonly outcome: "matched" | "unmatched" | "refused";
+  /**
+   * Present if subscribers have lost this message, or an older message in its place, because their queues are full: the
+   * number of lost copies. Covers only the shard that publishes; the `dropped` event covers all shards.
+   */
+  readonly dropped?: number;
   /** Present if a rule has refused or dropped the message; see `hook.check_server_messages`. */
   readonly reason?: string;
 }

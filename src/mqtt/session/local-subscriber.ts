@@ -1,4 +1,4 @@
-import { HookMessage, messageData, type ReadonlyMessage } from "../hooks/mod.ts";
+import { type Client, HookMessage, messageData, type ReadonlyMessage } from "../hooks/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { messageMemoryBytes, type Publication } from "../../storage/store/mod.ts";
 import { dropMessage, type DropReports } from "./drop-message.ts";
@@ -10,6 +10,8 @@ import { DropReason } from "./statistics.ts";
 export interface LocalSubscriberDependencies extends DropReports {
   /** Must not throw. */
   readonly receive: (message: ReadonlyMessage) => void;
+  /** Returns the client that is publishing the message right now, if any. */
+  readonly publisherOf: (publication: Publication) => Client | null;
   /** Calls `step` at the end of each turn until it returns true. */
   readonly atTurnEnd: (step: () => boolean) => void;
   readonly settings: Pick<SessionSettings, "queuedBytesMax" | "queuedBytesOfAllMax">;
@@ -29,7 +31,8 @@ export class LocalSubscriber implements Receiver {
   routeMark = 0;
   routeIndex = 0;
   readonly #dependencies: LocalSubscriberDependencies;
-  readonly #waiting: { readonly publication: Publication; readonly retain: boolean }[] = [];
+  readonly #waiting: { readonly publication: Publication; readonly retain: boolean; readonly client: Client | null }[] =
+    [];
   #queuedBytes = 0;
   #closed = false;
 
@@ -49,7 +52,11 @@ export class LocalSubscriber implements Receiver {
     if (this.#queuedBytes + bytes > settings.queuedBytesMax) return this.#drop(DropReason.queueBytesFull, publication);
     if (totalBytes > settings.queuedBytesOfAllMax) return this.#drop(DropReason.allQueuesFull, publication);
     this.#count(bytes);
-    this.#waiting.push({ publication: publication.keep(), retain });
+    this.#waiting.push({
+      publication: publication.keep(),
+      retain,
+      client: this.#dependencies.publisherOf(publication),
+    });
     if (this.#waiting.length === 1) this.#dependencies.atTurnEnd(() => this.#flush());
   }
 
@@ -62,10 +69,10 @@ export class LocalSubscriber implements Receiver {
 
   #flush(): boolean {
     const messages = this.#waiting.slice(0, messagesPerStep);
-    for (const { publication, retain } of messages) {
+    for (const { publication, retain, client } of messages) {
       // The callback may have closed the subscriber.
       if (this.#closed) return true;
-      const message = new HookMessage(publication, null);
+      const message = new HookMessage(publication, client);
       message.retain = retain;
       this.#count(-memoryBytesOf(publication));
       this.#dependencies.receive(messageData(message));

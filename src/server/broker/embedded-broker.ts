@@ -35,6 +35,7 @@ import {
   type WebSocketSettings,
 } from "../shard/mod.ts";
 import { guardServices } from "./guard-services.ts";
+import { PublishBackpressure } from "./publish-backpressure.ts";
 import { checkOwnHooks, startBroker } from "./start-broker.ts";
 
 /** A broker that an application creates and starts in its own process. */
@@ -68,6 +69,7 @@ export function createBroker(config: ConfigSettings = {}, services: BrokerServic
 class StartedOnce extends BrokerMethods implements EmbeddedBroker {
   readonly #config: Config;
   readonly #services: BrokerServices;
+  readonly #backpressure = new PublishBackpressure();
   #starting: Promise<Broker> | null = null;
   #broker: Broker | null = null;
   #stopped = false;
@@ -168,7 +170,7 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
 
   publish(message: OutgoingMessage, ...extra: unknown[]): Promise<PublishReport> {
     this.hints.checkCallback("publish", extra);
-    return this.#running.publish(message);
+    return this.#backpressure.publish(this.#running, message);
   }
 
   subscribe(

@@ -1,9 +1,9 @@
-import type { Loop } from "../../foundation/base/mod.ts";
+import { isIntendedDrop, type Loop } from "../../foundation/base/mod.ts";
 import { encodeForwardedProperties } from "../../foundation/codec/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../../mqtt/hooks/mod.ts";
 import { noProperties } from "../../foundation/protocol/mod.ts";
 import type { Router, Topic } from "../../mqtt/router/mod.ts";
-import { type Dispatcher, PublishOutcome } from "../../mqtt/session/mod.ts";
+import { type Dispatcher, dropReasonNames, PublishOutcome } from "../../mqtt/session/mod.ts";
 import { Publication } from "../../storage/store/mod.ts";
 import type { OperationShard } from "./operation.ts";
 import type { CheckedMessage } from "./server-message-checks.ts";
@@ -72,7 +72,9 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
       if (isSystem) shard.context.statistics.systemMessagesPublished++;
       const { broadcasts } = dispatcher;
       broadcasts.awaited = publication.qos === 1 && !isSystem ? publication : null;
+      const lostBefore = lostMessages(shard);
       const outcome = dispatcher.publish(publication, mustPace ? router.topics.findName(topic.name) : topic);
+      const dropped = lostMessages(shard) - lostBefore;
       broadcasts.awaited = null;
       const crossing = message.paced === true ? crossingOf(shard, publication, outcome) : null;
       const delivered = broadcasts.count === 0 || isSystem ? null : broadcasts.pendingOf(publication.publisherId);
@@ -82,11 +84,20 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
       }
       if (journal.ticket > journal.committed) await shard.safe();
       if (crossing !== null && !(await crossing)) return refused;
+      if (dropped > 0 && outcome === PublishOutcome.matched) return { outcome: "matched", dropped };
       return reports.get(outcome) ?? refused;
     });
   const route = (): Promise<PublishReport> =>
     publication.qos === 0 ? run() : whenShardsReady(shard, refused, run, topic);
   return mustPace ? claims.pacing.pace(publication, topic).then(route) : route();
+}
+
+const lossReasons = dropReasonNames.flatMap((name, reason) => (isIntendedDrop(name) ? [] : reason));
+
+function lostMessages({ context }: OperationShard): number {
+  let sum = 0;
+  for (const reason of lossReasons) sum += context.statistics.messagesDropped[reason] ?? 0;
+  return sum;
 }
 
 /** Resolves with false if a large message that was routed may not have reached another node; null without a wait. */

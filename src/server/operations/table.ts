@@ -173,6 +173,7 @@ import {
   type SubscribersArgs,
   type SubscriptionReport,
 } from "./subscriptions.ts";
+import { awaitRoom, type RoomArgs } from "./subscriber-room.ts";
 import { publish, refused } from "./publish.ts";
 import type { DecodeArgs, DecodedPayload, EncodedMessage } from "./decode-payload.ts";
 import {
@@ -307,6 +308,8 @@ export interface Operations extends TenantOperations {
   readonly spans: Operation<null, SpansReport, SpansReport>;
   /** Publishes a message from the server. */
   readonly publish: Single<OutgoingMessage, PublishReport>;
+  /** Waits briefly until the connected subscribers of these topics have room in their queues. */
+  readonly awaitRoom: Operation<RoomArgs, null, null>;
   /** Returns the status of all rules (`akasa:rule`). */
   readonly rules: Operation<null, readonly RuleReport[], readonly RuleReport[]>;
   /** Replaces a rule's file. Returns an error message, "" on success, or null if the rule does not exist. */
@@ -538,6 +541,7 @@ const operations: Operations = {
   talkers: onAllShards(noTalkers, readTalkers, joinTalkers),
   spans: onAllShards(noSpans, readSpans, joinSpans),
   publish: onAnyShard(refused, publish),
+  awaitRoom: onAllShards(null, awaitRoom, () => null),
   rules: onAllShards([], readRules, joinRules),
   changeRule: onAnyShard(null, changeRule),
   planRuleChange: onAnyShard(null, planRuleChange),

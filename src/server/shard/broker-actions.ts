@@ -1,5 +1,5 @@
 import { guardCallback, guardClock, type Clock, type Logger } from "../../foundation/base/mod.ts";
-import { mayPublish } from "../../mqtt/connection/mod.ts";
+import { mayPublish, publisherOf } from "../../mqtt/connection/mod.ts";
 import type {
   HookBroker,
   LocalSubscription,
@@ -115,6 +115,7 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     const onFailure = (error: unknown): void => hooks.warn(`subscription to ${filter}`, "broker.subscribe", error);
     const subscriber = new LocalSubscriber({
       receive: guardCallback(receive, onFailure),
+      publisherOf: ({ publisherId }) => publisherOf(this.#shard.context, publisherId),
       atTurnEnd,
       settings,
       statistics,

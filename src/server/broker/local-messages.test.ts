@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { startEmbedded } from "../../../test/kit/embedded-under-test.ts";
+
+const smallQueues = { max_in_mem_pending_messages: 400 };
+
+it("a subscription sees the publisher of a live message, but no later client for a will or a retained message", async () => {
+  await using site = await startEmbedded();
+  const seen: unknown[] = [];
+  const done = Promise.withResolvers<void>();
+  const { client } = await site.connect({ clientId: "c", will: { topic: "will", payload: Buffer.from("") } });
+  await client.publishAsync("retained", "1", { qos: 1, retain: true });
+  await site.broker.subscribe("+", (message) => {
+    if (seen.push([message.topic, message.client?.id]) === 3) done.resolve();
+  });
+  await client.subscribeAsync("other");
+  await client.publishAsync("live", "", { qos: 1 });
+  await site.connect({ clientId: "c" });
+  await done.promise;
+  assert.deepEqual(seen, [
+    ["retained", undefined],
+    ["live", "c"],
+    ["will", undefined],
+  ]);
+});
+
+for (const shards of [1, 2]) {
+  it(`a loop of awaited publish calls does not overrun a subscriber with ${shards} shard(s)`, async () => {
+    await using site = await startEmbedded({}, { ...smallQueues, shards });
+    const reader = await site.connect({ properties: { receiveMaximum: 8 } });
+    await reader.client.subscribeAsync("+", { qos: 1 });
+    const sent = Array.from({ length: 1000 }, (_, index) => String(index));
+    for (const topic of sent) assert.deepEqual(await site.broker.publish({ topic, qos: 1 }), { outcome: "matched" });
+    assert.deepEqual(
+      (await reader.receive(sent.length)).map(({ topic }) => topic),
+      sent,
+    );
+  });
+}
+
+it("publish reports what a stalled subscriber loses, and keeps serving a bystander", async () => {
+  await using site = await startEmbedded({}, smallQueues);
+  const [stalled, bystander] = [await site.connect({ properties: { receiveMaximum: 1 } }), await site.connect()];
+  for (const { client } of [stalled, bystander]) await client.subscribeAsync("a", { qos: 1 });
+  stalled.client.handleMessage = () => {};
+  let dropped = 0;
+  for (let count = 0; count < 1000; count++)
+    dropped += (await site.broker.publish({ topic: "a", qos: 1 })).dropped ?? 0;
+  assert.equal(dropped, 1000 - 400 - 1);
+  await bystander.receive(1000);
+});
