@@ -79,6 +79,8 @@ export {
   drop,
   type Dropped,
   type DroppedMessages,
+  filterIsWithin,
+  filterReaches,
   type HookBroker,
   type HookResult,
   type Hooks,

@@ -1,9 +1,10 @@
 // The chain of access rights: the client's permissions, then the `authorize…` hooks. Each link can deny a request, and
 // a link that fails denies it temporarily. Callers see one decision, whichever link has made it.
 import { allowed, type Decision } from "../../security/authentication/mod.ts";
-import { type Allowed, hookFailureOf, refuse, type Refused, subscribeRight } from "../hooks/mod.ts";
+import { type Allowed, hookFailureOf, refuse, type Refused } from "../hooks/mod.ts";
 import {
   type FilterTarget,
+  filterText,
   localName,
   PacketType,
   ProtocolError,
@@ -101,12 +102,12 @@ export function applyDecision(connection: Connection, passage: Passage, decision
 
 /** Decides on one filter of a SUBSCRIBE. */
 export function decideSubscribe(connection: Connection, target: FilterTarget, qos: Qos): Pending<Decision> {
-  const { context, permissions, namespace } = connection;
+  const { context, permissions } = connection;
   const { hooks } = context.dependencies;
   const decision = permissions?.maySubscribe(context.streams?.withoutPosition(connection, target) ?? target) ?? allowed;
   return ifAllowed(decision, () => {
     if (hooks.authorizeSubscribe === null) return allowed;
-    const right = subscribeRight(new ConnectedClient(connection), target, qos, namespace?.mountPoint);
+    const right = { client: new ConnectedClient(connection), filter: filterText(target), qos };
     return decisionOf(hooks.decide(hooks.authorizeSubscribe, right), "a hook refused a filter");
   });
 }

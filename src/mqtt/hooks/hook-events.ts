@@ -95,19 +95,9 @@ export interface PublishRight {
 /** A client wants to subscribe to a topic filter. */
 export interface SubscribeRight {
   readonly client: Client;
-  /** As sent by the client; for a shared subscription, `$share/NAME/FILTER`. Decide with the two functions. */
+  /** As sent, such as `$share/NAME/FILTER`. Compare it with `filterIsWithin` or `filterReaches`. */
   readonly filter: string;
   readonly qos: Qos;
-  /**
-   * For a deny-list: true if the subscription can deliver a topic that matches `filter`, also through wildcards,
-   * `$share`, `$stream` or `$queue`. A stream or queue without a filter after its name reaches every topic.
-   */
-  readonly reaches: (filter: string) => boolean;
-  /**
-   * For an allow-list: true if `filter` matches everything that the subscription does, with or without `$share`. A
-   * stream or queue must be named, as in `$queue/jobs/#`.
-   */
-  readonly isWithin: (filter: string) => boolean;
 }
 
 /** A message was published, and has been delivered or queued for all subscribers. */

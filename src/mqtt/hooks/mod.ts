@@ -100,4 +100,4 @@ export {
   type RuleOptions,
 } from "./rule-options.ts";
 export { type DescribedHooks, noTopicChanges, type TopicChanges, topicChanges } from "./topic-changes.ts";
-export { subscribeRight } from "./subscribe-right.ts";
+export { filterIsWithin, filterReaches } from "./compare-filters.ts";

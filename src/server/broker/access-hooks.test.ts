@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { startEmbedded } from "../../../test/kit/embedded-under-test.ts";
 import type { MqttJs } from "../../../test/system/mqttjs-client.ts";
-import { accept, allow, createBroker, drop, type Hooks } from "../../mod.ts";
+import { accept, allow, createBroker, drop, filterIsWithin, filterReaches, type Hooks } from "../../mod.ts";
 
 async function granted({ client }: MqttJs, filters: readonly string[]): Promise<string[]> {
   const results = await Promise.allSettled(filters.map((filter) => client.subscribeAsync(filter)));
@@ -21,17 +21,19 @@ it("false from authenticate refuses after one call, and counts as a failed login
   assert.ok(site.logged.includes("address banned after failed logins"));
 });
 
-it("an allow-list with isWithin grants only the filters inside it", async () => {
-  const hooks: Hooks = { authorizeSubscribe: ({ isWithin }) => isWithin("own/#") || isWithin("$stream/s/#") };
+it("an allow-list with filterIsWithin grants only the filters inside it", async () => {
+  const hooks: Hooks = {
+    authorizeSubscribe: ({ filter }) => filterIsWithin(filter, "own/#") || filterIsWithin(filter, "$stream/s/#"),
+  };
   await using site = await startEmbedded({ hooks });
   const inside = ["own", "own/+/a", "$share/g/own/#", "$stream/s@earliest/a"];
   assert.deepEqual(await granted(await site.connect(), [...inside, "#", "+/a", "owner", "$queue/q/own/a"]), inside);
 });
 
-it("a deny-list with reaches refuses every filter that can deliver its topics", async () => {
+it("a deny-list with filterReaches refuses every filter that can deliver its topics", async () => {
   const hooks: Hooks[] = [
     { authorizeSubscribe: () => true },
-    { authorizeSubscribe: ({ reaches }) => !reaches("admin/#") },
+    { authorizeSubscribe: ({ filter }) => !filterReaches(filter, "admin/#") },
   ];
   await using site = await startEmbedded({ hooks });
   const reaching = [

@@ -13,7 +13,7 @@ import {
   resolveTenant,
   topicLimit,
 } from "../../mqtt/connection/mod.ts";
-import { type Client, predictTopic, subscribeRight } from "../../mqtt/hooks/mod.ts";
+import { type Client, predictTopic } from "../../mqtt/hooks/mod.ts";
 import {
   hasWildcard,
   isTopicName,
@@ -412,7 +412,7 @@ async function explainSubscribe(
     return denied("badTopic", reason, { reason });
   }
   if (hooks.authorizeSubscribe !== null) {
-    const decision = await hooks.decide(hooks.authorizeSubscribe, subscribeRight(client, target, qos));
+    const decision = await hooks.decide(hooks.authorizeSubscribe, { client, filter, qos });
     if (decision?.kind === "refused") return refusedByHook(decision);
   }
   if (!fitsLimits(limits, target)) {
