@@ -82,6 +82,7 @@ export {
   filterIsWithin,
   filterReaches,
   type HookBroker,
+  type HookDefinitions,
   type HookResult,
   type Hooks,
   type HookStatistics,

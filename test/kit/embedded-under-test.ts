@@ -8,6 +8,8 @@ import {
 } from "../../src/mod.ts";
 import { MqttJs } from "../system/mqttjs-client.ts";
 
+export { MqttJs };
+
 /** A started broker of `createBroker`, with its warnings and errors. */
 export interface EmbeddedUnderTest extends AsyncDisposable {
   readonly broker: EmbeddedBroker;

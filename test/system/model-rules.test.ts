@@ -6,7 +6,7 @@ import { after, it } from "node:test";
 import { promisify } from "node:util";
 
 import type { ApiSchemas } from "../../src/admin/http/mod.ts";
-import { createBroker, ManualClock, rule } from "../../src/mod.ts";
+import { type Clock, createBroker, rule, systemClock } from "../../src/mod.ts";
 import { silentLogger } from "../../src/foundation/base/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
@@ -258,11 +258,10 @@ it("a flow step passes the outputs to later steps, skips a bad message, and take
 
 /** Starts a broker whose wait for its model is over immediately. */
 async function startImpatiently(model: string) {
-  const clock = new ManualClock();
+  const clock: Clock = { ...systemClock, after: (delay, run) => systemClock.after(delay === 3000 ? 0 : delay, run) };
   const hooks = [{ module: "akasa:rule", options: { filter: "scored", model, input: "payload", select: "output" } }];
   const broker = createBroker({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, hooks }, { clock, logger: silentLogger });
-  const ticks = setInterval(() => clock.advance(3000), 1);
-  await broker.start().finally(() => clearInterval(ticks));
+  await broker.start();
   return Object.assign(broker, { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 });
 }
 

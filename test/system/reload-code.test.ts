@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { findLocalBroker } from "../../src/admin/cli/local-broker.ts";
+import { readControlKey } from "../../src/admin/daemon/mod.ts";
 import { silentLogger } from "../../src/foundation/base/mod.ts";
 import { createBroker } from "../../src/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
@@ -80,7 +80,7 @@ scenario(
     await using broker = await folder.start(["--config", "akasa.yaml"]);
     const unit = readFileSync(join(import.meta.dirname, "../../packaging/debian/akasa.service"), "utf8");
     const line = /^ExecReload=\/usr\/bin\/akasa (.*)$/m.exec(unit)?.[1] ?? "";
-    const command = line.replace("$MAINPID", String(findLocalBroker(join(folder.path, "data"))?.key.pid)).split(" ");
+    const command = line.replace("$MAINPID", String(readControlKey(join(folder.path, "data"))?.pid)).split(" ");
     start('throw new Error("no database");');
     const { exitCode, errors } = await folder.spawn(command).finished;
     assert.notEqual(exitCode, 0);

@@ -15,8 +15,8 @@ export function filterIsWithin(filter: string, topics: string): boolean {
 
 /**
  * For a deny-list: true if a subscription's `filter` can deliver a topic that matches `topics`, also through wildcards,
- * `$share`, `$stream` or `$queue`. A stream or queue without a filter after its name reaches every topic. True if either
- * filter is invalid.
+ * `$share`, `$stream` or `$queue`. A stream or queue without a filter after its name reaches every topic. True if
+ * either filter is invalid.
  */
 export function filterReaches(filter: string, topics: string): boolean {
   const target = parseFilter(filter);

@@ -67,7 +67,7 @@ export interface Hooks {
    * nothing accepts is refused, unless `auth.enable` is set to false.
    * @failure An outage: the hook is retried for 3 s, and then the connection is closed without a CONNACK.
    */
-  authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused | boolean>;
+  authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused>;
   /**
    * A client has connected, and its CONNACK is being sent.
    * @failure No effect.
@@ -84,13 +84,13 @@ export interface Hooks {
    * and for a will at CONNECT. `false` refuses; `true` and `undefined` leave the decision to later hooks.
    * @failure An outage: a QoS 0 message is dropped. Otherwise the connection is closed, so that the client resends.
    */
-  authorizePublish?(right: PublishRight, broker: HookBroker): AsyncHookResult<Allowed | Refused | boolean>;
+  authorizePublish?(right: PublishRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
   /**
    * Decides whether the client may subscribe to the filter. Called for each filter that the access rules allow.
    * `false` refuses; `true` and `undefined` leave the decision to later hooks.
    * @failure An outage: the connection is closed, so that the client subscribes again.
    */
-  authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused | boolean>;
+  authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
 
   /**
    * A client publishes a message.
@@ -181,7 +181,18 @@ export interface Hooks {
   willPublished?(event: WillPublished, broker: HookBroker): void | Promise<void>;
 }
 
+/** {@link Hooks} as `defineHooks` and `createBroker` take them: the three hooks for access may return a boolean. */
+export interface HookDefinitions extends Omit<Hooks, "authenticate" | "authorizePublish" | "authorizeSubscribe"> {
+  /** `true` accepts the client, and `false` refuses it with 0x87. */
+  authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused | boolean>;
+  /** `false` refuses the message with 0x87. */
+  authorizePublish?(right: PublishRight, broker: HookBroker): AsyncHookResult<Allowed | Refused | boolean>;
+  /** `false` refuses the filter with 0x87. */
+  authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused | boolean>;
+}
+
 /** Returns the hooks unchanged, but typed, so that editors can check and complete them. */
-export function defineHooks(hooks: Hooks): Hooks {
-  return hooks;
+export function defineHooks(hooks: HookDefinitions): Hooks {
+  // The broker reads booleans from any hooks. Adding them to `Hooks` would break programs that call their own hooks.
+  return hooks as Hooks;
 }

@@ -2,7 +2,7 @@
  * The extension interface: typed hooks, the same for all MQTT versions. This layer defines and runs the hooks; the
  * connection, session and routing layers call it.
  */
-export { defineHooks, type Hooks } from "./hooks.ts";
+export { defineHooks, type HookDefinitions, type Hooks } from "./hooks.ts";
 export type {
   DisconnectOptions,
   HookBroker,

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { startEmbedded } from "../../../test/kit/embedded-under-test.ts";
-import type { MqttJs } from "../../../test/system/mqttjs-client.ts";
-import { accept, allow, createBroker, drop, filterIsWithin, filterReaches, type Hooks } from "../../mod.ts";
+import { type MqttJs, startEmbedded } from "../../../test/kit/embedded-under-test.ts";
+import { accept, allow, createBroker, drop, filterIsWithin, filterReaches, type HookDefinitions } from "../../mod.ts";
 
 async function granted({ client }: MqttJs, filters: readonly string[]): Promise<string[]> {
   const results = await Promise.allSettled(filters.map((filter) => client.subscribeAsync(filter)));
@@ -12,7 +11,7 @@ async function granted({ client }: MqttJs, filters: readonly string[]): Promise<
 
 it("false from authenticate refuses after one call, and counts as a failed login", async () => {
   let calls = 0;
-  const hooks: Hooks = { authenticate: ({ userName }) => Promise.resolve(++calls > 0 && userName === "ann") };
+  const hooks: HookDefinitions = { authenticate: ({ userName }) => Promise.resolve(++calls > 0 && userName === "ann") };
   await using site = await startEmbedded({ hooks }, { max_failed_logins_per_address: 2 });
   await site.connect({ username: "ann" });
   await assert.rejects(site.connect({ username: "eve" }), { code: 0x87 });
@@ -22,7 +21,7 @@ it("false from authenticate refuses after one call, and counts as a failed login
 });
 
 it("an allow-list with filterIsWithin grants only the filters inside it", async () => {
-  const hooks: Hooks = {
+  const hooks: HookDefinitions = {
     authorizeSubscribe: ({ filter }) => filterIsWithin(filter, "own/#") || filterIsWithin(filter, "$stream/s/#"),
   };
   await using site = await startEmbedded({ hooks });
@@ -31,7 +30,7 @@ it("an allow-list with filterIsWithin grants only the filters inside it", async 
 });
 
 it("a deny-list with filterReaches refuses every filter that can deliver its topics", async () => {
-  const hooks: Hooks[] = [
+  const hooks: HookDefinitions[] = [
     { authorizeSubscribe: () => true },
     { authorizeSubscribe: ({ filter }) => !filterReaches(filter, "admin/#") },
   ];
@@ -59,7 +58,7 @@ it("rules from accept are an allow-list under acl.default: deny", async () => {
 });
 
 it("a hook that returns allow or nothing gets one warning", async () => {
-  const hooks: Hooks = { authorizeSubscribe: ({ filter }) => (filter === "own" ? allow : undefined) };
+  const hooks: HookDefinitions = { authorizeSubscribe: ({ filter }) => (filter === "own" ? allow : undefined) };
   await using site = await startEmbedded({ hooks });
   await granted(await site.connect(), ["own", "#", "+"]);
   assert.equal(site.logged.filter((line) => line.includes("return false to refuse")).length, 1);
@@ -81,7 +80,7 @@ it("a hook that expects a callback is rejected", async () => {
 for (const transport of ["auto", "node"] as const) {
   it(`authenticate can keep a WebSocket's URL and headers as client data with the ${transport} transport`, async () => {
     const seen = Promise.withResolvers<unknown>();
-    const hooks: Hooks = {
+    const hooks: HookDefinitions = {
       authenticate: ({ request }) => accept({ data: { url: request?.url, cookie: request?.headers.cookie } }),
       beforePublish: ({ client }) => seen.resolve(client?.data),
     };

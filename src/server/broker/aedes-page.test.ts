@@ -7,7 +7,7 @@ import { it, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { MqttJs } from "../../../test/system/mqttjs-client.ts";
+import { MqttJs } from "../../../test/kit/embedded-under-test.ts";
 import type { EmbeddedBroker } from "../../mod.ts";
 
 const root = join(import.meta.dirname, "../../..");

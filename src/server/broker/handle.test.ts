@@ -7,7 +7,7 @@ import { MqttClient } from "mqtt";
 import { createWebSocketStream, WebSocketServer } from "ws";
 
 import { startEmbedded } from "../../../test/kit/embedded-under-test.ts";
-import type { Hooks } from "../../mod.ts";
+import type { HookDefinitions } from "../../mod.ts";
 
 it("handle serves a socket under the broker's limits", async (t) => {
   await using site = await startEmbedded({}, { max_packet_size_server: 1000 });
@@ -27,7 +27,7 @@ it("handle serves a socket under the broker's limits", async (t) => {
 });
 
 it("handle passes a WebSocket's request and address to hooks", async (t) => {
-  const hooks: Hooks = {
+  const hooks: HookDefinitions = {
     authenticate: ({ request, peer }) => request?.url === "/good" && peer.address === "127.0.0.1",
   };
   await using site = await startEmbedded({ hooks });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { MqttJs } from "../../../test/system/mqttjs-client.ts";
+import { MqttJs } from "../../../test/kit/embedded-under-test.ts";
 import { silentLogger } from "../../foundation/base/mod.ts";
 import { createBroker } from "../../mod.ts";
 

@@ -15,7 +15,7 @@ import {
   type HookModule,
   type HookPointName,
   type HookRunner,
-  type Hooks,
+  type HookDefinitions,
   type HookSwitch,
   hookSwitches,
   type ModelLoading,
@@ -94,7 +94,12 @@ export class HookSet {
   readonly #reloads = new Semaphore(1);
 
   /** @param onLoaded called when new modules are in use */
-  constructor(runner: HookRunner, own: Hooks | readonly Hooks[] | undefined, logger: Logger, onLoaded: () => void) {
+  constructor(
+    runner: HookRunner,
+    own: HookDefinitions | readonly HookDefinitions[] | undefined,
+    logger: Logger,
+    onLoaded: () => void,
+  ) {
     this.#onLoaded = onLoaded;
     this.#runner = runner;
     this.#logger = logger;

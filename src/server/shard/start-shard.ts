@@ -28,7 +28,7 @@ import {
   type EventOf,
   type HookBroker,
   HookRunner,
-  type Hooks,
+  type HookDefinitions,
   type ObservingPoint,
   isRuleHooks,
 } from "../../mqtt/hooks/mod.ts";
@@ -88,7 +88,7 @@ export interface BrokerServices {
   /** Default: randomly seeded. */
   readonly random?: Random;
   /** The embedding application's hooks. They run after the configured hook modules. */
-  readonly hooks?: Hooks | readonly Hooks[];
+  readonly hooks?: HookDefinitions | readonly HookDefinitions[];
   /** The embedding application's plugins. They start after the configured plugins, and are never reloaded. */
   readonly plugins?: readonly PluginUse[];
   /**
