@@ -3,6 +3,7 @@ import { existsSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDashboard } from "./build-dashboard.ts";
 import { bundle } from "./bundle.ts";
+import { pruneDeclarations } from "./prune-declarations.ts";
 
 // Builds JavaScript and declarations into dist/ for the published package, because Node.js does not run TypeScript
 // under node_modules.
@@ -20,6 +21,7 @@ if (error !== undefined) throw error;
 process.exitCode = status ?? 1;
 if (status === 0) {
   await bundle();
+  pruneDeclarations(join(root, "dist"), ["mod.d.ts", "sink.d.ts"]);
   await buildDashboard();
   // bin/akasa.js compares timestamps: a source file that changed after the compiler read it must be newer.
   writeFileSync(stamp, "bin/akasa.js runs this build while no source is newer than this file.\n");

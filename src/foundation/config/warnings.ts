@@ -20,9 +20,9 @@ export function warningsAbout(
 ): ConfigWarning[] {
   const warnings: ConfigWarning[] = [];
   for (const path of keyPaths(schema)) {
-    const key = keyAt(schema, path);
     const value = valueAt(given, path);
-    if (key?.noEffect === undefined || value === undefined) continue;
+    const key = value === undefined ? undefined : keyAt(schema, path);
+    if (key?.noEffect === undefined) continue;
     if (JSON.stringify(value) === JSON.stringify(key.default)) continue;
     warnings.push({ key: dotted(path), line: lineOf(path), message: `no effect: ${sentence(key.noEffect)}` });
   }

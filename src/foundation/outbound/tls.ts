@@ -2,7 +2,8 @@
 import { readdirSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { checkServerIdentity, type ConnectionOptions, getCACertificates } from "node:tls";
+// The functions are loaded on first use, because every embedded broker imports this layer.
+import type { ConnectionOptions } from "node:tls";
 import { readPemFile, AkasaError, systemReason, withoutSystemEntries } from "../base/mod.ts";
 import { SetupError } from "./setup-error.ts";
 
@@ -54,12 +55,13 @@ function identityOptions(name: string): TlsOptions {
   return {
     // RFC 6066 does not allow an IP address as SNI.
     ...(isIP(name) === 0 ? { servername: name } : {}),
-    checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate),
+    checkServerIdentity: (_host, certificate) =>
+      process.getBuiltinModule("node:tls").checkServerIdentity(name, certificate),
   };
 }
 
 function systemAuthorities(): readonly string[] {
-  const certificates = getCACertificates("system");
+  const certificates = process.getBuiltinModule("node:tls").getCACertificates("system");
   if (certificates.length === 0) throw new SetupError("tls.system_ca: the CA store of the operating system is empty");
   return certificates;
 }
