@@ -164,6 +164,26 @@ for (const kind of kinds) {
       });
     }
 
+    it("sends only the new values if they arrive while the client reads a long queue", async () => {
+      await using broker = await start(settings);
+      const names = "abcdefghijklmnopqrstuvwxyz".split("");
+      await broker.offline();
+      await broker.publish(names.map((name) => `${name}1`.padEnd(10_000)));
+      const client = await broker.connect("c", { receiveMaximum: 1 });
+      await broker.publish(names.map((name) => `${name}2`.padEnd(100_000)));
+      const texts = (await broker.drain("c", client)).map((text) => text.trim());
+      assert.deepEqual(texts, ["a1", ...names.slice(1).map((name) => `${name}2`), "a2"]);
+    });
+
+    if (kind === "stored")
+      it("moves a value to the store if its larger successor does not fit in memory", async () => {
+        await using broker = await start({ ...settings, max_queued_bytes: 1_100_000 });
+        const client = await broker.connect("c", { receiveMaximum: 1, filter: "s/#" });
+        await broker.publish(["x", "a1", "b".padEnd(600_000), "a2".padEnd(600_000)]);
+        const texts = (await broker.drain("c", client)).map((text) => text.trim());
+        assert.deepEqual([texts, broker.dropped], [["x", "b", "a2"], { replaced: 1 }]);
+      });
+
     it("keeps the place of a topic after a restart and a handoff", async () => {
       await using broker = await start(settings);
       await broker.offline();
@@ -208,6 +228,19 @@ for (const kind of kinds) {
         assert.equal((await broker.drain()).length, 1);
       });
     }
+
+    it("counts a message once if it expires while the client reads a long queue", async () => {
+      await using broker = await start({});
+      await broker.offline();
+      await broker.publish(
+        numbered("x", 25).map((text) => text.padEnd(10_000)),
+        expiring(2),
+      );
+      await broker.publish(["last"]);
+      const client = await broker.connect("c", { receiveMaximum: 1 });
+      await broker.pass(3);
+      assert.deepEqual([(await broker.drain("c", client)).slice(1), broker.dropped], [["last"], { expired: 24 }]);
+    });
 
     it("resends a message that was in flight when it expired", async () => {
       await using broker = await start({});
@@ -263,6 +296,51 @@ for (const kind of kinds) {
         assert.deepEqual(await broker.drain("bystander", bystander), numbered("b", 100));
       });
     }
+
+    it("drop_newest spares an acknowledged message whose topic has the policy refuse", async () => {
+      await using broker = await start({
+        ...limit(3),
+        when_queue_full_by_topic: [{ filter: "s/c", policy: "refuse" }],
+      });
+      await broker.offline();
+      await broker.publish(numbered("a", 2), expiring(500));
+      await broker.pass(1, "restart");
+      const refused = await broker.publish(["b0", "b1", "c", "b2"]);
+      assert.equal((await broker.drain()).includes("c"), !refused.includes("c"));
+    });
+
+    it("drop_newest keeps the start of a burst for which expired messages make room", async () => {
+      await using broker = await start(limit(4));
+      await broker.offline();
+      await broker.publish(numbered("a", 2));
+      await broker.publish(numbered("x", 2), expiring(2));
+      await broker.pass(3, "restart");
+      await broker.publish(numbered("b", 4));
+      assert.deepEqual(await broker.drain(), ["a0", "a1", "b0", "b1"]);
+    });
+
+    it("drop_newest drops from the end of a burst of large messages", async () => {
+      await using broker = await start(limit(8));
+      await broker.offline();
+      await broker.publish(numbered("a", 6));
+      await broker.publish(numbered("x", 2), expiring(2));
+      await broker.pass(3, "restart");
+      await broker.publish(numbered("b", 8).map((text) => text.padEnd(100_000)));
+      assert.deepEqual(
+        (await broker.drain()).slice(6).map((text) => text.trim()),
+        ["b0", "b1"],
+      );
+    });
+
+    it("drop_oldest counts the messages that it drops for a tenant's quota", async () => {
+      await using broker = await start({
+        tenant_defaults: { max_queued_bytes: 1_100_000 },
+        when_queue_full: "drop_oldest",
+      });
+      await broker.offline();
+      await broker.publish(numbered("a", 2).map((text) => text.padEnd(800_000)));
+      assert.equal(broker.session().tenant?.quotaRejections, 1);
+    });
 
     it("drop_oldest keeps the messages in flight, and drops nothing for a message that cannot fit", async () => {
       await using broker = await start({ max_queued_bytes_per_session: 1024, when_queue_full: "drop_oldest" });

@@ -22,9 +22,9 @@ export class QueuedWills {
   /** @param first the sequence number from which messages are unsent */
   add(publication: Publication, sequence: number, first: number): void {
     const key = keyOf(publication);
-    if (sequence < (this.#last.get(key) ?? 0)) return;
+    const latest = Math.max(sequence, this.#last.get(key) ?? 0);
     this.#last.delete(key);
-    this.#last.set(key, sequence);
+    this.#last.set(key, latest);
     for (const [oldest, last] of this.#last) {
       if (last >= first) return;
       this.#last.delete(oldest);

@@ -55,7 +55,6 @@ export class SendOrder {
 
   /** Returns true if a job for the session is older than `arrival`. The session is then pumped when jobs have moved. */
   hasJobBefore(mailbox: Mailbox, arrival: number): boolean {
-    if (this.backlogs.size === 0) return false;
     for (const backlog of this.backlogsOf(mailbox)) {
       if (!backlog.hasJobBefore(mailbox, arrival)) continue;
       this.#blocked.add(mailbox);

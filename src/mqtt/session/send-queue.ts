@@ -396,7 +396,6 @@ export class SendQueue {
 
   /** Learns what a message from the store or from a handoff means for the order. */
   #adopt(outbox: Outbox, position: number): void {
-    if (outbox.state(position) !== OutState.queued) return;
     const sequence = outbox.sequence(position);
     if (outbox.subscription(position).group !== null) this.turns.appendedJob(sequence);
     // A stored will looks like any other message, but by default no other message is queued at QoS 0.
@@ -545,8 +544,7 @@ export class SendQueue {
    * QoS 2 message that was already sent stays with this client [MQTT-4.8.2-4] [MQTT-4.8.2-5].
    */
   takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent"): ExtractedMessage[] {
-    const { outbox } = this.mailbox;
-    if (outbox === null) return [];
+    const outbox = this.mailbox.openOutbox();
     const taken = outbox.extract((position) => {
       const group = outbox.subscription(position).group;
       if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
