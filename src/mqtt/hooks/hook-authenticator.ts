@@ -99,6 +99,7 @@ export function attemptOf(request: AuthenticationRequest): ConnectAttempt {
     listener,
     properties,
   };
-  // Hooks may log or clone the attempt, and the request has cookies and a socket.
+  // Hooks may log or clone the attempt, which must then show no payload, cookie or socket.
+  if (will !== null) Object.defineProperty(attempt.will, "payload", { value: Buffer.from(will.payload) });
   return upgrade ? Object.defineProperty(attempt, "request", { value: upgrade }) : attempt;
 }

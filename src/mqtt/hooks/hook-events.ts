@@ -14,8 +14,11 @@ export interface ConnectAttempt {
   keepAlive: number;
   /** Seconds; null: as requested by the client. Configured limits still apply. */
   sessionExpirySeconds: number | null;
-  /** Set to false to remove the will. */
-  will: { readonly topic: string; readonly qos: Qos; readonly retain: boolean } | false | null;
+  /** Set to false to remove the will. Its `payload` is a copy, and not enumerable. */
+  will:
+    | { readonly topic: string; readonly qos: Qos; readonly retain: boolean; readonly payload?: Buffer }
+    | false
+    | null;
   readonly protocolVersion: ProtocolVersion;
   /** Address of the client, such as `192.0.2.7:51234`, or `unix`. */
   readonly remoteAddress: string;

@@ -88,7 +88,7 @@ export interface Hooks {
   /**
    * Decides whether the client may subscribe to the filter. Called for each filter that the access rules allow.
    * `false` refuses; `true` and `undefined` leave the decision to later hooks.
-   * @failure An outage: the connection is closed, so that the client subscribes again.
+   * @failure An outage: the connection is closed without a SUBACK.
    */
   authorizeSubscribe?(right: SubscribeRight, broker: HookBroker): AsyncHookResult<Allowed | Refused>;
 

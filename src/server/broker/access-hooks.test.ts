@@ -93,3 +93,22 @@ for (const transport of ["auto", "node"] as const) {
     assert.doesNotMatch(JSON.stringify(client), /secret/);
   });
 }
+
+it("authenticate sees the payload of the will", async () => {
+  await using site = await startEmbedded({
+    hooks: { authenticate: ({ will }) => will && String(will.payload) === "gone" },
+  });
+  await site.connect({ will: { topic: "a", payload: Buffer.from("gone") } });
+  await assert.rejects(site.connect({ will: { topic: "a", payload: Buffer.from("other") } }), { code: 0x87 });
+});
+
+it("a broker that its hook closes does not warn that everyone may connect", async () => {
+  await using site = await startEmbedded(
+    { hooks: { authenticate: () => false } },
+    { auth: { allow_anonymous: false } },
+  );
+  assert.deepEqual(
+    site.logged.filter((line) => line.includes("may connect")),
+    [],
+  );
+});

@@ -59,7 +59,10 @@ export interface EmbeddedBroker extends Omit<Broker, "state"> {
 export function createBroker(config: ConfigSettings = {}, services: BrokerServices = {}): EmbeddedBroker {
   const complete = createConfig({ durability: "memory", ...config });
   const { logger } = guardServices(services);
-  for (const { key, message } of settingsWarnings(complete, config)) {
+  const { auth } = complete;
+  const isClosedByHook = auth.enabled_by_hook && [services.hooks].flat().some((own) => own?.authenticate !== undefined);
+  const effective = { ...complete, auth: { ...auth, enable: auth.enable || isClosedByHook } };
+  for (const { key, message } of settingsWarnings(effective, config)) {
     logger.warn(`configuration: ${key}: ${message}`);
   }
   checkOwnHooks(complete, services);
