@@ -36,7 +36,10 @@ export const hooksGate: Gate = (connection, passage) => {
   const begin = turn.elapsed;
   const verdict = lookahead?.decide(passage.message) ?? runBeforePublish(dependencies.hooks, passage.message);
   hookBudget.use(turn.elapsed - begin);
-  return verdict instanceof Promise ? verdict.then(lateVerdictGate) : applyVerdict(connection, passage, verdict);
+  if (!(verdict instanceof Promise)) return applyVerdict(connection, passage, verdict);
+  // A rule has no timeout, and its model may need minutes to load.
+  connection.input.keepAliveWhileWaiting();
+  return verdict.then(lateVerdictGate);
 };
 
 function lateVerdictGate(verdict: PublishVerdict): Gate {

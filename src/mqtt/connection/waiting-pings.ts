@@ -1,4 +1,4 @@
-// Keeps a publisher's Keep Alive working while its packets wait for a rate limit, a link, a shard or the store.
+// Keeps a publisher's Keep Alive working while its packets wait for a rate limit, a hook, a link, a shard or the store.
 import { removePingreqs } from "../../foundation/codec/mod.ts";
 import { PacketType } from "../../foundation/protocol/mod.ts";
 import type { Connection } from "./connection.ts";

@@ -50,3 +50,13 @@ it("publish reports what a stalled subscriber loses, and keeps serving a bystand
   assert.equal(dropped, 1000 - 400 - 1);
   await bystander.receive(1000);
 });
+
+it("a publisher gets PINGRESP while its message waits for a hook", async () => {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  await using site = await startEmbedded({ hooks: { beforePublish: () => promise } });
+  const { client } = await site.connect({ keepalive: 4 });
+  client.on("packetreceive", ({ cmd }) => cmd === "pingresp" && resolve());
+  const acknowledged = client.publishAsync("a", "", { qos: 1 });
+  client.sendPing();
+  await assert.doesNotReject(acknowledged);
+});
