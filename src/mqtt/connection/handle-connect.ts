@@ -52,7 +52,7 @@ import {
   withUserNameAsClientId,
 } from "./negotiate.ts";
 import { withPeer } from "./principal.ts";
-import { awaitLogin, awaitResult, handleInSteps, type PacketSteps, resultOf } from "./packet-steps.ts";
+import { awaitLogin, awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 import { checkTenantLock } from "./locked-tenants.ts";
 import { isOvertaken, withRetries } from "./temporary-refusals.ts";
@@ -230,11 +230,15 @@ function* authenticate(
  */
 function* authorize(connection: Connection, will: ArmedWill | null): PacketSteps<ArmedWill | null> {
   const topic = will?.publication.topic.name;
-  const toConnect = yield* resultOf(connection.permissions?.mayConnect() ?? allowed);
-  const decision =
-    toConnect.allowed && will !== null
-      ? yield* resultOf(decidePublish(connection, will.publication.topic.name, will.publication, "will"))
-      : toConnect;
+  let toConnect = connection.permissions?.mayConnect() ?? allowed;
+  const checksWill = will !== null && (toConnect instanceof Promise || toConnect.allowed);
+  let toPublish = checksWill
+    ? decidePublish(connection, will.publication.topic.name, will.publication, "will")
+    : allowed;
+  if (toConnect instanceof Promise || toPublish instanceof Promise) {
+    [toConnect, toPublish] = yield* awaitResult(Promise.all([toConnect, toPublish]));
+  }
+  const decision = toConnect.allowed ? toPublish : toConnect;
   if (decision.allowed) return will;
   const { reason, isTemporary } = decision;
   const code = failureIn(PacketType.connack, decision.reasonCode ?? ReasonCode.notAuthorized);
