@@ -1,4 +1,4 @@
-import { ManualClock } from "../../src/foundation/base/mod.ts";
+import { ManualClock, silentLogger } from "../../src/foundation/base/mod.ts";
 import type { Config, ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { useBuiltThreads } from "./built-threads.ts";
 import { type DataFolder, dataFolderFor } from "./data-folder.ts";
@@ -65,7 +65,7 @@ async function startThreads({ config, kind, folder, manualClock }: Plan, count: 
 async function startOne({ config, kind, folder, manualClock }: Plan): Promise<Running> {
   const { startBroker } = await import("../../src/server/broker/mod.ts");
   const clock = manualClock ? new ManualClock() : null;
-  const broker = await startBroker(config, clock === null ? {} : { clock });
+  const broker = await startBroker(config, { logger: silentLogger, ...(clock === null ? {} : { clock }) });
   checkTransport(config, broker.transport);
   const [listener] = broker.listeners;
   if (listener === undefined) throw new Error("the broker under test has no listener");
