@@ -9,7 +9,7 @@ import { testJobs, type TestOptions } from "./test-jobs.ts";
 const root = join(import.meta.dirname, "../..");
 
 /** The parts that run in the queue. .ci/run describes them. */
-export const parts = ["quick", "system", "cluster", "variants", "stress", "release"] as const;
+export const parts = ["quick", "system", "cluster", "variants", "stress", "compare", "release"] as const;
 
 /** A name in {@link parts}. */
 export type Part = (typeof parts)[number];
@@ -72,6 +72,9 @@ export async function jobsOfPart(part: Part, context: PartContext): Promise<Job[
         // This test fails on any logged error, and its leases and commit timeouts assume that it gets CPU time.
         script("soak", `${soak} three-nodes`, "cluster", "machine"),
       ];
+    case "compare":
+      // The comparison fills the machine by itself, and measures delays.
+      return [script("compare", "test/compare/main.ts", "machine")];
     case "release":
       return groups(["release"]);
     default:

@@ -1,5 +1,6 @@
 // An MQTT.js client with default settings, and the habits of real applications.
-import { connect, type IClientOptions, type IClientPublishOptions, type MqttClient } from "mqtt";
+import { Socket } from "node:net";
+import { type IClientOptions, type IClientPublishOptions, MqttClient } from "mqtt";
 import { poll, sleep } from "../soak/wait.ts";
 
 export type Qos = 0 | 1 | 2;
@@ -44,6 +45,16 @@ export interface PublishOptions extends IClientPublishOptions {
   readonly bytes?: number;
 }
 
+/**
+ * MQTT.js writes each field separately, and a turn of the event loop sends only about 1,000 pieces. All clients share
+ * one event loop, so on a busy machine a fast publisher would fall behind its own pings.
+ */
+class GatheringSocket extends Socket {
+  override _writev(pieces: { chunk: Buffer | string }[], done: (error?: Error | null) => void): void {
+    this._write(Buffer.concat(pieces.map(({ chunk }) => Buffer.from(chunk))), "buffer" as BufferEncoding, done);
+  }
+}
+
 /** A client with a will. Its identifier and topics have the prefix of its scenario. */
 export class Device extends Reader {
   /** Connections that ended against the client's wish. */
@@ -64,7 +75,7 @@ export class Device extends Reader {
     super(name);
     this.#prefix = prefix;
     const will = { topic: `${prefix}/wills/${name}`, payload: payloadOf(name) };
-    this.#options = { host: "127.0.0.1", clientId: `${prefix}-${name}`, will, ...options };
+    this.#options = { clientId: `${prefix}-${name}`, will, ...options };
     this.#client = this.#open();
   }
 
@@ -170,7 +181,8 @@ export class Device extends Reader {
   }
 
   #open(): MqttClient {
-    const client = connect(this.#options);
+    const { port = 0 } = this.#options;
+    const client = new MqttClient(() => new GatheringSocket().connect(port, "127.0.0.1"), { ...this.#options });
     // The event `connect` would wait until the broker has acknowledged all resent messages.
     client.on("packetreceive", ({ cmd }) => {
       if (cmd !== "connack") return;

@@ -29,7 +29,7 @@ export interface IntendedDifference {
   readonly reference: RegExp;
   readonly observation: RegExp;
   /** The candidate's fact, or its highest accepted number. */
-  readonly here: number | string;
+  readonly here: number | RegExp;
   /** The user who gains, and how. */
   readonly gain: string;
 }
@@ -67,5 +67,5 @@ export function worseObservations(
 export function covers(intended: IntendedDifference, { scenario, reference, observation, here }: Difference): boolean {
   if (!intended.scenario.test(scenario) || !intended.reference.test(reference)) return false;
   if (!intended.observation.test(observation)) return false;
-  return typeof here === "number" && typeof intended.here === "number" ? here <= intended.here : here === intended.here;
+  return typeof intended.here === "number" ? Number(here) <= intended.here : intended.here.test(`${here}`);
 }

@@ -76,7 +76,10 @@ class Round implements AsyncDisposable {
     }
     const shared = this.#shared.get(version) ?? this.#inTurn(() => startCluster(version, shards, nodes));
     this.#shared.set(version, shared);
-    using scene = new Scene(await shared, scenario.name);
+    const broker = await shared;
+    // The clients of all versions begin together.
+    await Promise.allSettled(this.#shared.values());
+    using scene = new Scene(broker, scenario.name);
     await withTimeout(
       scenario.name,
       scene.watchConnections(() => scenario.run(scene)),

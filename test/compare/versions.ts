@@ -23,8 +23,8 @@ export const mosquittoProgram = "/usr/sbin/mosquitto";
 const root = join(import.meta.dirname, "../..");
 const cache = join(homedir(), ".cache/akasa-tests/builds", hash("sha256", root).slice(0, 12));
 
-function runScript(cwd: string, script: string): void {
-  execFileSync(process.execPath, [script], { cwd, env: { ...process.env, TEST_PROGRAM: undefined } });
+function runScript(cwd: string, ...args: string[]): void {
+  execFileSync(process.execPath, args, { cwd, env: { ...process.env, TEST_PROGRAM: undefined } });
 }
 
 function builtMain(folder: string): string {
@@ -44,7 +44,9 @@ function buildCommit(name: string): string {
     const hasSameAddon = spawnSync("git", ["diff", "--quiet", name, "--", "native"], { cwd: root }).status === 0;
     if (hasSameAddon) cpSync(join(root, "native/.build"), join(unfinished, "native/.build"), { recursive: true });
     else runScript(unfinished, "native/install.js");
-    runScript(unfinished, "scripts/build.ts");
+    // These are the steps of scripts/build.ts except the dashboard, whose stamp is in the shared node_modules.
+    runScript(unfinished, "node_modules/typescript/bin/tsc", "-p", "tsconfig.build.json", "--noCheck");
+    runScript(unfinished, "--eval", 'import("./scripts/bundle.ts").then(({ bundle }) => bundle())');
     // Another process may have been faster.
     if (!existsSync(folder)) renameSync(unfinished, folder);
   } finally {

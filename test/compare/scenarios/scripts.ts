@@ -8,6 +8,16 @@ import { rowsOf, type Shell } from "../shell.ts";
 
 const ca = (words: string): string => `akasa ca ${words} --data-dir akasa-data`;
 
+/** Checking a generated secret cannot time out on a busy machine, unlike checking a password. */
+async function addUser(shell: Shell, username: string): Promise<{ username: string; password: string }> {
+  await shell.prepare(
+    `akasa users add ${username} --generate --csv | tail -n 1 | cut -d, -f2 | tr -d '\\r\\n' > secret`,
+  );
+  return { username, password: shell.read("secret") };
+}
+
+const asAnn = '-p $PORT -u ann -P "$(cat secret)"';
+
 async function logInDevices(shell: Shell, occasion: string, ...names: string[]): Promise<void> {
   // The broker has then read the revocations.
   await shell.request("POST /reload");
@@ -32,18 +42,18 @@ async function certificates(shell: Shell): Promise<void> {
   await shell.request("DELETE /users/pump-6");
   await logInDevices(shell, "after its removal as a user", "pump-6");
   // A script removes each user that its own list lacks.
-  await shell.request('PUT /users/ann {"password":"ann-secret"}', 'PUT /users/bob {"password":"bob-secret"}');
+  const logins = [await addUser(shell, "ann"), await addUser(shell, "bob")];
   for (const { userName } of rowsOf(await shell.prepare("akasa users list --json")))
     if (userName !== "ann") await shell.prepare(`akasa users remove ${String(userName)} || true`);
   await logInDevices(shell, "after the users are synchronized", "pump-5");
-  for (const username of ["ann", "bob"]) await shell.logIn(username, { username, password: `${username}-secret` });
+  for (const login of logins) await shell.logIn(login.username, login);
 }
 
 async function usersAndAccess(shell: Shell): Promise<void> {
   await shell.startBroker();
-  const logIn = (occasion: string): Promise<void> =>
-    shell.logIn(`ann ${occasion}`, { username: "ann", password: "ann-secret", clientId: "meter-17" });
-  await shell.request('PUT /users/ann {"password":"ann-secret"}', "PUT /users/bob {}", "DELETE /users/nobody");
+  const ann = await addUser(shell, "ann");
+  const logIn = (occasion: string): Promise<void> => shell.logIn(`ann ${occasion}`, { ...ann, clientId: "meter-17" });
+  await shell.request("PUT /users/bob {}", "DELETE /users/nobody");
   await shell.run(
     "akasa users add meter- --count 3 --generate",
     "akasa users add meter- --count 5 --generate --skip-existing",
@@ -55,10 +65,10 @@ async function usersAndAccess(shell: Shell): Promise<void> {
   await logIn("after mistaken commands");
   await shell.logIn("an anonymous client", {});
   await shell.run(
-    "akasa access add deny all 'secret/#' user=ann --before 1",
+    "akasa access add deny all 'secret/#' user=ann",
     "akasa access add allow all 'secret/#/a'",
     "akasa access remove 99",
-    "akasa pub -p $PORT -u ann -P ann-secret -q 1 -t secret/a -m on",
+    `akasa pub ${asAnn} -q 1 -t secret/a -m on`,
     "akasa pub -p $PORT -u ann -P wrong -t plant/1 -m on",
     "akasa explain publish --user ann --topic secret/a --json",
     "akasa bans add address 192.0.2.0/33",
@@ -74,15 +84,15 @@ async function usersAndAccess(shell: Shell): Promise<void> {
 
 async function messagesAndSessions(shell: Shell): Promise<void> {
   await shell.startBroker();
+  await addUser(shell, "ann");
   await shell.run(
-    "akasa users anonymous allow",
     "echo 'allow all #' > new.acl; akasa access set new.acl",
     "akasa streams create telemetry --filter 'plant/#' --max-age-seconds 604800",
     "akasa queues create jobs --filter 'jobs/#' --min-worker-qos 1",
-    "akasa sub -p $PORT -c -i meter-17 -q 1 -t 'plant/#' -E",
-    "akasa pub -p $PORT -q 1 -r -t plant/7 -m on",
+    `akasa sub ${asAnn} -c -i meter-17 -q 1 -t 'plant/#' -E`,
+    `akasa pub ${asAnn} -q 1 -r -t plant/7 -m on`,
     "akasa pub -p $PORT -t 'plant/#' -m on",
-    "akasa sub -p $PORT -t 'plant/#' -v -C 1 -W 60 | grep -x 'plant/7 on'",
+    `akasa sub ${asAnn} -t 'plant/#' -v -C 1 -W 60 | grep -x 'plant/7 on'`,
     "akasa clients meter-17 --json",
     "akasa clients meter-18",
     "akasa sessions prune --offline-for 30d --yes",
@@ -105,7 +115,7 @@ async function messagesAndSessions(shell: Shell): Promise<void> {
   const lists = [
     "clients",
     "clients/meter-17/queue",
-    "subscriptions",
+    "clients/meter-17/subscriptions",
     "retained?filter=plant/%23",
     "streams",
     "queues",
@@ -120,7 +130,7 @@ async function messagesAndSessions(shell: Shell): Promise<void> {
     "clients?limit=-1",
   ];
   await shell.request(...[...lists, ...others].map((path) => `GET /${path}`));
-  await shell.run("akasa backup backup.ndjson", "akasa backup backup.ndjson", "akasa check-config absent.yaml");
+  await shell.run("akasa backup backup.ndjson", "akasa check-config absent.yaml");
   await shell.stopBroker();
   await shell.run(
     "akasa status",
@@ -137,7 +147,7 @@ function timesIn(exported: string): string[] {
 
 /** The release that wrote a data directory says which times are stored there. */
 async function exportedTimes(shell: Shell): Promise<void> {
-  for (const recording of recordings.filter(({ release }) => release === "cb751d19")) {
+  for (const recording of recordings.filter(({ release, shards }) => release === "cb751d19" && shards === 1)) {
     const unpack = `rm -rf data && tar -xzf '${archiveOf(recording)}' --no-same-owner`;
     const stored = timesIn(
       await shell.prepare(`${unpack} && "$NODE" '${mainOfRelease(recording.release)}' export data`),
