@@ -197,11 +197,11 @@ export class Device extends Reader {
     client.on("error", () => {
       // The close or the missing messages are counted.
     });
-    client.handleMessage = ({ payload }, done) => {
+    client.handleMessage = ({ payload }, proceed) => {
       this.record(payload.slice(0, 200).toString());
       const busy = this.#pause ?? this.#work();
-      if (busy === null) done();
-      else void busy.then(() => done());
+      if (busy === null) proceed();
+      else void busy.then(() => proceed());
     };
     return client;
   }
