@@ -35,6 +35,8 @@ export class Mailbox {
   readonly subscriptions: SubscriptionSet = new SubscriptionSet();
   /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
   lostMessages = 0;
+  /** The queued QoS 0 wills and their followers. They raise the message limit, so that they displace nothing. */
+  queuedWills = 0;
   /** The registry's charge for this session; 0 once the session has left the registry. */
   heapBytes = 0;
 
@@ -126,7 +128,7 @@ export class Mailbox {
 
   get queuedMessagesMax(): number {
     const { queuedMessagesMax, storedMessagesMax } = this.queueLimits;
-    return this.persistent ? queuedMessagesMax + storedMessagesMax : queuedMessagesMax;
+    return queuedMessagesMax + (this.persistent ? storedMessagesMax : 0) + this.queuedWills;
   }
 
   /** Total bytes of the queued messages. */
@@ -188,6 +190,7 @@ export class Mailbox {
 
   /** Records that the message at `position` is about to leave the outbox permanently. */
   removing(outbox: Outbox, position: number): void {
+    if (this.queuedWills > 0 && outbox.qos(position) === 0) this.queuedWills--;
     this.durable?.finished(outbox, position);
   }
 

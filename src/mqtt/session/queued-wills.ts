@@ -5,6 +5,9 @@ import type { Mailbox } from "./mailbox.ts";
 /** A longer queue is not searched, because a whole fleet may publish its wills at once. */
 const searchedMax = 256;
 
+/** A status topic has few messages. On a busy topic, QoS 0 continues after these, and the will is not the last word. */
+const followersMax = 16;
+
 /** Returns true unless it is certain that the queue has no unsent message of the publisher. */
 export function mayHaveQueued({ outbox, queued, unloaded }: Mailbox, publisherId: string): boolean {
   if (unloaded > 0 || queued > searchedMax) return true;
@@ -16,24 +19,25 @@ export function mayHaveQueued({ outbox, queued, unloaded }: Mailbox, publisherId
 
 /** The wills in one queue, and the later messages of their clients on the same topics. */
 export class QueuedWills {
-  /** The last sequence number by client and topic, the oldest first. */
-  readonly #last = new Map<string, number>();
+  /** The last sequence number, and the number of messages since the will, by client and topic. The oldest is first. */
+  readonly #byKey = new Map<string, { readonly last: number; readonly followers: number }>();
 
   /** @param first the sequence number from which messages are unsent */
-  add(publication: Publication, sequence: number, first: number): void {
+  add(publication: Publication, kind: "will" | "follower", sequence: number, first: number): void {
     const key = keyOf(publication);
-    const latest = Math.max(sequence, this.#last.get(key) ?? 0);
-    this.#last.delete(key);
-    this.#last.set(key, latest);
-    for (const [oldest, last] of this.#last) {
-      if (last >= first) return;
-      this.#last.delete(oldest);
+    const { last = 0, followers = 0 } = this.#byKey.get(key) ?? {};
+    this.#byKey.delete(key);
+    this.#byKey.set(key, { last: Math.max(sequence, last), followers: kind === "will" ? 0 : followers + 1 });
+    for (const [oldest, entry] of this.#byKey) {
+      if (entry.last >= first) return;
+      this.#byKey.delete(oldest);
     }
   }
 
   /** Returns true if the message has to follow an unsent will. */
   precede(publication: Publication, first: number): boolean {
-    return (this.#last.get(keyOf(publication)) ?? -1) >= first;
+    const entry = this.#byKey.get(keyOf(publication));
+    return entry !== undefined && entry.last >= first && entry.followers < followersMax;
   }
 }
 

@@ -188,6 +188,18 @@ for (const kind of kinds) {
         );
       });
 
+      it(`loses no acknowledged message to wills, or to a busy topic behind a will (${subscription})`, async () => {
+        await using pool = await Pool.start(kind, { max_in_mem_pending_messages: 20, max_in_db_pending_messages: 0 });
+        const reader = await pool.connect("reader", 1, slow, [subscription]);
+        await pool.publish(jobs(4));
+        await loseDevice(pool, "device");
+        const device = await pool.connect("device", 0);
+        for (const text of jobs(100, "state")) device.publish("t", text);
+        await pool.publish(jobs(19, "order"));
+        assert.equal(seen(reader).at(-1), "state99");
+        assert.deepEqual([(await pool.work(reader, 125)).length, pool.dropped], [125, {}]);
+      });
+
       it(`keeps waiting QoS 0 wills for a lagging subscriber that reconnects (${subscription})`, async () => {
         await using pool = await Pool.start(kind, paged);
         const reader = await pool.connect("reader", 1, slow, [subscription]);

@@ -142,13 +142,25 @@ export class SendQueue {
     return isConnected() && waiting.sendFirst(writer) && isConnected();
   }
 
+  /** Queues a QoS 0 will or its follower. Returns false if wills have doubled the limit, or a byte limit is reached. */
+  putWill(publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const { mailbox } = this;
+    const hasBytes = exceededLimit(mailbox, -Infinity, publication.keptBytes) === null;
+    if (!hasBytes || 2 * mailbox.queuedWills >= mailbox.queuedMessagesMax) return false;
+    if (mailbox.persistent && this.#context.journal.admit("buffer") !== "admitted") return false;
+    mailbox.queuedWills++;
+    this.put(publication, subscription, retain);
+    mailbox.writer?.pumpLater();
+    return true;
+  }
+
   /** Returns true if a will of the message's publisher on the same topic is still queued. */
   followsWill(publication: Publication): boolean {
     return this.#wills !== null && this.#wills.precede(publication, this.backlog.first);
   }
 
-  #noteWill(publication: Publication, sequence: number): void {
-    (this.#wills ??= new QueuedWills()).add(publication, sequence, this.backlog.first);
+  #noteWill(publication: Publication, kind: "will" | "follower", sequence: number): void {
+    (this.#wills ??= new QueuedWills()).add(publication, kind, sequence, this.backlog.first);
   }
 
   canSendNow({ group }: Subscription): boolean {
@@ -203,7 +215,7 @@ export class SendQueue {
     if (subscription.group !== null) this.turns.appendedJob(this.backlog.last);
     const isWill = mailbox.online && this.#context.sessions.wills.mayBeWill(publication);
     if (isWill || (Math.min(publication.qos, subscription.qos) === 0 && this.followsWill(publication)))
-      this.#noteWill(publication, this.backlog.last);
+      this.#noteWill(publication, isWill ? "will" : "follower", this.backlog.last);
     return this.account();
   }
 
@@ -399,7 +411,7 @@ export class SendQueue {
     const sequence = outbox.sequence(position);
     if (outbox.subscription(position).group !== null) this.turns.appendedJob(sequence);
     // A stored will looks like any other message, but by default no other message is queued at QoS 0.
-    if (outbox.qos(position) === 0) this.#noteWill(outbox.publication(position) as Publication, sequence);
+    if (outbox.qos(position) === 0) this.#noteWill(outbox.publication(position) as Publication, "follower", sequence);
   }
 
   /** Sends or drops a queued message. */
@@ -570,6 +582,7 @@ export class SendQueue {
     mailbox.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
     if (mailbox.qosMin === 0) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
     if (mailbox.queued === 0) this.#wills = null;
+    mailbox.queuedWills = Math.min(mailbox.queuedWills, mailbox.queued);
     if (this.#isInherited && mailbox.queued === 0) this.#isInherited = false;
     const isLong = mailbox.qosMin === 0 && this.#context.statistics.memory.stopsQueue(mailbox.usage.memoryBytes);
     const isFull = this.#refusesAll() || (isLong && heapForMessage(mailbox) > 0);

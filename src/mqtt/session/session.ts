@@ -246,22 +246,14 @@ export class Session extends Mailbox implements Receiver {
 
   /** Returns true if a QoS 0 message has to wait, or is dropped. Separate, so that the usual path can be inlined. */
   #postpones(writer: ClientWriter, publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    if (!this.#queuesWill(writer, publication)) return this.queue.postpones(writer, publication, subscription, retain);
-    if (writer.holdLive?.(publication, subscription, retain) !== true)
-      this.queue.put(publication, subscription, retain);
-    writer.pumpLater();
-    return true;
-  }
-
-  /** A will that has to wait joins the queue, where it passes nothing and outlives the connection. */
-  #queuesWill(writer: ClientWriter, publication: Publication): boolean {
-    const { sessions, journal } = this.context;
-    const mustWait = sessions.wills.mayBeWill(publication)
+    // A will that has to wait joins the queue, where it passes nothing and outlives the connection.
+    const joinsQueue = this.context.sessions.wills.mayBeWill(publication)
       ? writer.congested || this.waitingBytes > 0 || mayHaveQueued(this, publication.publisherId)
       : this.queue.followsWill(publication);
-    // Wills may double a full queue. Beyond that they pass it, because order is never paid for with loss.
-    if (!mustWait || exceededLimit(this, 1 - this.queuedMessagesMax, publication.keptBytes) !== null) return false;
-    return !this.persistent || journal.admit("buffer") === "admitted";
+    if (joinsQueue && writer.holdLive?.(publication, subscription, retain) === true) return true;
+    // Without room there, it passes the queue, because order is never paid for with loss.
+    if (joinsQueue && this.queue.putWill(publication, subscription, retain)) return true;
+    return this.queue.postpones(writer, publication, subscription, retain);
   }
 
   /** The size of the QoS 0 messages that wait for the connection. */

@@ -128,6 +128,8 @@ export class BacklogQueue extends Session {
 
   /** Appends a message, subject to the limits. */
   push(publication: Publication): void {
+    const isWill = publication.qos === 0 && !this.queuesQos0;
+    if (isWill && this.queue.putWill(publication, this.subscription as Subscription, publication.retain)) return;
     if (publication.qos === 0 && this.persistent && this.context.journal.admit("add") !== "admitted")
       this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);
