@@ -141,6 +141,16 @@ for (const kind of kinds) {
           assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), 50), jobs(50));
         });
 
+    it("puts the jobs that a visiting member returns before the rest of the backlog", async () => {
+      await using pool = await Pool.start(kind);
+      await pool.leave(await pool.connect("worker", 1, slow, [filter]));
+      await pool.publish(jobs(100));
+      const visitor = await pool.connect("visitor", 0, { properties: { receiveMaximum: 4 } }, [filter]);
+      while (seen(visitor).length < 4) await pool.settled();
+      await pool.leave(visitor);
+      assert.deepEqual(await pool.work(await pool.connect("worker", 0, slow), 100), jobs(100));
+    });
+
     it("gives the backlog to a QoS 0 member when the worker's session ends", async () => {
       await using pool = await Pool.start(kind);
       await pool.leave(await pool.connect("worker", 1, slow, [filter]));

@@ -47,6 +47,8 @@ export class BacklogQueue extends Session {
   subscription: Subscription | null = null;
   /** False while the group takes no new messages. */
   hasMembers = true;
+  /** True for the `returned` queue of jobs from another shard, which are younger than the jobs that members return. */
+  holdsMoved = false;
   /** The ranks of moved jobs, from the sequence number `first` on. The store has only their new numbers. */
   #moved: { readonly first: number; readonly ranks: number[] } | null = null;
 

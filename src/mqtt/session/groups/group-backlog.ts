@@ -159,17 +159,18 @@ export class GroupBacklog {
 
   /** Appends a message. Only a `waiting` message is subject to the limits. */
   add(publication: Publication, kind: "waiting" | "returned", rank?: number): void {
-    const queue = this.#last(kind) ?? this.#create(kind);
+    const queue = this.#last(kind, rank) ?? this.#create(kind);
+    queue.holdsMoved = rank !== undefined;
     if (kind === "returned") queue.pushAccepted(publication, rank);
     else queue.push(publication);
     this.#wake();
   }
 
   /** Returns the queue to which messages of this kind are appended; null if there is none. */
-  #last(kind: QueueKind): BacklogQueue | null {
+  #last(kind: QueueKind, rank?: number): BacklogQueue | null {
     this.applyPolicy();
     let last: BacklogQueue | null = null;
-    for (const queue of this.queues) if (queue.kind === kind) last = queue;
+    for (const queue of this.queues) if (queue.kind === kind && queue.holdsMoved === (rank !== undefined)) last = queue;
     return last;
   }
 
@@ -234,6 +235,7 @@ export class GroupBacklog {
 
   #store(queue: BacklogQueue): void {
     const stored = this.#create(queue.kind);
+    stored.holdsMoved = queue.holdsMoved;
     for (let message = queue.peek(); message !== null; message = queue.peek()) {
       const rank = queue.kind === "returned" ? queue.rank : undefined;
       queue.shift();
