@@ -190,7 +190,7 @@ function refuseWhileFull(
   { refusal, delay }: { readonly refusal: PublishRefusal; readonly delay: Delayed | null },
 ): void {
   if (connection.version === 5 || origin.qos === 0) return refuseForNow(connection, origin, refusal);
-  const refused = (connection.input.refusedTopics ??= new RefusedTopics(connection));
+  const refused = (connection.input.refusedTopics ??= new RefusedTopics(connection, publication.topic.name, refusal));
   return refused.add(publication, refusal, resendCheck(connection, origin.qos, delay));
 }
 

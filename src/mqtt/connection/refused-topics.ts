@@ -1,5 +1,6 @@
 // MQTT 3.x cannot refuse a PUBLISH, and its clients resend only after a reconnect. A full store or queue can last for
-// hours, so the connection keeps working, and is closed when the resend can succeed.
+// hours, so the connection keeps working, and is closed when all resends can succeed. An earlier close would
+// stop MQTT.js, which sends nothing new until its resends are acknowledged.
 import { heapCost, MemoryUse } from "../../foundation/base/mod.ts";
 import { localName, type TopicName } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
@@ -12,8 +13,6 @@ import { pauseMilliseconds, pausePublisher, type PublishRefusal } from "./tempor
 /** About 10,000 topics. Beyond this memory, a connection's messages are refused on all topics. */
 const heapBytesMax = 8 * 1024 * 1024;
 
-const checksPerRound = 1024;
-
 /** Returns true while a message of this size would be refused, or a promise after which it can tell. */
 export type RefusalCheck = (outline: Publication, topic: Topic) => boolean | Promise<void>;
 
@@ -24,74 +23,86 @@ interface Refused {
   readonly persists: RefusalCheck;
 }
 
-/** The topics on which a 3.x client has to resend a message, so that no later QoS 1 or 2 message may be accepted. */
+/** The topics on which the resend of a 3.x client would still be refused. */
 export class RefusedTopics {
   readonly #connection: Connection;
-  /** In the order of their next check. */
+  /** The reason for the close. */
+  readonly #refusal: PublishRefusal;
   readonly #byTopic = new Map<TopicName, Refused>();
   #heapBytes = 0;
-  /** Applies to all topics, once a topic could not be remembered. */
-  #ofAll: PublishRefusal | null = null;
 
-  constructor(connection: Connection) {
+  constructor(connection: Connection, topic: TopicName, refusal: PublishRefusal) {
     this.#connection = connection;
+    this.#refusal = refusal;
+    logUnacknowledged(connection, localName(topic), refusal.reasonCode, refusal.reason);
     this.#checkLater();
   }
 
   add(publication: Publication, refusal: PublishRefusal, persists: RefusalCheck): void {
-    const { memory } = this.#connection.context.statistics;
     const { name } = publication.topic;
-    const bytes = heapCost.message + 2 * name.length;
-    if (this.#byTopic.size === 0)
-      logUnacknowledged(this.#connection, localName(name), refusal.reasonCode, refusal.reason);
+    if (!this.#byTopic.has(name)) this.#charge(heapBytesOf(name));
     this.#byTopic.set(name, { outline: outlineOf(publication), refusal, persists });
-    this.#heapBytes += bytes;
-    memory.charge(bytes);
-    const bytesMax = memory.hasRoom(MemoryUse.state) ? heapBytesMax : memory.allowanceBytes;
-    if (this.#heapBytes > bytesMax) this.#ofAll = refusal;
   }
 
   /** Returns why a QoS 1 or 2 message has to be resent after the refused messages, or null. */
   refusalOf({ name }: Topic): PublishRefusal | null {
-    const refusal = this.#byTopic.get(name)?.refusal ?? this.#ofAll;
-    const first = this.#byTopic.values().next().value;
-    if (refusal !== null || first === undefined || this.#persists(first) !== false) return refusal;
-    // Other topics pass a refused message only while its cause lasts.
-    pausePublisher(this.#connection, first.refusal);
-    return first.refusal;
+    if (this.#anyPersists() === false) {
+      // A message passes a refused message only while the connection cannot be closed.
+      pausePublisher(this.#connection, this.#refusal);
+      return this.#refusal;
+    }
+    const own = this.#byTopic.get(name);
+    if (own !== undefined) return this.#persists(own) === false ? null : own.refusal;
+    const { memory } = this.#connection.context.statistics;
+    const bytesMax = memory.hasRoom(MemoryUse.state) ? heapBytesMax : memory.allowanceBytes;
+    return this.#heapBytes > bytesMax ? this.#refusal : null;
+  }
+
+  /** Forgets the topics that have room, up to the first topic that has none. */
+  #anyPersists(): ReturnType<RefusalCheck> {
+    for (const [name, refused] of this.#byTopic) {
+      const persists = this.#persists(refused);
+      if (persists !== false) return persists;
+      this.#byTopic.delete(name);
+      this.#charge(-heapBytesOf(name));
+    }
+    return false;
   }
 
   #persists({ outline, persists }: Refused): ReturnType<RefusalCheck> {
     return persists(outline, this.#connection.context.dependencies.router.topics.findName(outline.topic.name));
   }
 
+  #charge(bytes: number): void {
+    this.#heapBytes += bytes;
+    this.#connection.context.statistics.memory.charge(bytes);
+  }
+
   #checkLater(): void {
-    const connection = this.#connection;
-    const { loop } = connection.context.dependencies;
-    loop.after(pauseMilliseconds, () => {
-      if (connection.isOver) return connection.context.statistics.memory.charge(-this.#heapBytes);
-      for (const [name, refused] of [...this.#byTopic].slice(0, checksPerRound)) {
-        this.#byTopic.delete(name);
-        this.#byTopic.set(name, refused);
-        this.#check(refused);
-      }
-      return this.#checkLater();
+    this.#connection.context.dependencies.loop.after(pauseMilliseconds, () => {
+      this.#check();
+      if (this.#connection.isOver) this.#charge(-this.#heapBytes);
+      else this.#checkLater();
     });
   }
 
-  #check(refused: Refused): void {
+  #check(): void {
     const connection = this.#connection;
     if (connection.isOver) return;
     connection.context.dependencies.loop.wake();
     guarded(connection, () => {
-      const persists = this.#persists(refused);
-      if (persists instanceof Promise) void persists.then(() => this.#check(refused));
+      const persists = this.#anyPersists();
+      if (persists instanceof Promise) void persists.then(() => this.#check());
       if (persists !== false) return;
       // Without their acknowledgements, the client would also resend the messages that were accepted.
-      if (connection.acksWait) pausePublisher(connection, refused.refusal);
-      else closeConnection(connection, refused.refusal.reasonCode, refused.refusal.reason);
+      if (connection.acksWait) pausePublisher(connection, this.#refusal);
+      else closeConnection(connection, this.#refusal.reasonCode, this.#refusal.reason);
     });
   }
+}
+
+function heapBytesOf(name: TopicName): number {
+  return heapCost.message + 2 * name.length;
 }
 
 const noBytes = Buffer.alloc(0);

@@ -219,6 +219,21 @@ describe("a 3.1.1 PUBLISH that cannot be accepted for now", () => {
     });
   }
 
+  it("keeps its connection while another queue is still full, and reaches the client that is back", async () => {
+    await using broker = new MemoryBroker(oneMessage);
+    const client = await refusedClient(broker, 1);
+    const gone = await connect(broker, "gone", persistent);
+    gone.subscribe("still-full");
+    gone.disconnect();
+    await broker.settled();
+    for (const text of ["first", "refused"]) client.publish("still-full", text, { qos: 1 });
+    const back = await connect(broker, "away", persistent);
+    await passSeconds(broker, 3);
+    client.publish("full", "later", { qos: 1 });
+    await broker.settled();
+    assert.deepEqual([client.closed, back.words().at(-1)], [false, "later qos1 #2"]);
+  });
+
   it("does not keep its client from emptying the queue that is full", async () => {
     await using broker = new MemoryBroker(oneMessage);
     const session = { version: 4, cleanStart: false } as const;
