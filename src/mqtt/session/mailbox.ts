@@ -7,6 +7,7 @@ import { countUnread, dropMessage } from "./drop-message.ts";
 import { Outbox } from "./outbox.ts";
 import { type ClientWriter, SendResult } from "./client-writer.ts";
 import { QueueAccount } from "./queue-account.ts";
+import { QueuedWills } from "./queued-wills.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason } from "./statistics.ts";
 import { hasQueueRoom, type SessionContext } from "./session-context.ts";
@@ -37,6 +38,8 @@ export class Mailbox {
   lostMessages = 0;
   /** The queued QoS 0 wills and their followers. They raise the message limit, so that they displace nothing. */
   queuedWills = 0;
+  /** Null unless the queue has a will, of any QoS. It outlives the send queue. */
+  willIndex: QueuedWills | null = null;
   /** The registry's charge for this session; 0 once the session has left the registry. */
   heapBytes = 0;
 
@@ -55,6 +58,16 @@ export class Mailbox {
   /** Returns the outbox, which the first call creates. */
   openOutbox(): Outbox {
     return (this.#outbox ??= new Outbox(this.persistent));
+  }
+
+  openWillIndex(): QueuedWills {
+    return (this.willIndex ??= new QueuedWills(this.context.statistics.memory));
+  }
+
+  /** Call when the queue is empty or has been replaced. */
+  forgetWills(): void {
+    this.willIndex?.forgetBefore(Infinity);
+    this.willIndex = null;
   }
 
   protected replaceOutbox(outbox: Outbox | null): void {

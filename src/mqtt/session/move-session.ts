@@ -65,6 +65,7 @@ export function saveSession(session: Session, now: number): SessionState {
     records: session instanceof LocalSession ? session.records : [],
     options,
     messages,
+    ...(session.willIndex === null ? {} : { willKeys: session.willIndex.keys }),
     nextPacketId: outbox?.nextPacketId ?? 1,
     stored: session.durable?.save() ?? null,
   };
@@ -83,14 +84,16 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     return subscription;
   });
   const options = state.options.map((saved) => subscriptions[saved.subscription] ?? detached(saved));
-  if (state.messages.length === 0 && (state.nextPacketId === 1 || state.stored !== null)) {
-    session.takeOn(null, state.received);
-    return;
-  }
+  session.takeOn(restoreOutbox(state, options), state.received);
+  for (const key of state.willKeys ?? []) session.openWillIndex().add(key, "will", session.queue.backlog.last, 0);
+}
+
+function restoreOutbox(state: SessionState, options: readonly DeliveryOptions[]): Outbox | null {
+  if (state.messages.length === 0 && (state.nextPacketId === 1 || state.stored !== null)) return null;
   const outbox = new Outbox(state.stored !== null);
   for (const message of state.messages) outbox.restore(message, options[message.options] as DeliveryOptions);
   outbox.endRestore(state.nextPacketId);
-  session.takeOn(outbox, state.received);
+  return outbox;
 }
 
 /** Returns the delivery options for a message that belongs to no current subscription. */

@@ -1,6 +1,7 @@
 // QoS 0 may pass a queue, but a client's status must stay in order: "online", the will, and "online" again.
+import { heapCost, type MemoryLedger, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
-import type { Mailbox } from "./mailbox.ts";
+import type { Outbox } from "./outbox.ts";
 
 /** A longer queue is not searched, because a whole fleet may publish its wills at once. */
 const searchedMax = 256;
@@ -8,8 +9,14 @@ const searchedMax = 256;
 /** A status topic has few messages. On a busy topic, QoS 0 continues after these, and the will is not the last word. */
 const followersMax = 16;
 
+interface Queue {
+  readonly outbox: Outbox | null;
+  readonly queued: number;
+  readonly unloaded: number;
+}
+
 /** Returns true unless it is certain that the queue has no unsent message of the publisher. */
-export function mayHaveQueued({ outbox, queued, unloaded }: Mailbox, publisherId: string): boolean {
+export function mayHaveQueued({ outbox, queued, unloaded }: Queue, publisherId: string): boolean {
   if (unloaded > 0 || queued > searchedMax) return true;
   if (!outbox?.queued) return false;
   for (let at = outbox.next; at <= outbox.last; at++)
@@ -21,26 +28,46 @@ export function mayHaveQueued({ outbox, queued, unloaded }: Mailbox, publisherId
 export class QueuedWills {
   /** The last sequence number, and the number of messages since the will, by client and topic. The oldest is first. */
   readonly #byKey = new Map<string, { readonly last: number; readonly followers: number }>();
+  readonly #memory: MemoryLedger;
+
+  constructor(memory: MemoryLedger) {
+    this.#memory = memory;
+  }
+
+  /** The results of {@link willKey}, for a handoff. */
+  get keys(): string[] {
+    return [...this.#byKey.keys()];
+  }
 
   /** @param first the sequence number from which messages are unsent */
-  add(publication: Publication, kind: "will" | "follower", sequence: number, first: number): void {
-    const key = keyOf(publication);
+  add(key: string, kind: "will" | "follower", sequence: number, first: number): void {
     const { last = 0, followers = 0 } = this.#byKey.get(key) ?? {};
-    this.#byKey.delete(key);
+    if (!this.#byKey.delete(key)) this.#memory.charge(heapBytesOf(key));
     this.#byKey.set(key, { last: Math.max(sequence, last), followers: kind === "will" ? 0 : followers + 1 });
-    for (const [oldest, entry] of this.#byKey) {
-      if (entry.last >= first) return;
-      this.#byKey.delete(oldest);
+    this.forgetBefore(this.#memory.hasRoom(MemoryUse.state) ? first : sequence);
+  }
+
+  /** Releases the entries whose messages have a smaller sequence number. */
+  forgetBefore(sequence: number): void {
+    for (const [key, { last }] of this.#byKey) {
+      if (last >= sequence) return;
+      this.#byKey.delete(key);
+      this.#memory.charge(-heapBytesOf(key));
     }
   }
 
   /** Returns true if the message has to follow an unsent will. */
   precede(publication: Publication, first: number): boolean {
-    const entry = this.#byKey.get(keyOf(publication));
+    const entry = this.#byKey.get(willKey(publication));
     return entry !== undefined && entry.last >= first && entry.followers < followersMax;
   }
 }
 
-function keyOf({ publisherId, topic }: Publication): string {
-  return `${publisherId}\0${topic.name}`;
+/** Identifies a client and a topic. Very long topics share a key, which only makes a few more messages wait. */
+export function willKey({ publisherId, topic }: Publication): string {
+  return `${publisherId}\0${topic.name}`.slice(0, 4096);
+}
+
+function heapBytesOf(key: string): number {
+  return heapCost.index + key.length;
 }

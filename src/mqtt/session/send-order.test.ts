@@ -221,6 +221,20 @@ for (const kind of kinds) {
       });
     }
 
+    for (const qos of [0, 1] as const)
+      it(`keeps a status behind a QoS ${qos} will at the end of a long queue whose client has returned`, async () => {
+        await using pool = await Pool.start(kind);
+        const first = await pool.connect("reader", 1, slow, ["t"]);
+        if (qos === 1) await pool.leave(first);
+        await pool.publish(jobs(600));
+        (await pool.connect("device", 0, { will: { ...will, qos } })).peer.end();
+        await pool.settled();
+        const reader = await pool.connect("reader", 0, { properties: kept });
+        (await pool.connect("device", 0)).publish("t", "back");
+        await pool.settled();
+        assert.deepEqual((await pool.work(reader, 602)).slice(600), ["offline", "back"]);
+      });
+
     it("sends a will immediately if only the messages of other publishers wait", async () => {
       await using pool = await Pool.start(kind);
       const reader = await pool.connect("reader", 1, slow, ["t"]);

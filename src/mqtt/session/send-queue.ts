@@ -12,7 +12,7 @@ import { JobTurns } from "./job-turns.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
-import { mayHaveQueued, QueuedWills } from "./queued-wills.ts";
+import { mayHaveQueued, willKey } from "./queued-wills.ts";
 import { QueuePolicies } from "./queue-policies.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Mailbox } from "./mailbox.ts";
@@ -37,7 +37,6 @@ export class SendQueue {
   #policies: QueuePolicies | null = null;
   #turns: JobTurns | null = null;
   #waiting: WaitingQos0 | null = null;
-  #wills: QueuedWills | null = null;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
 
@@ -156,11 +155,11 @@ export class SendQueue {
 
   /** Returns true if a will of the message's publisher on the same topic is still queued. */
   followsWill(publication: Publication): boolean {
-    return this.#wills !== null && this.#wills.precede(publication, this.backlog.first);
+    return this.mailbox.willIndex?.precede(publication, this.backlog.first) === true;
   }
 
   #noteWill(publication: Publication, kind: "will" | "follower", sequence: number): void {
-    (this.#wills ??= new QueuedWills()).add(publication, kind, sequence, this.backlog.first);
+    this.mailbox.openWillIndex().add(willKey(publication), kind, sequence, this.backlog.first);
   }
 
   canSendNow({ group }: Subscription): boolean {
@@ -213,7 +212,7 @@ export class SendQueue {
     if (!isAdded) return mailbox.drop(DropReason.storeRefused, publication);
     mailbox.usage.noteTopic(publication.topic.name);
     if (subscription.group !== null) this.turns.appendedJob(this.backlog.last);
-    const isWill = mailbox.online && this.#context.sessions.wills.mayBeWill(publication);
+    const isWill = mailbox.qosMin === 0 && this.#context.sessions.wills.mayBeWill(publication);
     if (isWill || (Math.min(publication.qos, subscription.qos) === 0 && this.followsWill(publication)))
       this.#noteWill(publication, isWill ? "will" : "follower", this.backlog.last);
     return this.account();
@@ -581,7 +580,7 @@ export class SendQueue {
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
     mailbox.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
     if (mailbox.qosMin === 0) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
-    if (mailbox.queued === 0) this.#wills = null;
+    if (mailbox.queued === 0) mailbox.forgetWills();
     mailbox.queuedWills = Math.min(mailbox.queuedWills, mailbox.queued);
     if (this.#isInherited && mailbox.queued === 0) this.#isInherited = false;
     const isLong = mailbox.qosMin === 0 && this.#context.statistics.memory.stopsQueue(mailbox.usage.memoryBytes);
@@ -606,7 +605,7 @@ export class SendQueue {
     this.#policies = null;
     this.#isInherited = this.mailbox.queued > 0;
     this.#turns = null;
-    this.#wills = null;
+    this.mailbox.forgetWills();
     const { outbox } = this.mailbox;
     outbox?.forEach((position) => this.#adopt(outbox, position));
     this.restored();

@@ -65,6 +65,8 @@ export interface SessionState {
   readonly options: readonly SavedDeliveryOptions[];
   /** In sending order. */
   readonly messages: readonly SavedMessage[];
+  /** See `QueuedWills.keys`. Absent if there are none. */
+  readonly willKeys?: readonly string[];
   /** The identifier that the next message gets. */
   readonly nextPacketId: number;
   /** Null if the session is not stored. */

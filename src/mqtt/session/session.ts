@@ -11,7 +11,7 @@ import { type ClientWriter, PublishFlag } from "./client-writer.ts";
 import { newestValueKey } from "./newest-values.ts";
 import { admit, exceededLimit } from "./queue-admission.ts";
 import { expiryTimeOf } from "./queue-policies.ts";
-import { mayHaveQueued } from "./queued-wills.ts";
+import { mayHaveQueued, willKey } from "./queued-wills.ts";
 import type { Receiver } from "./receiver.ts";
 import { DropReason } from "./statistics.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -23,6 +23,9 @@ import { Mailbox } from "./mailbox.ts";
 
 /** A dormant queue is read whole for each sweep, so a longer queue keeps its indexes while there is memory. */
 const restingMessagesMax = { always: 64, withoutCache: 1024 } as const;
+
+/** The smallest Receive Maximum of common clients. */
+const smallWindowMessages = 10;
 
 /** A handoff does not carry expiry times. The client usually fetches its messages within this time. */
 const handoffSweepMilliseconds = 60_000;
@@ -181,6 +184,9 @@ export class Session extends Mailbox implements Receiver {
     this.#isDormantKnown = (isFirst || this.#isDormantKnown) && key === null && !expires;
     durable.describe(qos, retain, false);
     durable.record(context.storeOnly, publication, subscription, true);
+    // A short queue fits in the client's window, so nothing passes it. A will for a whole fleet then needs no memory.
+    if (durable.messages > smallWindowMessages && context.sessions.wills.mayBeWill(publication) && this.#mayWake)
+      this.openWillIndex().add(willKey(publication), "will", durable.lastSequence, durable.loadedTo);
     if (expires) this.sweepAt(expiryTimeOf(publication));
     if (isFirst || this.tenant !== null) this.countDormant();
     return true;
@@ -347,6 +353,7 @@ export class Session extends Mailbox implements Receiver {
   }
 
   #dropQueue(): void {
+    this.forgetWills();
     this.#queue?.reset();
     this.#queue = null;
     this.countDormant();

@@ -83,6 +83,10 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
     if (state.stored !== null) writeName(writer, message);
     if (message.publication !== null) writeMessage(writer, message.publication, now);
   }
+  // Between nodes, the state ends an inbox entry. Akasa 0.4.0 stops here, and 0.5.0 after a number for each message.
+  for (let count = 0; count < state.messages.length; count++) writer.number(0);
+  writer.word(state.willKeys?.length ?? 0);
+  for (const key of state.willKeys ?? []) writer.text(key);
 }
 
 /** Reads what {@link writeState} wrote. @param now monotonic milliseconds of this shard */
@@ -100,8 +104,16 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const nextPacketId = reader.short();
   const stored = reader.byte() === 0 ? null : readStored(reader);
   const saved = list(reader, () => readSaved(reader, messages, { now, isNamed: stored !== null }));
-  // Between nodes, the state ends an inbox entry, so the numbers that Akasa 0.5.0 appends can stay unread.
-  const head = { clientId, expirySeconds, endsIn, willIn, lastConnection };
+  for (let count = 0; count < saved.length && !reader.done; count++) reader.number();
+  const willKeys = reader.done ? [] : list(reader, () => reader.text());
+  const head = {
+    clientId,
+    expirySeconds,
+    endsIn,
+    willIn,
+    lastConnection,
+    ...(willKeys.length === 0 ? {} : { willKeys }),
+  };
   return { ...head, will, received, subscriptions, records, options, nextPacketId, stored, messages: saved };
 }
 
