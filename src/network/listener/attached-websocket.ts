@@ -17,6 +17,12 @@ export interface AttachOptions extends HandshakeOptions, WebSocketOptions {
 /** Holds the path on each `upgrade` listener of a broker. Registered, so that two copies of the package agree. */
 const mqttPath = Symbol.for("akasa.webSocketPath");
 
+/**
+ * Recognizes the `upgrade` listeners of `ws` and `@fastify/websocket`, which close every upgrade that they do not know.
+ * Any other listener may be the application's access check, so a listener that is not recognized is never bypassed.
+ */
+const librarySource = /handleUpgrade\(req, socket, head, emitConnection\)|rawRequest\[kWsHead\]/;
+
 /** Accepts the upgrade requests for one path, and leaves all other requests to the application. */
 export class AttachedWebSocket {
   readonly #server: NodeJS.EventEmitter | null;
@@ -39,14 +45,13 @@ export class AttachedWebSocket {
     this.#handshakes = new PendingHandshakes(options);
     this.#upgrade = webSocketUpgrader({ ...options, path: null });
     if (server === null) return;
-    server.on("upgrade", Object.assign(this.#refuseUnclaimed, { [mqttPath]: options.path }));
+    server.on("upgrade", Object.assign(this.#onUpgrade, { [mqttPath]: options.path }));
     this.#serverChanges.defer(ignoreOtherUpgrades(server));
     this.#serverChanges.defer(this.#claimPath(server));
   }
 
   /**
-   * Takes the upgrades for the path before the server's listeners see them, because `ws` and `@fastify/websocket` close
-   * every upgrade that they do not know, and an emitter cannot stop an event.
+   * Hides the upgrades for the path from the listeners of {@link librarySource}. An emitter cannot stop an event.
    * @returns a function that undoes the change
    */
   #claimPath(server: { emit: (event: string | symbol, ...args: unknown[]) => boolean }): () => void {
@@ -55,7 +60,8 @@ export class AttachedWebSocket {
       const upgrade = args as Parameters<AttachedWebSocket["handleUpgrade"]>;
       if (event !== "upgrade" || this.#isClosed || pathOf(upgrade[0]) !== this.#path)
         return before.call(server, event, ...args);
-      this.handleUpgrade(...upgrade);
+      for (const listener of this.#server?.rawListeners(event) ?? [])
+        if (!librarySource.test(String(listener))) Reflect.apply(listener, server, args);
       return true;
     };
     server.emit = emit;
@@ -81,7 +87,7 @@ export class AttachedWebSocket {
   /** Stops accepting connections. The server and the open connections are not affected. */
   close(): void {
     this.#isClosed = true;
-    this.#server?.off("upgrade", this.#refuseUnclaimed);
+    this.#server?.off("upgrade", this.#onUpgrade);
     this.#serverChanges.dispose();
     this.#handshakes.clear();
   }
@@ -90,10 +96,12 @@ export class AttachedWebSocket {
     return (this.#server as { address?: () => unknown } | null)?.address?.();
   }
 
-  readonly #refuseUnclaimed = (_: IncomingMessage, stream: Duplex): void => {
+  readonly #onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
+    const asked = pathOf(request);
+    if (asked === this.#path) return this.handleUpgrade(request, stream, head);
     // Node.js leaves an upgrade open without a timeout, so a request that no listener can take needs a response.
     const paths = this.#server === null ? [] : upgradePaths(this.#server);
-    if (paths.at(-1) === this.#path && !paths.includes(null)) {
+    if (paths.at(-1) === this.#path && paths.every((path) => path !== null && path !== asked)) {
       refuse(stream, 404, `the WebSocket for MQTT is at ${this.#path}`);
     }
   };

@@ -124,3 +124,11 @@ for (const order of ["before", "after"]) {
     assert.equal(String((await once(new WebSocket(`ws://${host}/chat`), "close"))[1]), "chat");
   });
 }
+
+it("the application's own upgrade listener can still refuse an MQTT client", async (t) => {
+  const { broker, server, host, connect } = await application(t);
+  server.on("upgrade", ({ headers }, socket) => void (headers.origin === undefined || socket.destroy()));
+  await broker.attachWebSocket(server);
+  await assert.rejects(once(new WebSocket(`ws://${host}/mqtt`, "mqtt", { origin: "https://other.example" }), "open"));
+  assert.equal(await echo(await connect()), "hello");
+});
