@@ -105,7 +105,7 @@ export class SendQueue {
     return true;
   }
 
-  /** Returns true if the queue waits for a commit of other publishers, so that a slow disk does not delay bystanders. */
+  /** Returns true if the queue waits for the commits of other publishers. A slow disk delays no bystander. */
   #passesCommit({ publisherId }: Publication): boolean {
     const { outbox } = this.mailbox;
     if (!outbox?.queued || !this.#awaitsCommit(outbox, outbox.next)) return false;
