@@ -46,9 +46,17 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   linkSlow: ["到某个集群节点的链路缓慢或停滞。", "请检查节点之间的带宽和丢包情况，以及对方节点的负载。"],
   nodeUnreachable: ["本节点无法连接某个集群节点。", "请检查节点之间的网络和防火墙。"],
   nodeDown: ["集群节点已停止。", "请启动该节点并查看其日志，或用 `akasa cluster leave` 将其移除。"],
+  singleCopy: [
+    "集群的数据只有一份副本。若该节点的磁盘损坏，已确认的消息将会丢失。",
+    "请启动或更换另一个存储节点。在此之前，请用 `akasa backup --complete` 备份。",
+  ],
+  logFull: [
+    "复制日志已满，持久化写入会被拒绝。",
+    "请启动已停止的存储节点，或用 `akasa cluster leave` 将其移除。设置 `cluster.allow_single_copy` 后，单个节点可以不限时地继续运行。",
+  ],
   logFilling: [
     "存储节点停机期间复制日志持续增长，写满后将拒绝持久化写入。",
-    "请启动已停止的存储节点，或用 `akasa cluster leave` 将其移除。",
+    "请启动已停止的存储节点，或用 `akasa cluster leave` 将其移除。设置 `cluster.allow_single_copy` 后，单个节点可以不限时地继续运行。",
   ],
   nodeNotReady: ["本节点尚未就绪。", "请排除 `akasa cluster status` 显示的原因。"],
   nodeDraining: ["集群节点正在排空。", "维护结束后，请重启该节点或运行 `akasa cluster drain --cancel`。"],

@@ -11,6 +11,10 @@ const storageNodesMin = 3;
 /** The part of its limit from which a log that cannot be compacted is reported. */
 const logRatioMax = 0.1;
 
+const logRemedy =
+  "Start the stopped storage nodes, or remove them with `akasa cluster leave`. " +
+  "With `cluster.allow_single_copy`, one node continues without a time limit.";
+
 type ClusterSnapshot = Pick<Snapshot, "cluster">;
 type Find = (snapshot: ClusterSnapshot) => Finding[];
 
@@ -32,7 +36,9 @@ type Name =
   | "nodePartitioned"
   | "linkSlow"
   | "nodeDown"
+  | "singleCopy"
   | "logFilling"
+  | "logFull"
   | "nodeNotReady"
   | "nodeDraining"
   | "nodeBehind"
@@ -111,12 +117,31 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
       ({ state }) => (state === "gone" ? "is down" : `is still ${state}`),
     ),
   },
+  singleCopy: {
+    severity: "critical",
+    summary: "The cluster has only one copy of its data. If that node's disk fails, acknowledged messages are lost.",
+    remedy: "Start or replace the other storage node. Until then, take backups with `akasa backup --complete`.",
+    alert: { forMinutes: 5 },
+    find: inCluster(({ nodes, allowsSingleCopy }) => {
+      const [only, other] = nodes.filter(({ stores, state }) => stores && state === "running");
+      if (allowsSingleCopy !== true || only === undefined || other !== undefined) return [];
+      return [{ subject: only.name, warning: `cluster: one copy of the data, on ${only.name}` }];
+    }),
+  },
+  logFull: {
+    severity: "critical",
+    summary: "The replicated log is full, so durable writes are rejected.",
+    remedy: logRemedy,
+    alert: { forMinutes: 1 },
+    find: inCluster(({ spaceProblem }) => when(spaceProblem !== undefined, { warning: `cluster: ${spaceProblem}` })),
+  },
   logFilling: {
     severity: "critical",
     summary: "The replicated log grows while storage nodes are down. Durable writes stop when it is full.",
-    remedy: "Start the stopped storage nodes, or remove them with `akasa cluster leave`.",
+    remedy: logRemedy,
     alert: { forMinutes: 1 },
-    find: inCluster(({ nodes, logRatio = 0 }) => {
+    find: inCluster(({ nodes, logRatio = 0, allowsSingleCopy }) => {
+      if (allowsSingleCopy === true) return [];
       const storing = nodes.filter(({ stores }) => stores);
       const down = storing.filter(({ state }) => state === "gone").length;
       const percent = Math.floor(logRatio * 100);

@@ -91,6 +91,15 @@ export const clusterKeys = {
       "Set `node` to its address, and list only the storage nodes in `nodes`.",
     ],
   },
+  allow_single_copy: {
+    type: ["boolean", "null"],
+    default: null,
+    description: [
+      "During a long outage of the other storage nodes, compact the replicated log, so that one node has the only copy of",
+      "new data. false: keep the log, and reject durable writes when it is full. null: true for a cluster with a witness,",
+      "unless its first witness joined with 0.5.0.",
+    ],
+  },
   floating_address: {
     type: ["string", "null"],
     default: null,

@@ -128,6 +128,10 @@ export interface ClusterStatus {
   readonly isCutOff?: boolean;
   /** The size of the replicated log, relative to the size at which durable writes are rejected. Default: 0. */
   readonly logRatio?: number;
+  /** Why etcd has no space for durable writes. Absent while it has space. */
+  readonly spaceProblem?: string;
+  /** The effective value of `cluster.allow_single_copy`. Default: false. */
+  readonly allowsSingleCopy?: boolean;
 }
 
 /** A configuration file that differs between nodes, or that lacks a committed change. */

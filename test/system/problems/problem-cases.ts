@@ -240,6 +240,8 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
   const states: readonly (readonly [ProblemName, Partial<ClusterStatus>])[] = [
     ["nodeDown", peer({ state: "gone" })],
     ["logFilling", { ...peer({ state: "gone" }), logRatio: 0.2 }],
+    ["logFull", { spaceProblem: "the replicated log is full" }],
+    ["singleCopy", { ...peer({ state: "gone" }), allowsSingleCopy: true }],
     ["nodeUnreachable", peer({ isReachable: false })],
     ["linkSlow", peer({ link: { state: "slow", delaySeconds: 2, pendingBytes: 1 } })],
     ["nodePartitioned", { isCutOff: true }],

@@ -33,14 +33,15 @@ export async function recoverCluster({
 }
 
 function explanationOf(report: RecoveryReport): readonly string[] {
-  const { node, lost, sessions, queuedMessages, retainedMessages, changedAt, hasLog } = report;
+  const { node, lost, sessions, queuedMessages, retainedMessages, changedAt, hasLog, isOutdated } = report;
+  const newerEntries = isOutdated
+    ? "Warning: the cluster continued without this node, and everything since then is lost. Prefer another node."
+    : "Newer entries in the local etcd member are applied as well.";
   const counts = `${sessions} sessions, ${queuedMessages} queued and ${retainedMessages} retained messages`;
   return [
     `${node} becomes a single-node cluster with the contents of its data directory: ${counts}.`,
     `The data last changed at ${new Date(changedAt).toISOString()}.`,
-    hasLog
-      ? "Newer entries in the local etcd member are applied as well."
-      : "The local etcd member is new and has no newer entries.",
+    hasLog ? newerEntries : "The local etcd member is new and has no newer entries.",
     hasLog
       ? "Changes to users, access rules, keys, rules and flows are kept, and reach the nodes that join."
       : "This node keeps its user, access, key, rule and flow files. Copy them to every node that joins.",

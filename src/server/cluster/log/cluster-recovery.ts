@@ -50,6 +50,8 @@ export interface RecoveryReport {
   readonly changedAt: number;
   /** True if etcd still has this cluster's log. Records that the node has not applied yet are then recovered too. */
   readonly hasLog: boolean;
+  /** True if that log was compacted while the node was down, so that only other nodes have the newer data. */
+  readonly isOutdated: boolean;
 }
 
 /** Dependencies of {@link recoverFromNode}. */
@@ -104,7 +106,11 @@ export async function recoverFromNode(
     );
   }
   const names = state === null ? cluster.nodes.map(nodeName) : namesOf(state.list);
-  const report = { ...counts, node, lost: names.filter((name) => name !== node), hasLog: state?.log === position.log };
+  const hasLog = state?.log === position.log;
+  const log = new NodeLog({ client, node: 0, clock: dependencies.clock });
+  const isOutdated = hasLog && !(await log.retainsAfter(position.position));
+  log.close();
+  const report = { ...counts, node, lost: names.filter((name) => name !== node), hasLog, isOutdated };
   if (!confirm(report)) return null;
 
   if (report.hasLog) await replayLog(options, position.log);
@@ -127,7 +133,8 @@ async function startNewLog(options: MemberOptions, state: ClusterState | null, s
   // Every slot in the data must exist, so that this node takes over its sessions.
   const known = state?.homes ?? homesOf({ nodes });
   const homes = Array.from({ length: Math.max(known.length, slots) }, (_, slot) => known[slot] ?? null);
-  const position = await replaceNodeList(client, { log: `${log}`, nodes, homes });
+  const singleCopyDefault = state?.singleCopyDefault ?? (state?.witness === undefined ? undefined : false);
+  const position = await replaceNodeList(client, { log: `${log}`, nodes, homes, singleCopyDefault });
   await using store = await DiskStore.open(config.data_dir);
   // The lost part of the log may have reserved numbers that flows have used.
   await skipFlowNumbers(store.database);

@@ -1,16 +1,26 @@
 import { assert, type Clock, type Logger, pause } from "../../../foundation/base/mod.ts";
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
+import { majorityOf } from "../etcd/etcd-members.ts";
 import type { AlarmOutcome, EtcdSpace, EtcdUsage } from "../etcd/etcd-space.ts";
 import type { ClusterState, Progress } from "../node/membership.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { ReplicatedWriter } from "./replicated-writer.ts";
-import { budgetBytes, compactionRevision, type ReplicaPosition, roomBytes } from "./retention-policy.ts";
+import {
+  allowsSingleCopy,
+  budgetBytes,
+  compactionRevision,
+  type ReplicaPosition,
+  roomBytes,
+} from "./retention-policy.ts";
 import { storageNodes } from "./snapshot-copy.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
 import { timeouts } from "../../../mqtt/mesh/mod.ts";
 
 /** The part of the cluster state that decides how much log is retained. */
-export interface RetentionState extends Pick<ClusterState, "revision" | "end" | "list" | "progress" | "log"> {
+export interface RetentionState extends Pick<
+  ClusterState,
+  "revision" | "end" | "list" | "progress" | "log" | "witness" | "singleCopyDefault"
+> {
   readonly nodes: ReadonlyMap<number, { readonly run: string; readonly isReady: boolean }>;
 }
 
@@ -26,6 +36,8 @@ export interface FlushedReport {
 export interface LogRetentionOptions {
   /** This node's index in the node list. */
   readonly index: number;
+  /** `cluster.allow_single_copy`. Default: null. */
+  readonly singleCopy?: boolean | null;
   readonly space: Pick<EtcdSpace, keyof EtcdSpace>;
   readonly membership: { read(): Promise<RetentionState>; note(progress: Progress): Promise<void> };
   readonly log: Pick<NodeLog, "setRoom">;
@@ -195,7 +207,7 @@ export class LogRetention {
     // A longer log does not help a node that has already lost its part, and must not fill the disk.
     const canReplay = replicas.some((each) => !each.isRunning && each.flushed >= this.#compactedTo);
     this.#snapshotBytes = canReplay && replica.state === "open" ? replica.statistics.storeBytes : 0;
-    await this.#compact(compactionRevision(replicas, usage, this.#snapshotBytes), replicas);
+    await this.#compact(state, replicas, usage, this.#snapshotBytes);
     if (nodes.find((node) => state.nodes.has(node)) === index) await this.#shrinkIfDue(usage);
   }
 
@@ -203,11 +215,18 @@ export class LogRetention {
     await Promise.race([this.replica?.flush(state), pause(this.#options.clock, flushMilliseconds)]);
   }
 
-  /** Returns true if the revision is newer than the previous one. */
-  async #compact(revision: number, replicas: readonly ReplicaPosition[]): Promise<boolean> {
+  /** Returns false if nothing more can be compacted. */
+  async #compact(
+    state: RetentionState,
+    replicas: readonly ReplicaPosition[],
+    usage: EtcdUsage,
+    snapshotBytes = 0,
+  ): Promise<boolean> {
+    const copiesMin = allowsSingleCopy(this.#options.singleCopy ?? null, state) ? 1 : majorityOf(replicas.length);
+    const revision = compactionRevision(replicas, usage, snapshotBytes, copiesMin);
     if (revision <= this.#compactedTo) return false;
     const copies = replicas.filter(({ flushed }) => flushed >= revision).length;
-    assert(2 * copies > replicas.length, "a majority has flushed a record before it is compacted");
+    assert(copies >= copiesMin, "enough nodes have flushed a record before it is compacted");
     await this.#options.space.compact(revision);
     this.#compactedTo = revision;
     return true;
@@ -248,7 +267,7 @@ export class LogRetention {
         : { flushed: report.flushed ?? 0, isRunning: report.flushed !== null };
     });
     await space.deleteStaleParts();
-    const hasCompacted = await this.#compact(compactionRevision(replicas, usage), replicas);
+    const hasCompacted = await this.#compact(state, replicas, usage);
     const { count = 0, nextAt = 0, outcome: previous = "cleared" } = this.#attempts ?? {};
     if (!hasCompacted && clock.now() < nextAt) return;
     // etcd frees the compacted pages in the background, so the first attempt may come too early.

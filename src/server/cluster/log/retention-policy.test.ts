@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compactionRevision, type ReplicaPosition, roomBytes } from "./retention-policy.ts";
+import { allowsSingleCopy, compactionRevision, type ReplicaPosition, roomBytes } from "./retention-policy.ts";
 
 const withinBudget = { quotaBytes: 800, fileBytes: 200, usedBytes: 200, hasAlarm: false };
 const overBudget = { ...withinBudget, usedBytes: 201 };
@@ -38,4 +38,15 @@ test("the log is retained for a stopped node while it is smaller than the store 
       storeBytes,
     );
   assert.deepEqual([revisionAt(1e9, 2e9), revisionAt(1e9, 5e8), revisionAt(3e9, 9e9)], [10, 80, 80]);
+});
+
+test("with a single copy, the log is compacted to the running node, but only beyond the budget", () => {
+  assert.equal(compactionRevision([running(90), stopped(10)], overBudget, 0, 1), 90);
+  assert.equal(compactionRevision([running(90), stopped(10)], withinBudget, 0, 1), 10);
+  assert.equal(compactionRevision([stopped(90), running(10)], overBudget, 0, 1), 10);
+});
+
+test("a witness layout of an earlier release keeps two copies until the setting allows a single copy", () => {
+  const witness = { name: "w", etcdVersions: [] };
+  assert.deepEqual([allowsSingleCopy(null, { witness }), allowsSingleCopy(true, { witness })], [false, true]);
 });

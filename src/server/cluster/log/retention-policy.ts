@@ -1,4 +1,6 @@
+import { majorityOf } from "../etcd/etcd-members.ts";
 import type { EtcdUsage } from "../etcd/etcd-space.ts";
+import type { NodeList } from "../node/node-list.ts";
 
 /** What a storage node needs from the log. */
 export interface ReplicaPosition {
@@ -29,12 +31,30 @@ export function roomBytes({ quotaBytes, usedBytes, hasAlarm }: EtcdUsage): numbe
 }
 
 /**
- * The revision up to which the log can be compacted. Within the budget, the log is retained for all storage nodes.
- * Beyond it, stopped nodes lose their part, but only as far as a majority has flushed: the log is the only other copy.
+ * True if the log may be compacted to the data of one node.
+ * @param setting `cluster.allow_single_copy`
  */
-export function compactionRevision(replicas: readonly ReplicaPosition[], usage: EtcdUsage, snapshotBytes = 0): number {
+export function allowsSingleCopy(
+  setting: boolean | null,
+  { witness, singleCopyDefault }: Pick<NodeList, "witness" | "singleCopyDefault">,
+): boolean {
+  return setting ?? (witness !== undefined && singleCopyDefault === true);
+}
+
+/**
+ * The revision up to which the log can be compacted. Within the budget, the log is retained for all storage nodes.
+ * Beyond it, stopped nodes lose their part, but only as far as `copiesMin` nodes have flushed: the log is the only
+ * other copy.
+ * @param copiesMin default: a majority
+ */
+export function compactionRevision(
+  replicas: readonly ReplicaPosition[],
+  usage: EtcdUsage,
+  snapshotBytes = 0,
+  copiesMin: number = majorityOf(replicas.length),
+): number {
   const positions = replicas.map(({ flushed }) => flushed).toSorted((one, other) => other - one);
   if (usage.usedBytes <= budgetBytes(usage, snapshotBytes)) return positions.at(-1) ?? 0;
-  const ofMajority = positions[Math.floor(positions.length / 2)] ?? 0;
-  return Math.min(ofMajority, ...replicas.flatMap(({ flushed, isRunning }) => (isRunning ? [flushed] : [])));
+  const copied = positions[copiesMin - 1] ?? 0;
+  return Math.min(copied, ...replicas.flatMap(({ flushed, isRunning }) => (isRunning ? [flushed] : [])));
 }

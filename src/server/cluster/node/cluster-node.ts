@@ -17,6 +17,8 @@ import { leaderOf } from "../etcd/etcd-members.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { ClusterDrain, type ClusterDrainOptions, drainTargets } from "../lifecycle/cluster-drain.ts";
 import { ClusterRebalance } from "../lifecycle/cluster-rebalance.ts";
+import { spaceMessages } from "../log/log-retention.ts";
+import { allowsSingleCopy } from "../log/retention-policy.ts";
 import { expiryOf } from "../peer/node-tls.ts";
 import { raiseVersions } from "../lifecycle/stored-versions.ts";
 import { type ConfigurationHost, NodeConfiguration } from "../configuration/node-configuration.ts";
@@ -186,7 +188,8 @@ export class ClusterNode implements ClusterPeers {
   }
 
   get cluster(): ClusterStatus {
-    const { name, index } = this.#options;
+    const { name, index, config } = this.#options;
+    const spaceProblem = this.#current?.run.retention.problem ?? null;
     const obstacle = this.#obstacle;
     const nodes = this.#latest === null ? [] : readNodes(this.#latest, index, this.#current?.run.relay ?? null);
     return {
@@ -203,6 +206,8 @@ export class ClusterNode implements ClusterPeers {
       refused: refusalsIn(this.#latest),
       storeRepairs: this.#options.health.recentRepairs,
       logRatio: this.#current?.run.retention.ratio ?? 0,
+      ...(spaceProblem === null ? {} : { spaceProblem: spaceMessages[spaceProblem] }),
+      allowsSingleCopy: allowsSingleCopy(config.cluster.allow_single_copy, this.#latest ?? {}),
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
     };

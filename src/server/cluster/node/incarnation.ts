@@ -433,6 +433,7 @@ function retentionOf(
 ): LogRetention {
   const retention: LogRetention = new LogRetention({
     index,
+    singleCopy: config.cluster.allow_single_copy,
     space: new EtcdSpace({ client, clock, isManaged: config.cluster.etcd.length === 0 }),
     membership,
     log,

@@ -87,6 +87,7 @@ export interface ClusterState {
   readonly list: readonly ListedNode[];
   readonly homes: SlotHomes;
   readonly witness?: NodeList["witness"];
+  readonly singleCopyDefault?: NodeList["singleCopyDefault"];
   readonly restoredOn?: NodeList["restoredOn"];
   /** Running nodes, by node index. */
   readonly nodes: ReadonlyMap<number, Revised<NodeEntry>>;
@@ -377,6 +378,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     list: whole.nodes,
     homes: homesOf(whole),
     witness: whole.witness,
+    singleCopyDefault: whole.singleCopyDefault,
     nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision(entry) as Revised<NodeEntry>])),
     restoredOn: whole.restoredOn,
     busy: new Set(busy.map((entry) => numberOf(entry, Prefix.busy))),

@@ -37,6 +37,11 @@ export interface NodeList {
   readonly beganEmpty?: boolean;
   /** A machine that runs only an etcd member. It has no index, slots or links, so it is not among the nodes. */
   readonly witness?: { readonly name: string; readonly etcdVersions: readonly string[] } | undefined;
+  /**
+   * The default of `cluster.allow_single_copy` while there is a witness. The first witness sets it, so a cluster that
+   * got its witness from 0.5.0 keeps two copies.
+   */
+  readonly singleCopyDefault?: boolean | undefined;
   /** The node that had the data, if the cluster was created by a restore. */
   readonly restoredOn?: string;
 }
@@ -102,7 +107,7 @@ export function removeFromNodeList(
     const { nodes, ...rest } = known(before);
     if (rest.witness?.name === name) {
       check(storageNodeNames(nodes));
-      return { list: { ...rest, nodes, witness: undefined } };
+      return { list: { ...rest, nodes, witness: undefined, singleCopyDefault: rest.singleCopyDefault ?? false } };
     }
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
     if (number < 0) throw usage(`${name} is not in the cluster, whose nodes are ${namesOf(nodes).join(", ")}`);

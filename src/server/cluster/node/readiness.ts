@@ -1,4 +1,3 @@
-import { spaceMessages } from "../log/log-retention.ts";
 import type { Incarnation } from "./incarnation.ts";
 import type { Obstacle } from "./join-status.ts";
 
@@ -30,13 +29,15 @@ export function rejoinObstacle(cause: EndCause, step: Obstacle | null): Obstacle
   return step.cause === "starting" ? { cause: "dead", message: `${unreadyMessages.dead}; ${step.message}` } : step;
 }
 
-/** Why a running node must not get new clients; null if it is ready. */
+/**
+ * Why a running node must not get new clients; null if it is ready. A full log is no reason: it affects all nodes
+ * alike, and only their durable writes.
+ */
 export function runningObstacle({ isCutOff, data, retention, relay }: Incarnation): Obstacle | null {
   if (isCutOff) {
     const { cause, message } = obstacleOf(retention.usage?.isLeaderless === true ? "noQuorum" : "cutOff");
     const isAlone = relay.audible.length === 0 && relay.silent(0).length > 0;
     return { cause, message: isAlone ? `${message}; ${aloneMessage}` : message };
   }
-  if (retention.problem !== null) return { cause: "noSpace", message: spaceMessages[retention.problem] };
   return data.kind === "serving" && data.store.replica === null ? obstacleOf("noData") : null;
 }

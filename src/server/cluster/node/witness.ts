@@ -20,6 +20,7 @@ export async function recordWitness(client: EtcdClient, name: string): Promise<v
     const { name: other = name } = list.witness ?? {};
     if (other !== name || namesOf(list.nodes).includes(name))
       throw new AkasaError("config_invalid", `cluster.witness: first remove ${other} with akasa cluster leave`);
-    return { list: { ...list, witness: { name, etcdVersions } } };
+    const singleCopyDefault = list.singleCopyDefault ?? list.witness === undefined;
+    return { list: { ...list, singleCopyDefault, witness: { name, etcdVersions } } };
   });
 }
