@@ -116,7 +116,10 @@ interface TenantLimited {
 export interface InOrderOptions<Message> {
   /** Returns true for a message that full queues must accept beyond their limits. */
   readonly mustTake?: (message: Message) => boolean;
-  /** While this returns true, the messages wait for full links, and until they have crossed. Default: no wait. */
+  /**
+   * While this returns true, the messages wait for full links, and until they have crossed. A message whose wait ends
+   * early does not count as accepted. Default: no wait.
+   */
   readonly mayWait?: () => boolean;
   /** Called in addition to `onImpossible` for a message that the checks refuse. */
   readonly onRefused?: (message: Message, reason: string) => void;
@@ -142,7 +145,6 @@ export async function publishInOrder<Message extends OutgoingMessage>(
   /** Resolves with the next message if it has to wait for a link. */
   const publishSome = async (): Promise<Publication | null> => {
     journal.begin();
-    const hasTime = mayWait?.() === true;
     let result: boolean | Publication = true;
     while (result === true && taken < messages.length) {
       const verdict = checked?.[taken];
@@ -154,7 +156,11 @@ export async function publishInOrder<Message extends OutgoingMessage>(
           onImpossible(message, verdict.reason);
           onRefused?.(message, verdict.reason);
         } else if (verdict?.kind !== "dropped")
-          result = offer(shard, message, { whenFull, mayWait: hasTime && taken !== pacedIndex, onCrossing });
+          result = offer(shard, message, {
+            whenFull,
+            mayWait: mayWait !== undefined && taken !== pacedIndex,
+            onCrossing,
+          });
       } catch (error) {
         if (!(error instanceof TypeError)) throw error;
         onImpossible(message, error.message);
@@ -174,17 +180,18 @@ export async function publishInOrder<Message extends OutgoingMessage>(
     }
     pacedIndex = taken;
     await claims.pacing.pace(waiting, router.topics.findName(waiting.topic.name), mayWait);
+    if (mayWait?.() === false) return Math.min(taken, await firstLost(crossings, mayWait, loop));
   }
 }
 
-/** Waits for a batch's crossings, by message index. Returns the index of the first that has failed, or infinity. */
+/** Waits for a batch's crossings, by message index. Returns the first unconfirmed index, or infinity. */
 async function firstLost(
   crossings: ReadonlyMap<number, Promise<boolean>>,
   mayWait: () => boolean,
   loop: Loop,
 ): Promise<number> {
   for (const [index, crossing] of crossings) {
-    while (!(await isInTime(crossing, loop, mayWait() ? crossingPollMilliseconds : 0))) if (!mayWait()) return Infinity;
+    while (!(await isInTime(crossing, loop, mayWait() ? crossingPollMilliseconds : 0))) if (!mayWait()) return index;
     if (!(await crossing)) return index;
   }
   return Infinity;

@@ -107,7 +107,7 @@ test("a waiting message from a flow delays only the later messages of that flow"
   assert.deepEqual([sizesAt(site), await taken], [[1, 5, large.length, 3], 3]);
 });
 
-test("a flow's batch that cannot wait any longer leaves immediately, and crosses the link only once", async () => {
+test("a flow's batch that cannot wait any longer is neither sent nor confirmed", async () => {
   await using site = await fullLink();
   const carrier = site.cluster.network.carrier(remote);
   carrier.hold(1);
@@ -116,13 +116,21 @@ test("a flow's batch that cannot wait any longer leaves immediately, and crosses
   await site.elapse(3);
   isRunning = false;
   await site.elapse(2);
-  assert.equal(await taken, 3);
+  assert.equal(await taken, 1);
   site.open();
-  const inTransit = site.cluster.network.carrier(1).waiting(remote);
-  assert.ok(inTransit < large.length * 1.02, `${inTransit}`);
   carrier.release(1);
   await site.elapse(2);
-  assert.deepEqual(sizesAt(site), [1, large.length, 3]);
+  assert.deepEqual(sizesAt(site), [1]);
+});
+
+test("a flow's large message is not confirmed if its wait ends while it is in transit", async () => {
+  await using site = await slowLink();
+  site.cluster.network.carrier(remote).hold(1);
+  const taken = site.cluster.actions[1]?.publishInOrder(flowOutput.slice(0, 2), () => assert.fail(), {
+    mayWait: () => false,
+  });
+  await site.elapse(2, 100);
+  assert.equal(await taken, 1);
 });
 
 test("delayed messages are dropped if their sender loses its access while they wait for a link", async () => {

@@ -197,12 +197,12 @@ it("a slow flow that others publish to takes little beyond its limit, however mu
   assert.equal(queuedMessages, 1100);
 });
 
-for (const end of ["half of its timeout passes", "it stops"]) {
-  it(`a flow's output waits for cluster links until ${end}`, async () => {
+for (const [kind, input] of Object.entries({ topics: { from: ["a"] }, HTTP: { source: { http: true } } })) {
+  it(`the output of a flow from ${kind} waits for cluster links until the flow has stopped`, async () => {
     await using broker = new MemoryBroker();
     const { shard, clock } = broker;
     const directory = temporaryFolder("flows-paced");
-    writeFileSync(join(directory, "copy.yaml"), JSON.stringify({ from: ["a"], to: { topic: "'b'" } }));
+    writeFileSync(join(directory, "copy.yaml"), JSON.stringify({ ...input, to: { topic: "'b'" } }));
     const taken = Promise.withResolvers<number>();
     const batches: { mayWait?: () => boolean }[] = [];
     const flows = new Flows({
@@ -220,13 +220,13 @@ for (const end of ["half of its timeout passes", "it stops"]) {
     const publisher = broker.stream();
     publisher.connect("p");
     publisher.publish("a", "x", { qos: 1 });
+    const sent = flows.send("copy", { payload: Buffer.from("x"), contentType: "" });
     while (batches.length === 0) await broker.advance(0.0001);
+    clock.advance(15_001);
     const before = batches[0]?.mayWait?.();
-    const stopping = end === "it stops" ? flows.stop() : null;
-    if (stopping === null) clock.advance(15_001);
-    const after = batches[0]?.mayWait?.();
     taken.resolve(1);
-    await Promise.all([stopping ?? flows.stop(), broker.advance(10)]);
-    assert.deepEqual([before, after], [true, false]);
+    await Promise.all([flows.stop(), broker.advance(10)]);
+    assert.deepEqual([before, batches[0]?.mayWait?.()], [true, false]);
+    assert.equal((await sent)?.outcome, kind === "HTTP" ? "later" : undefined);
   });
 }

@@ -703,8 +703,7 @@ export class Flows {
 
   #receive(message: FromFlowThread, reply: (message: ToFlowThread) => void): void {
     if (message.kind === "publish") {
-      const flow = this.#flows.byNumber("running", message.flow)?.flow;
-      void publishOutput({ ...this.#dependencies, flows: this.#flows }, flow, message.bytes).then((result) =>
+      void publishOutput({ ...this.#dependencies, flows: this.#flows }, message.flow, message.bytes).then((result) =>
         reply({ kind: "published", batch: message.batch, ...result }),
       );
       return;

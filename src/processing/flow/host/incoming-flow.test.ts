@@ -38,3 +38,21 @@ it("messages of programs do not pile up while this broker refuses them: the prog
   flow.done(published);
   assert.equal((await next).outcome, "published");
 });
+
+it("the retries of an HTTP sender are not queued behind its overdue message", async () => {
+  let sent = 0;
+  const clock = new ManualClock();
+  const flow = new IncomingFlow(definition, {
+    send: () => void sent++,
+    control: () => {},
+    clock,
+    logger: silentLogger,
+  });
+  const first = flow.send(message);
+  clock.advance(8000);
+  const retry = flow.send(message);
+  flow.done(published);
+  void flow.send(message);
+  assert.equal(sent, 2);
+  assert.deepEqual([(await first).outcome, (await retry).outcome], ["later", "later"]);
+});

@@ -49,6 +49,8 @@ export class IncomingFlow {
   readonly #batch = new IncomingBatch();
   /** Callbacks of pending HTTP messages, oldest first. */
   readonly #waiting: ((report: SentReport) => void)[] = [];
+  /** The number of leading entries of {@link #waiting} whose senders were asked to retry. */
+  #overdue = 0;
   #isPaused: boolean;
   /** Why the flow was paused automatically; empty for a manual pause or if it is running. */
   #pauseReason = "";
@@ -126,7 +128,7 @@ export class IncomingFlow {
   /** Publishes a message received over HTTP. The default topic is the flow's name. */
   send({ payload, contentType }: SentMessage): Promise<SentReport> {
     // Otherwise the message would wait in memory, and be published once for each of the sender's retries.
-    if (this.#isPaused || this.#update.state !== "running") return Promise.resolve(later);
+    if (this.#isPaused || this.#update.state !== "running" || this.#overdue > 0) return Promise.resolve(later);
     const { clock, send } = this.#dependencies;
     const { name } = this.definition;
     const publication = new Publication({
@@ -142,7 +144,10 @@ export class IncomingFlow {
     this.#batch.add(publication, clock.wallTime());
     const { promise, resolve } = Promise.withResolvers<SentReport>();
     this.#waiting.push(resolve);
-    const timer = clock.after(sendTimeoutMilliseconds, () => resolve(later));
+    const timer = clock.after(sendTimeoutMilliseconds, () => {
+      this.#overdue = this.#waiting.indexOf(resolve) + 1;
+      resolve(later);
+    });
     send(this.#batch.take());
     return promise.finally(() => timer.cancel());
   }
@@ -155,6 +160,7 @@ export class IncomingFlow {
     this.#dead += dead.length;
     this.#expired += expired.length;
     const last = dead.at(-1);
+    this.#overdue = Math.max(0, this.#overdue - 1);
     this.#waiting.shift()?.(reportOf(result));
     if (last === undefined) return;
     const { name: flow } = this.definition;

@@ -1,10 +1,9 @@
 // Publishes the output of a flow on this broker.
-import type { Clock, Logger } from "../../../foundation/base/mod.ts";
+import type { Logger } from "../../../foundation/base/mod.ts";
 import { readBatch } from "../batch.ts";
 import { isDeadlocked } from "./deadlock.ts";
 import type { FlowTable } from "./flow-table.ts";
 import { Flow } from "./flow.ts";
-import type { IncomingFlow } from "./incoming-flow.ts";
 import { type PublishedMessage, publishedMessageOf, servesSeveralTenants } from "./published-message.ts";
 
 /** Dependencies of {@link publishOutput}. */
@@ -20,7 +19,6 @@ export interface OutputDependencies {
     },
   ) => Promise<number>;
   readonly logger: Logger;
-  readonly clock: Clock;
   /** The flows of this shard. */
   readonly flows: FlowTable;
 }
@@ -35,12 +33,13 @@ export interface PublishedOutput {
 
 const tenantLimit = "a quota or a queue of the message's tenant is full";
 
-/** @param flow the batch's flow; undefined if it is closing */
+/** @param number identifies the batch's flow */
 export async function publishOutput(
-  { publish, logger, clock, flows }: OutputDependencies,
-  flow: Flow | IncomingFlow | undefined,
+  { publish, logger, flows }: OutputDependencies,
+  number: number,
   bytes: Uint8Array,
 ): Promise<PublishedOutput> {
+  const flow = flows.byNumber("running", number)?.flow;
   const refusals: [index: number, reason: string][] = [];
   const isShared = flow !== undefined && servesSeveralTenants(flow.definition);
   const messages = readBatch(bytes).map(({ publication }, index) => {
@@ -55,8 +54,8 @@ export async function publishOutput(
   const onRefused = (message: PublishedMessage, reason: string): void => {
     refusals.push([messages.indexOf(message), reason]);
   };
-  const startedAt = clock.now();
-  const mayWait = (): boolean => flow !== undefined && mayWaitForLinks(flows, flow, clock.now() - startedAt);
+  // The output of a closed flow must not follow the output of its next version, which repeats the batch.
+  const mayWait = (): boolean => (flows.byNumber("running", number) ?? flows.byNumber("closing", number)) !== undefined;
   let taken = await publish(messages, onImpossible, { mayWait, onRefused });
   // Messages from a source wait at the source, so they cannot be part of a deadlock.
   if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, refusals };
@@ -68,15 +67,8 @@ export async function publishOutput(
   const refused = messages[taken];
   if (refused !== undefined && isInCycle(refused) && flow.mayOverfill) {
     // Each message published this way also leaves this flow's own queue.
-    taken += await publish(messages.slice(taken), onImpossible, { mustTake: isInCycle, onRefused });
+    taken += await publish(messages.slice(taken), onImpossible, { mustTake: isInCycle, mayWait, onRefused });
   }
   if (taken === messages.length) flow.refusedBy([]);
   return { taken, refusals };
-}
-
-/** A batch must leave before anything repeats it: an HTTP sender, the flow's next version, or a write timeout. */
-function mayWaitForLinks(flows: FlowTable, flow: Flow | IncomingFlow, waitedMilliseconds: number): boolean {
-  const { name, source, timeout_seconds: timeoutSeconds } = flow.definition;
-  const isRunning = flows.running(name)?.flow === flow && flow.pauseReason === null;
-  return source?.connection !== null && isRunning && waitedMilliseconds < (timeoutSeconds * 1000) / 2;
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { ManualClock } from "../../../foundation/base/mod.ts";
+import { ManualClock, nextTurn } from "../../../foundation/base/mod.ts";
 import { readBatch } from "../batch.ts";
 import { batchOf } from "../../../../test/contract/flow/system-under-test.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
@@ -11,6 +11,7 @@ it("what the last select has made is published if no other payload is named", as
   const published: string[] = [];
   const connection: BrokerSettings = {
     isBridge: false,
+    overdue: new WeakMap(),
     publish(bytes) {
       published.push(...readBatch(bytes).map(({ publication }) => publication.payload.toString()));
       return Promise.resolve(1);
@@ -34,6 +35,7 @@ it("what this broker has refused comes again, in order, and what it has does not
   let refused = "2";
   const connection: BrokerSettings = {
     isBridge: false,
+    overdue: new WeakMap(),
     publish(bytes) {
       const payloads = readBatch(bytes).map(({ publication }) => publication.payload.toString());
       const taken = payloads.includes(refused) ? payloads.slice(0, payloads.indexOf(refused)) : payloads;
@@ -63,6 +65,7 @@ async function publishedBy(flow: string, batch: Uint8Array): Promise<Uint8Array 
   const published: Uint8Array[] = [];
   const connection: BrokerSettings = {
     isBridge: false,
+    overdue: new WeakMap(),
     publish(bytes) {
       published.push(bytes);
       return Promise.resolve(1);
@@ -85,4 +88,38 @@ it("a flow processes what another flow has published here, but not its own outpu
   const split = (await publishedBy("split", batchOf(["1"], 1))) ?? assert.fail("nothing is published");
   const alarm = (await publishedBy("alarms", split)) ?? assert.fail("nothing is published of what a flow has made");
   assert.equal(await publishedBy("split", alarm), null);
+});
+
+it("a write that times out is not published again, and is confirmed only when it completes", async () => {
+  const [clock, crossing, states] = [new ManualClock(), Promise.withResolvers<number>(), [] as string[]];
+  let attempts = 0;
+  const connection: BrokerSettings = {
+    isBridge: false,
+    overdue: new WeakMap(),
+    publish() {
+      attempts++;
+      return crossing.promise;
+    },
+  };
+  const target = { topic: "topic", payload: null, qos: null, max_hops: 1 };
+  const writer = new FlowWriter({
+    steps: new FlowSteps([], broker.expressions(target)),
+    open: (signal) => broker.open({ flow: "copy", connection, target, signal }),
+    timeoutMilliseconds: 1000,
+    clock,
+    onUpdate: ({ state }) => void states.push(state),
+  });
+  const elapse = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      await nextTurn();
+      clock.advance(1000);
+    }
+  };
+  const writing = writer.write(batchOf(["1", "2", "3", "4"], 1));
+  await elapse(600);
+  assert.equal(states.at(-1), "retrying");
+  crossing.resolve(4);
+  await elapse(120);
+  assert.deepEqual([(await writing).written, attempts], [4, 1]);
+  await writer.close();
 });

@@ -27,6 +27,18 @@ export interface BrokerSettings {
   readonly publish: (batch: Uint8Array, onRefused?: (index: number, reason: string) => void) => Promise<number>;
   /** True if the messages come from another broker, so that they could loop back to it. */
   readonly isBridge: boolean;
+  /**
+   * The writes that have timed out, by row. They continue, so a retry awaits them. Otherwise a message that needs
+   * longer than the timeout to cross a cluster link would be published again and again.
+   */
+  readonly overdue: WeakMap<Row, Promise<Written>>;
+}
+
+/** The result of a write. */
+interface Written {
+  /** The rows to retry. */
+  readonly left: readonly Row[];
+  readonly refusals: readonly Refusal[];
 }
 
 /** The sink that publishes on this broker. */
@@ -69,7 +81,28 @@ class BrokerDriver implements Driver {
     this.#target = target;
   }
 
-  async write(rows: readonly Row[]): Promise<readonly Refusal[]> {
+  async write(rows: readonly Row[], signal: AbortSignal): Promise<readonly Refusal[]> {
+    const { overdue } = this.#settings;
+    const earlier = overdue.get(rows[0] as Row);
+    const covered = earlier === undefined ? rows : rows.filter((row) => overdue.get(row) === earlier);
+    const writing = earlier ?? this.#publish(rows);
+    signal.addEventListener("abort", () => {
+      for (const row of covered) overdue.set(row, writing);
+    });
+    const { left, refusals } = await writing;
+    signal.throwIfAborted();
+    if (earlier === undefined && left.length === 0) return refusals;
+    for (const row of covered) overdue.delete(row);
+    const done = new Set<Refusal["row"]>(covered);
+    for (const row of left) done.delete(row);
+    // Rows after the refused row are retried, and would otherwise be reported twice.
+    const final = refusals.filter(({ row }) => done.has(row));
+    if (done.size === rows.length) return final;
+    const error = withSummary(new Error("this broker is refusing messages: a limit is reached, or its store is full"));
+    throw new PartlyWritten(error, done, final);
+  }
+
+  async #publish(rows: readonly Row[]): Promise<Written> {
     const refusals: Refusal[] = [];
     const batch = new BatchWriter();
     /** Indexes of the rows in the batch. */
@@ -104,13 +137,7 @@ class BrokerDriver implements Driver {
       refusals.push({ row: rows[indexes[at] as number] as Row, reason, summary: reason });
     };
     const count = indexes.length === 0 ? 0 : await this.#settings.publish(batch.take(), onRefused);
-    const left = indexes[count];
-    if (left === undefined) return refusals;
-    const error = withSummary(new Error("this broker is refusing messages: a limit is reached, or its store is full"));
-    // Rows after the refused row are retried, and would otherwise be reported twice.
-    const done = new Set<Refusal["row"]>(rows.slice(0, left));
-    const final = refusals.filter(({ row }) => done.has(row));
-    throw new PartlyWritten(error, done, final);
+    return { left: rows.slice(indexes[count] ?? rows.length), refusals };
   }
 
   close(): void {

@@ -161,7 +161,11 @@ class FlowThread {
     const { name, connection, target, timeout_seconds: timeoutSeconds } = definition;
     const secrets = new ConnectionSecrets(connection, { env: process.env, directory });
     const isFromBroker = definition.source?.connection?.system === "mqtt";
-    const own: BrokerSettings = { publish: (...batch) => this.#publish(flow, ...batch), isBridge: isFromBroker };
+    const own: BrokerSettings = {
+      publish: (...batch) => this.#publish(flow, ...batch),
+      isBridge: isFromBroker,
+      overdue: new WeakMap(),
+    };
     const shared = isBridge(connection) ? { bridge: () => this.bridges.get(connection.name) } : {};
     const onRun = (isRunning: boolean): void => {
       if (isRunning) this.#running.push(flow);
