@@ -68,11 +68,11 @@ scenario(
     await publish();
     await assertWritten();
 
-    // The first slot fails over to a node without flow files, where its flows seem to be deleted.
+    // The first slot fails over to a node without flow files.
     for (const machine of [1, 2]) for (const flow of flows) rmSync(join(directoryOf(machine), `${flow}.yaml`));
     await machines.end(0, "node");
     await publish();
-    await eventually(() => assert.match(logOf(1) + logOf(2), /flow removed|flow queue is orphaned/));
+    await eventually(() => assert.match(logOf(1) + logOf(2), /flow file is missing on this node/));
     machines.run(0, "node");
     await machines.listens(0);
     await publish();

@@ -27,8 +27,7 @@ export async function coordinateFlows(
   const { actions, mesh, journal } = shard;
   const coordinator = new FlowCoordinator({
     ...placementOf(shard, dependencies, node),
-    // After a failover to a node without the files, the flows only seem to be deleted, and return with their node.
-    keepsPositions: () => node?.isHome === false && flowFilesIn(dependencies.directory).length === 0,
+    isFailedOver: node?.isHome === false,
     slots: () => (mesh?.pendingShards() !== null ? null : node === null ? 1 : mesh.indexCount),
     assign: (assignment) => actions.call("assignFlows", assignment),
     committed: async () => journal.admit("add") === "admitted" && (await journal.attempted()),

@@ -5,6 +5,7 @@ import { it } from "node:test";
 import { useBuiltThreads } from "../../../../test/kit/built-threads.ts";
 import { temporaryFolder } from "../../../../test/kit/temporary-folder.ts";
 import { type Logger, ManualClock, silentLogger } from "../../../foundation/base/mod.ts";
+import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
 import { DurableBroker } from "../../../../test/fixtures/shard/durable-broker.ts";
 import { MemoryBroker } from "../../../../test/fixtures/shard/memory-broker.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
@@ -230,3 +231,36 @@ for (const [kind, input] of Object.entries({ topics: { from: ["a"] }, HTTP: { so
     assert.equal((await sent)?.outcome, kind === "HTTP" ? "later" : undefined);
   });
 }
+
+it("after a failover, the queue of a flow whose file is missing takes messages until it is deleted", async () => {
+  await using broker = new MemoryBroker();
+  const { shard, clock, actions } = broker;
+  const queueLimits = { queuedMessagesMax: 5, storedMessagesMax: 0, queuedBytesMax: 1e9 };
+  const earlier = shard.openLocalClient({
+    clientId: "$flow/readings",
+    queueLimits,
+    windowMessages: 1,
+    windowBytes: 1,
+    receive: () => {},
+  });
+  earlier.subscribe(["a" as TopicFilter]);
+  earlier.close();
+  const flows = new Flows({
+    directory: temporaryFolder("flows-missing"),
+    mayLackFile: () => true,
+    openClient: (given) => shard.openLocalClient(given),
+    publish: (messages) => Promise.resolve(messages.length),
+    sessions: shard.sessions.local,
+    wallTimeOf: (moment) => moment,
+    clock,
+    logger: silentLogger,
+  });
+  await actions.publish({ topic: "a", payload: "x", qos: 1 });
+  assert.deepEqual(
+    flows.read().map(({ state, queuedMessages }) => [state, queuedMessages]),
+    [["invalid", 1]],
+  );
+  await flows.deleteQueue("readings");
+  assert.deepEqual(flows.read(), []);
+  await flows.stop();
+});

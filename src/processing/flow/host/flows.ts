@@ -58,8 +58,8 @@ export interface FlowsDependencies {
   readonly storage?: BridgeStorage;
   /** Loads the streams. Absent, or resolves with null: the broker has no store. */
   readonly streams?: () => Promise<Streams | null>;
-  /** Returns true while orphaned flows must keep their positions in streams. Default: never. */
-  readonly keepsPositions?: () => boolean;
+  /** Returns true if only a failed cluster node may have the flow's file. Default: never. */
+  readonly mayLackFile?: (flow: string) => boolean;
   /** The file that records crashes of the flow thread. Absent: no message survives the process. */
   readonly crashFile?: string | undefined;
   /** Absent: this shard runs all flows. */

@@ -3,7 +3,6 @@
 import type { Logger } from "../../../foundation/base/mod.ts";
 import { DropReason, type LocalClient, type LocalSession } from "../../../mqtt/session/mod.ts";
 import { queueDefaults } from "../definition/flow-keys.ts";
-import { mayHaveCursor } from "../definition/stream-address.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { type FlowState, type FlowStatus, isAlmostFull } from "./flow.ts";
 import { type MoveNames, moveOf, QueueMove, type QueueMoveDependencies } from "./queue-move.ts";
@@ -26,8 +25,8 @@ export interface InactiveQueuesDependencies extends QueueMoveDependencies {
   readonly ownerOf: (name: string) => QueueOwner;
   /** Called when a move has released the queues of both flows. */
   readonly onMoved: (names: MoveNames) => void;
-  /** Returns true while orphaned flows must keep their positions in streams. */
-  readonly keepsPositions?: () => boolean;
+  /** Returns true if only a failed cluster node may have the flow's file. Default: never. */
+  readonly mayLackFile?: (flow: string) => boolean;
   readonly logger: Logger;
 }
 
@@ -87,9 +86,11 @@ export class InactiveQueues {
   /** Applies the owner's state to each queue, and logs changes. Call after a change and once per second. */
   update(): void {
     for (const name of this.#names()) {
-      const owner = this.#dependencies.ownerOf(name);
+      const owner = this.#ownerOf(name);
       const session = this.#dependencies.sessions.get(`$flow/${name}`);
       if (owner.kind === "active" || this.isMoving(name) || session?.online === true) continue;
+      if (owner.kind === "invalid" && !this.#inactive.has(name) && this.#dependencies.ownerOf(name).kind === "none")
+        this.#dependencies.logger.error("flow file is missing on this node; messages stay queued", { flow: name });
       const inactive = this.#inactiveOf(name);
       if (owner.kind === "none") this.#orphan(name, inactive, owner.reason);
       if (session === undefined) continue;
@@ -127,6 +128,7 @@ export class InactiveQueues {
 
   /** Starts a move. `started` resolves when the move would continue after a crash, and `done` when it has ended. */
   move(names: MoveNames): { readonly started: Promise<void>; readonly done: Promise<boolean> } {
+    if (this.#inactive.has(names.from)) this.#orphan(names.from, this.#inactiveOf(names.from), "it is being moved");
     this.release(names.from);
     this.release(names.to);
     const move = new QueueMove(names, this.#dependencies);
@@ -146,6 +148,18 @@ export class InactiveQueues {
     this.#dependencies.logger.info("flow queue move completed", { ...move.names, duplicates: move.duplicates });
     this.#dependencies.onMoved(move.names);
     return true;
+  }
+
+  /** After a failover, a missing file does not show that a subscribed flow was removed, so its queue keeps filling. */
+  #ownerOf(name: string): QueueOwner {
+    const { ownerOf, sessions, mayLackFile } = this.#dependencies;
+    const owner = ownerOf(name);
+    if (owner.kind !== "none" || mayLackFile?.(name) !== true) return owner;
+    if ((sessions.get(`$flow/${name}`)?.subscriptions.size ?? 0) === 0) return owner;
+    return {
+      kind: "invalid",
+      problem: `${name}.yaml is missing on the node that has taken over; messages stay queued`,
+    };
   }
 
   #moveWith(name: string): QueueMove | undefined {
@@ -172,8 +186,8 @@ export class InactiveQueues {
   }
 
   #statusOf(name: string): FlowStatus | null {
-    const { sessions, ownerOf, clock } = this.#dependencies;
-    const owner = ownerOf(name);
+    const { sessions, clock } = this.#dependencies;
+    const owner = this.#ownerOf(name);
     const move = this.#moveWith(name);
     const session = sessions.get(`$flow/${name}`);
     const transfer = move?.names.to === name ? move.transfer : undefined;
@@ -213,16 +227,13 @@ export class InactiveQueues {
 
   /** Unsubscribes an orphaned queue, which would otherwise fill up and refuse publishers. */
   #orphan(name: string, inactive: Inactive, reason: string): void {
-    const { sessions, openClient, keepsPositions, logger } = this.#dependencies;
+    const { sessions, openClient, logger } = this.#dependencies;
     const session = sessions.get(`$flow/${name}`);
     inactive.almostFull = false;
-    const cursors = Array.from(session?.subscriptions ?? [], ({ node }) => node.filter).filter(mayHaveCursor);
-    const kept = cursors.length > 0 && keepsPositions?.() === true ? cursors : [];
-    const wasSubscribed =
-      session !== undefined && (session.subscriptions.size > kept.length || session.refusesWhenFull);
+    const wasSubscribed = session !== undefined && (session.subscriptions.size > 0 || session.refusesWhenFull);
     if (wasSubscribed) {
       const client = openClient({ clientId: session.clientId, queueLimits: session.queueLimits, ...noDelivery });
-      client.subscribe(kept);
+      client.subscribe([]);
       client.close();
     }
     if (inactive.isLogged) return;

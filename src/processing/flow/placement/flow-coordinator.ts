@@ -13,6 +13,8 @@ import { StoredValues } from "../host/stored-values.ts";
 
 /** Dependencies of a {@link FlowCoordinator}. */
 export interface CoordinatorDependencies extends PlacementDependencies {
+  /** True if this shard stands in for the cluster node whose files define the flows. Default: false. */
+  readonly isFailedOver?: boolean;
   /** The number of slots that can run flows; 1 outside a cluster, and null until all shards are ready. */
   readonly slots: () => number | null;
   /** Resolves with null if the slot does not respond. */
@@ -68,6 +70,8 @@ export class FlowCoordinator implements FlowShare {
   readonly #needed: string[] = [];
   /** The last valid definition of each assigned flow. */
   readonly #definitions = new Map<string, FlowDefinition>();
+  /** The flows that have had a file on this node since this shard started. */
+  readonly #hadFile = new Set<string>();
   /** The directory as it was last read. */
   #read: FlowFolder | null = null;
   #latest: GroupedFolder = { flows: [], problems: new Map(), connections: new Map(), groups: [] };
@@ -87,7 +91,8 @@ export class FlowCoordinator implements FlowShare {
     this.pauses = new StoredPauses(dependencies);
     this.#stored = new StoredValues("flow", dependencies);
     this.#placements = new Map(this.#stored.read(placementsClientId).map((placement) => [placement.flow, placement]));
-    this.flows = new Flows({ ...dependencies, share: this });
+    const mayLackFile = (flow: string): boolean => dependencies.isFailedOver === true && !this.#hadFile.has(flow);
+    this.flows = new Flows({ ...dependencies, mayLackFile, share: this });
     this.#timer = dependencies.clock.after(movingMilliseconds, () => void this.#reconcile());
   }
 
@@ -95,6 +100,7 @@ export class FlowCoordinator implements FlowShare {
     if (folder !== this.#read) {
       const sources = { env: process.env, directory: this.#dependencies.directory ?? "." };
       this.#read = folder;
+      for (const name of [...namesOf(folder.flows), ...folder.problems.keys()]) this.#hadFile.add(name);
       this.#latest = { ...folder, groups: groupFlows(folder.flows, sources) };
       this.#targets.clear();
       this.#followFiles();
