@@ -2,7 +2,7 @@
 // start. Only the first node forbids a single copy.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";
@@ -97,8 +97,20 @@ test("two nodes and a witness form a cluster", slow, async () => {
   await eventually(async () => assert.match(await second.akasa("cluster", "status"), /survives 1 more failure/));
 });
 
-test("one node accepts more than etcd's quota during an outage, and reports one copy", slow, async () => {
+test("a flow that is saved as a file on the first node runs after that node has failed", slow, async () => {
+  const file = "akasa-data/managed/flows/copy.yaml";
+  writeFileSync(first.at(file), `from: [in]\nto: { topic: "'out'" }\n`);
+  await eventually(() => assert.ok(existsSync(second.at(file))));
+  await eventually(async () => assert.match(await first.akasa("flows"), /copy.*running/));
   await first.kill();
+  await eventually(() => publishLarge(second));
+  await using client = await second.connect();
+  await client.client.subscribeAsync("out", { qos: 1 });
+  await client.client.publishAsync("in", "reading", { qos: 1 });
+  assert.equal((await client.next()).text, "reading");
+});
+
+test("one node accepts more than etcd's quota during an outage, and reports one copy", slow, async () => {
   while (owed.size < 30) await eventually(() => publishLarge(second));
   await second.reports(/^200 .*one copy/);
 });

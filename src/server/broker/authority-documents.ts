@@ -25,7 +25,8 @@ export function authorityDocuments(dataDirectory: string): DocumentFile[] {
       path,
       lines,
     })),
-    { id: "ca/devices", path: authorityFiles(devices).certFile },
-    { id: "ca/server", path: resolve(server.certFile), isOptional: true, refusalOf },
+    // The certificate of a CA must match the key that each node keeps for itself.
+    { id: "ca/devices", path: authorityFiles(devices).certFile, needsAgreement: true },
+    { id: "ca/server", path: resolve(server.certFile), isOptional: true, needsAgreement: true, refusalOf },
   ];
 }

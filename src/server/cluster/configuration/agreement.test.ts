@@ -135,12 +135,11 @@ test("the same edit on all stopped nodes enters etcd", async () => {
   assert.deepEqual(await replaced(await started(cluster)), { users: "", access: "stricter" });
 });
 
-test("a flow that is deleted on all stopped nodes stays deleted", async () => {
+test("a flow that is missing when a node starts is loaded again", async () => {
   const cluster = await started(withFlow("copy"));
-  for (const node of nodes) cluster.stop(node);
-  for (const { files } of cluster.disks.values()) assert.ok(files.delete("flow"));
-  await replaced(await started(cluster));
-  assert.deepEqual(cluster.contents("flow"), [undefined, undefined, undefined]);
+  cluster.stop("a");
+  cluster.disk("a").files.delete("flow");
+  assert.deepEqual((await started(cluster, ["a"])).contents("flow"), ["copy", "copy", "copy"]);
 });
 
 test("a start loads the files that were emptied or lost", async () => {
@@ -159,20 +158,67 @@ test("a start replaces a copy from before an import", async () => {
   assert.deepEqual(filesOf(await started(cluster, ["c"]), "c"), own);
 });
 
-test("an edit on a running node is drift until all nodes have it", async () => {
+test("files that are saved on a running node reach all nodes, including a node that is down", async () => {
   const cluster = await started(planned());
-  cluster.disk("b").files.set("users", own.users);
-  assert.deepEqual(await cluster.drift(), ["b users"]);
-  assert.deepEqual(await replaced(cluster), initial);
-  for (const { files } of cluster.disks.values()) files.set("users", own.users);
-  assert.deepEqual(await cluster.drift(), []);
-  assert.deepEqual(await replaced(cluster), { ...initial, users: own.users });
+  cluster.stop("c");
+  cluster.disk("b").files.set("users", own.users).set("access", own.access);
+  await cluster.timeline.run(5000);
+  await started(cluster, ["c"]);
+  for (const node of nodes) assert.deepEqual(filesOf(cluster, node), own);
+});
+
+test("a saved user file keeps a concurrent removal on another node", async () => {
+  const cluster = await started(planned());
+  cluster.disk("b").files.set("users", `${initial.users}eve:1\n`);
+  await cluster.change("a", usersFile, user("ann", null));
+  await cluster.timeline.run(5000);
+  assert.deepEqual(new Set(cluster.contents("users")), new Set(["bob:1\neve:1\n"]));
+});
+
+test("a flow is created, changed and removed by saving and deleting its file on any node", async () => {
+  const cluster = await started(withFlow(null));
+  for (const [node, text] of [
+    ["b", "one"],
+    ["a", "two"],
+    ["c", undefined],
+    ["a", "one"],
+  ] as const) {
+    if (text === undefined) cluster.disk(node).files.delete("flow");
+    else cluster.disk(node).files.set("flow", text);
+    await cluster.timeline.run(5000);
+    assert.deepEqual(cluster.contents("flow"), [text, text, text]);
+  }
+});
+
+test("the commit of a saved file never overwrites a later save", async () => {
+  const cluster = await started(withFlow("first"));
+  for (let delay = 100; delay < 3000; delay += 100) {
+    cluster.disk("b").files.set("flow", `${delay}`);
+    await cluster.timeline.run(delay);
+    assert.equal(cluster.disk("b").files.get("flow"), `${delay}`);
+  }
+});
+
+test("a flow that was added on a stopped node reaches all nodes", async () => {
+  const cluster = await started(withFlow(null));
+  cluster.stop("b");
+  cluster.disk("b").files.set("flow", "copy");
+  assert.deepEqual((await started(cluster, ["b"])).contents("flow"), ["copy", "copy", "copy"]);
+});
+
+test("an invalid file, an emptied file and a lost directory change no other node", async () => {
+  const cluster = await started(withFlow("copy"));
+  const { files } = cluster.disk("b");
+  files.set("access", "invalid").set("users", "");
+  for (const path of ["flow", "flow.state"]) files.delete(path);
+  await cluster.timeline.run(5000);
+  assert.deepEqual([filesOf(cluster, "a"), cluster.contents("flow")[0]], [initial, "copy"]);
 });
 
 for (const node of ["b", "c"]) {
   test(`a flow that only node b has does not block the replacement of node ${node}`, async () => {
     const cluster = await started(withFlow(null));
-    cluster.disk("b").files.set("flow", "copy");
+    cluster.disk("b").files.set("flow", "invalid");
     assert.deepEqual(await cluster.drift(), ["b flow"]);
     assert.deepEqual(await replaced(cluster, {}, node), initial);
   });
@@ -191,6 +237,8 @@ for (const [all, owners, waits] of [
     if (!all.includes("b")) cluster.disks.delete("b");
     await started(cluster, all.split(""));
     for (const node of owners) cluster.disk(node).files.set("rule", "limit");
+    // A running node would commit the rule.
+    await started(cluster, owners.split(""));
     assert.notDeepEqual(await cluster.drift(), []);
     assert.match(String(await cluster.format("c").start("c")), waits ? /does not hold rule/ : /^null$/);
   });

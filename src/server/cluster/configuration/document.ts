@@ -30,6 +30,8 @@ export interface DocumentFile {
   readonly isManaged?: boolean;
   /** True if a node may serve clients without the cluster's version of the managed file. */
   readonly isOptional?: boolean;
+  /** True if an edit of the managed file is committed only when all nodes have made it. */
+  readonly needsAgreement?: boolean;
   /** True for a flow. It restricts no client, but stops in the whole cluster if the coordinating node lacks it. */
   readonly isFlow?: boolean;
   /** The text with which the broker creates the file. Default: empty. */
@@ -46,6 +48,11 @@ export interface DocumentFile {
   readonly localize?: (content: Buffer, current: Buffer) => Buffer;
   /** Returns why the content must not replace the local file, or null. Default: all content is accepted. */
   readonly refusalOf?: (content: Buffer, current: Buffer | null) => string | null;
+}
+
+/** True for a flow or a connection. Its absence on a node is no sign that an operator has removed it. */
+export function outlastsAbsence({ isManaged, isRemovable, isFlow, isOptional }: DocumentFile): boolean {
+  return isManaged === true && isRemovable === true && (isFlow === true || isOptional === true);
 }
 
 /** The content of a removable document whose file is deleted. It is not valid YAML. */

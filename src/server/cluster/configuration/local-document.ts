@@ -10,6 +10,7 @@ import {
   type LineFormat,
   type NodeFiles,
   type NodeReport,
+  outlastsAbsence,
   removedContent,
 } from "./document.ts";
 import { type DocumentDisk, isReadOnlyError, privateDigestOf } from "./document-disk.ts";
@@ -21,6 +22,8 @@ export interface LocalDocumentOptions extends Pick<DocumentStoreOptions, "finish
   readonly store: DocumentStore;
   /** What this node last reported about the same disk, if it ran 0.4.0 then. */
   readonly reportBeforeUpgrade: () => NodeReport | null;
+  /** False while the node loads its files at startup. */
+  readonly hasStarted: () => boolean;
   readonly disk: DocumentDisk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -69,6 +72,9 @@ const retryMilliseconds = { readOnly: 10_000, other: 1000 } as const;
 /** How long a repeated rollback counts as part of the same script. After that, it undoes the first rollback. */
 const repeatedRollbackMilliseconds = 60_000;
 
+/** How long a saved file must stay unchanged, so that an editor's intermediate states are not committed. */
+const settleMilliseconds = 500;
+
 /** One configuration file of this node. */
 export class LocalDocument {
   readonly file: DocumentFile;
@@ -83,6 +89,8 @@ export class LocalDocument {
   readonly #removedElsewhere = new Set<string>();
   /** When a rollback that was requested from another node was applied. */
   #rolledBackAt = -Infinity;
+  /** When an edit that is to be committed was detected; null if there is none. */
+  #savedAt: number | null = null;
 
   constructor(file: DocumentFile, options: LocalDocumentOptions) {
     this.file = file;
@@ -116,6 +124,22 @@ export class LocalDocument {
   /** True if the file may disagree with its document because another program has written it. */
   get mayDisagree(): boolean {
     return this.#state?.isEdited === true || this.#failure?.isReadOnly === true;
+  }
+
+  /** True if the managed file was saved or deleted while this node ran, and that change is not committed yet. */
+  get isSaved(): boolean {
+    return this.#savedAt !== null;
+  }
+
+  /** True if the file was saved so recently that it may change again. */
+  get isSettling(): boolean {
+    return this.#savedAt !== null && this.#options.clock.now() - this.#savedAt < settleMilliseconds;
+  }
+
+  /** Records that a version came from this file. Applying that version would overwrite a later edit. */
+  async noteCommitted(version: number): Promise<void> {
+    this.#savedAt = null;
+    await this.#remember({ ...(this.#state ?? noState), epoch: this.#head?.epoch ?? "", version, isEdited: false });
   }
 
   /** True if etcd has a version that the file lacks, and no attempt to apply it has failed. */
@@ -214,6 +238,7 @@ export class LocalDocument {
     const digest = await this.#digestOf(before);
     const known = this.#state ?? (await this.#stateAtStartup(head, before, digest));
     const state = { ...known, digest, isEdited: known.isEdited || (known.version > 0 && digest !== known.digest) };
+    if (digest !== known.digest) this.#savedAt = (await this.#isChange(before)) ? this.#options.clock.now() : null;
     this.#signature = signature;
     const applied = head?.epoch === state.epoch && state.version <= head.version ? state.version : 0;
     if (head === undefined || applied === head.version) {
@@ -239,6 +264,7 @@ export class LocalDocument {
       // Forces another read, which detects an edit that was made right after this write.
       this.#signature = "";
     }
+    if (isWhole) this.#savedAt = null;
     for (const name of removed.slice(0, supersededMax - this.#removedElsewhere.size)) this.#removedElsewhere.add(name);
     this.#rolledBackAt = head.isRollback === true ? this.#options.clock.now() : -Infinity;
     await this.#remember({
@@ -249,6 +275,16 @@ export class LocalDocument {
       superseded: [...state.superseded, ...superseded].slice(-supersededMax),
     });
     return true;
+  }
+
+  /** True if the file's new content is an operator's change for the whole cluster. */
+  async #isChange(content: Buffer | null): Promise<boolean> {
+    const { disk, hasStarted } = this.#options;
+    const { isManaged, isRemovable, needsAgreement, lines } = this.file;
+    if (isManaged !== true || needsAgreement === true || lines?.onlyGrows === true || !hasStarted()) return false;
+    // A lost directory takes the state with it, and a full disk leaves an empty file.
+    if (content === null) return this.isHeld && isRemovable === true && (await disk.readState(this.file)) !== null;
+    return content.length > 0 && (this.isHeld || isRemovable === true);
   }
 
   /**
@@ -263,7 +299,8 @@ export class LocalDocument {
       // 0.4.0 adds an import to its own lines, instead of replacing them.
       if (content !== null && state.digest === digest && (old === null || state.isEdited)) return state;
       // A start creates an empty file in place of a lost one.
-      const isEdit = content === null ? isRemovable === true && state.version > 0 : content.length > 0;
+      const mayBeDeleted = isRemovable === true && state.version > 0 && !outlastsAbsence(this.file);
+      const isEdit = content === null ? mayBeDeleted : content.length > 0;
       if (!isEdit || this.#options.hasNewFiles || lines?.onlyGrows === true || old?.[id]?.digest === digest)
         return { ...state, version: 0 };
       // An upgrade never replaces content that had no vote on the import.

@@ -4,7 +4,16 @@ import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import { abstains, isVouchedFor, votesOn } from "./agreement.ts";
-import type { DocumentChange, DocumentFile, FileReport, Head, Member, NodeFiles, NodeReport } from "./document.ts";
+import {
+  type DocumentChange,
+  type DocumentFile,
+  type FileReport,
+  type Head,
+  type Member,
+  type NodeFiles,
+  type NodeReport,
+  outlastsAbsence,
+} from "./document.ts";
 import type { DocumentDisk } from "./document-disk.ts";
 import { CommitUncertain, DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
 import { driftIn } from "./drift.ts";
@@ -344,6 +353,7 @@ export class ReplicatedConfiguration {
     const local = new LocalDocument(file, {
       ...this.#options,
       store: this.#store,
+      hasStarted: () => this.#phase !== "loading",
       reportBeforeUpgrade: this.#reportBeforeUpgrade,
     });
     this.#documents.set(file.id, local);
@@ -361,14 +371,17 @@ export class ReplicatedConfiguration {
     return members.map(({ name }) => this.#store.reports.get(name)).filter((report) => report !== undefined);
   }
 
-  /** Logs drift, and makes etcd agree with the files on which all nodes agree. */
+  /** Logs drift, and commits the saved files and the files on which all nodes agree. */
   async #review(): Promise<void> {
     const { reports, heads } = this.#store;
     const documents = [...this.#documents.values()];
     const missing = documents.filter(
-      ({ file, isHeld, report }) => file.isManaged === true && !isHeld && report.digest !== "",
+      ({ file, isHeld, report, isSettling }) =>
+        file.isManaged === true && !isHeld && report.digest !== "" && !isSettling,
     );
-    const edited = documents.filter(({ file, mayDisagree }) => mayDisagree && heads.has(file.id));
+    const edited = documents.filter(
+      ({ file, mayDisagree, isSettling }) => mayDisagree && !isSettling && heads.has(file.id),
+    );
     const pending = [...new Set([...missing, ...edited])].filter(
       (local) => local.refusedDigest !== local.report.digest,
     );
@@ -385,6 +398,8 @@ export class ReplicatedConfiguration {
     const { whole = [], lines = [] } = Object.groupBy(pending, ({ file }) =>
       file.lines === undefined ? "whole" : "lines",
     );
+    // A renamed flow must not be absent in between, so removals come last.
+    whole.sort((one, other) => Number(one.report.digest === "") - Number(other.report.digest === ""));
     for (const local of whole) await this.#files.run(() => this.#adoptIfAgreed(local, members));
     // A running node with blank files must not get the users without the access rules.
     const lacksRules = missing.some(
@@ -398,16 +413,19 @@ export class ReplicatedConfiguration {
   async #adoptIfAgreed(local: LocalDocument, members: readonly Member[]): Promise<void> {
     const { id, isManaged, lines } = local.file;
     const head = this.#store.heads.get(id);
-    const votes = votesOn(local.file, this.#reportsOf(members));
+    const votes = votesOn(outlastsAbsence(local.file) && !local.isHeld ? { id } : local.file, this.#reportsOf(members));
+    const { isSaved } = local;
     const agrees = ({ digest, version, isReadOnly }: FileReport): boolean =>
       digest === local.report.digest && (version === (head?.version ?? 0) || isReadOnly === true);
     const isAgreed = lines?.onlyGrows === true || ((votes.length > 0 || head !== undefined) && votes.every(agrees));
-    if (!isAgreed || !agrees(local.report) || (local.isHeld && !local.mayDisagree)) return;
+    if (!(isSaved || isAgreed) || !agrees(local.report) || (local.isHeld && !local.mayDisagree)) return;
     try {
       const change = await (isManaged === true ? local.asImport() : head && local.retirement(head));
-      if (!change || (await this.#store.commit(id, head, change)) === null) return;
+      const version = change ? await this.#store.commit(id, head, change) : null;
+      if (version === null) return;
       this.#options.logger.info("adopted a file as the cluster configuration", { document: id });
       await this.#store.refresh();
+      if (isSaved) await local.noteCommitted(version);
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
       // etcd is full. The node must start nevertheless, because it helps to free space.
