@@ -48,13 +48,13 @@ class Site extends UserFolder {
     }
   }
 
-  async startNodes(firstStart: ProgramStart = {}, { ownEtcd = false } = {}): Promise<ClusterMachines> {
+  async startNodes(firstStart: ProgramStart = {}): Promise<ClusterMachines> {
     const site = await loopbackMachines(2);
     this.#http = await freePorts(2);
     return (this.#machines = await ClusterMachines.start(site, {
       folder: this.path,
       logs: join(this.path, "logs"),
-      ownEtcd,
+      ownEtcd: false,
       leaseSeconds: 30,
       startSeconds: 240,
       firstStart: () => firstStart,
@@ -149,8 +149,7 @@ scenario(
     renameSync(join(site.path, "akasa-data/managed"), site.managed(1));
     site.fill(1, files);
     site.fill(0, { ".new": "", "access.acl": "allow all #\n" });
-    // With an external etcd, the first node does not wait for the others.
-    await using _machines = await site.startNodes({}, { ownEtcd: true });
+    await using _machines = await site.startNodes();
     await site.expectConfigured(0, "ann");
   },
   within,

@@ -150,7 +150,7 @@ export interface Member {
   readonly isRunning: boolean;
   /** True if the cluster was created from this node's data. */
   readonly isFounder?: boolean;
-  /** True if a new cluster does not form without this node. */
+  /** True if a new cluster waits to learn whether this node has a standalone broker's files. */
   readonly isAwaited?: boolean;
 }
 

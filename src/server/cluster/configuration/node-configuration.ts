@@ -12,7 +12,6 @@ import {
   systemReason,
   unpredictableRandom,
 } from "../../../foundation/base/mod.ts";
-import type { ClusterConfig } from "../../../foundation/config/mod.ts";
 import type { ConfigurationDrift, FileSwap, NodeStatus } from "../../shard/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
@@ -40,7 +39,6 @@ export interface ConfigurationHost extends NodeFiles {
 /** Dependencies of a {@link NodeConfiguration}. */
 export interface NodeConfigurationOptions {
   readonly name: string;
-  readonly config: { readonly cluster: ClusterConfig };
   readonly client: EtcdClient;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -80,7 +78,7 @@ export class NodeConfiguration {
       random: unpredictableRandom(),
       finish: finishInSlices,
       usage: () => space.usage(),
-      members: () => readMembers(client, options.config.cluster),
+      members: () => readMembers(client),
       reload: () => host.reload(),
     });
   }
@@ -192,10 +190,10 @@ export class NodeConfiguration {
   }
 }
 
-async function readMembers(client: EtcdClient, { bootstrap, etcd }: ClusterConfig): Promise<readonly Member[]> {
+async function readMembers(client: EtcdClient): Promise<readonly Member[]> {
   const state = await readClusterState(client);
   return (state?.list ?? []).flatMap(({ name, hasLeft, servesOnly }, node) => {
-    const isAwaited = bootstrap === "all" && etcd.length === 0 && servesOnly !== true;
+    const isAwaited = servesOnly !== true;
     const isRunning = state?.nodes.has(node) === true;
     return hasLeft ? [] : [{ name, isRunning, isAwaited, isFounder: name === state?.restoredOn }];
   });

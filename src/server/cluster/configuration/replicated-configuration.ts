@@ -122,7 +122,7 @@ export class ReplicatedConfiguration {
     const [highest] = isUndecided ? members.toSorted((one, other) => rankOf(other) - rankOf(one)) : [];
     const founder = members.find(({ isFounder }) => isFounder === true) ?? highest;
     if (founder !== undefined && founder.name !== this.#options.node && !this.#store.reports.has(founder.name))
-      return `${founder.name} may have the configuration; start that node`;
+      return `${founder.name} may have the configuration; start that node, or delete managed/.new and restart to do without it`;
     const lost = this.#store.reports.get(this.#options.node);
     const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports, lost));
     if (lacking.length === 0) return null;
