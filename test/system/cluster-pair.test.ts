@@ -149,3 +149,11 @@ test("durable writes resume when the other node returns to a full log", slow, as
   await filling;
   await receiveAll(second);
 });
+
+test("a removed witness does not add itself again until an operator admits it", slow, async () => {
+  await witness.kill();
+  await eventually(() => first.akasa("cluster", "leave", witness.name));
+  await witness.refuses(/was removed from this cluster/, ...start);
+  await first.akasa("cluster", "join", witness.name, "--witness");
+  await witness.run();
+});

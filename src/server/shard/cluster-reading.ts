@@ -145,6 +145,8 @@ export interface ConfigurationDrift {
 /** `join` allows a new node to join. `leave` removes a node permanently and moves its sessions to other nodes. */
 export interface ClusterChange {
   readonly kind: "join" | "leave";
+  /** With `join`: the machine becomes the witness when it starts. Default: false. */
+  readonly isWitness?: boolean;
   /** The node's cluster address, as `host` or `host:port`. */
   readonly node: string;
 }

@@ -236,10 +236,12 @@ async function joinNode(node: string, options: ApiOptions & Partial<JoinOptions>
   }
   if (tokenFlags.some((flag) => flag in options))
     throw new AkasaError("usage", "configuring this machine needs --token; run akasa cluster token on a member");
-  const response = await callApi(options, "/cluster/nodes", { method: "POST", json: { name: node } });
+  const json = { name: node, isWitness: options.witness };
+  const response = await callApi(options, "/cluster/nodes", { method: "POST", json });
   const { nodes, etcd } = (await response.json()) as AddressesResponse;
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd })}\n`);
   const name = nodeName(node);
+  if (options.witness === true) return void process.stdout.write(`${safeText(name)} may start as the witness.\n`);
   const lines = [
     `${name} may join. Give it the configuration of another node, with this in the cluster section:`,
     "",

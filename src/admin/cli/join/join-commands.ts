@@ -14,7 +14,7 @@ interface TokenOptions {
 }
 
 /** The flags of `akasa cluster join` that need `--token`. */
-export const tokenFlags = ["node", "replace", "witness", "output", "service", "set", "caKey"] as const;
+export const tokenFlags = ["node", "replace", "output", "service", "set", "caKey"] as const;
 
 /** Adds `init` and `token`. */
 export function addSetupCommands(cluster: Command): void {
@@ -38,7 +38,7 @@ export function addSetupCommands(cluster: Command): void {
     .action(printToken);
 }
 
-/** Adds `--token` and {@link tokenFlags}. */
+/** Adds `--token`, `--witness` and {@link tokenFlags}. */
 export function addTokenOptions(join: Command): Command {
   const service = new Option("--service", "configure the Debian package's service, in /etc/akasa and /var/lib/akasa");
   return join

@@ -26,7 +26,13 @@ test("a replacement at the same address changes no membership", () => {
 });
 
 test("a replacement at a new address removes the dead machine first", () => {
-  assert.deepEqual([changes("a", "c", "a"), changes("w", "w2", "w")], [["leave a", "join c"], ["leave w"]]);
+  assert.deepEqual(
+    [changes("a", "c", "a"), changes("w", "w2", "w")],
+    [
+      ["leave a", "join c"],
+      ["leave w", "join w2"],
+    ],
+  );
 });
 
 test("a join that a dead member would block names that member, even after a misspelled --replace", () => {

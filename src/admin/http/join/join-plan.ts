@@ -44,6 +44,7 @@ export function planJoin(
     changes: [
       ...removed.map((name) => ({ kind: "leave", node: name }) as const),
       ...added.map((name) => ({ kind: "join", node: name }) as const),
+      ...(isWitness && !all.includes(node) ? [{ kind: "join", node, isWitness } as const] : []),
     ],
     nodes: [...listed.filter((name) => !removed.includes(name)), ...added],
   };

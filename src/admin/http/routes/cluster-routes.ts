@@ -181,7 +181,8 @@ const ClusterImport = Type.Object(
 );
 
 const name = Type.String({ minLength: 1, maxLength: 300, description: "host or host:port" });
-const newNode = Type.Object({ name }, { additionalProperties: false });
+const isWitness = Type.Optional(Type.Boolean({ description: "Admit a witness that was removed before." }));
+const newNode = Type.Object({ name, isWitness }, { additionalProperties: false });
 const oneNode = Type.Object({ name });
 
 /** Registers GET /cluster, which a node also serves while it joins. */
@@ -237,7 +238,7 @@ export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
         response: { 200: Type.Ref("ClusterAddresses") },
       },
     },
-    ({ body }) => changeCluster(broker, "join", body.name),
+    ({ body }) => changeCluster(broker, { kind: "join", node: body.name, isWitness: body.isWitness === true }),
   );
   api.delete<{ Params: Static<typeof oneNode> }>(
     "/cluster/nodes/:name",
@@ -250,7 +251,7 @@ export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
         response: { 200: Type.Ref("ClusterAddresses") },
       },
     },
-    ({ params }) => changeCluster(broker, "leave", params.name),
+    ({ params }) => changeCluster(broker, { kind: "leave", node: params.name }),
   );
 }
 
@@ -345,9 +346,9 @@ function addRebalanceRoutes(api: FastifyInstance, broker: Broker): void {
   );
 }
 
-async function changeCluster(broker: Broker, kind: "join" | "leave", node: string): Promise<object> {
+async function changeCluster(broker: Broker, change: Parameters<Broker["changeCluster"]>[0]): Promise<object> {
   clusterOf(broker);
-  const addresses = await broker.changeCluster({ kind, node });
+  const addresses = await broker.changeCluster(change);
   return { ...addresses, newOwner: addresses.heir };
 }
 

@@ -134,7 +134,13 @@ async function startNewLog(options: MemberOptions, state: ClusterState | null, s
   const known = state?.homes ?? homesOf({ nodes });
   const homes = Array.from({ length: Math.max(known.length, slots) }, (_, slot) => known[slot] ?? null);
   const singleCopyDefault = state?.singleCopyDefault ?? (state?.witness === undefined ? undefined : false);
-  const position = await replaceNodeList(client, { log: `${log}`, nodes, homes, singleCopyDefault });
+  const position = await replaceNodeList(client, {
+    log: `${log}`,
+    nodes,
+    homes,
+    singleCopyDefault,
+    removedWitnesses: state?.removedWitnesses,
+  });
   await using store = await DiskStore.open(config.data_dir);
   // The lost part of the log may have reserved numbers that flows have used.
   await skipFlowNumbers(store.database);

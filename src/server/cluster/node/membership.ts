@@ -88,6 +88,7 @@ export interface ClusterState {
   readonly homes: SlotHomes;
   readonly witness?: NodeList["witness"];
   readonly singleCopyDefault?: NodeList["singleCopyDefault"];
+  readonly removedWitnesses?: NodeList["removedWitnesses"];
   readonly restoredOn?: NodeList["restoredOn"];
   /** Running nodes, by node index. */
   readonly nodes: ReadonlyMap<number, Revised<NodeEntry>>;
@@ -378,6 +379,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     list: whole.nodes,
     homes: homesOf(whole),
     witness: whole.witness,
+    removedWitnesses: whole.removedWitnesses,
     singleCopyDefault: whole.singleCopyDefault,
     nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision(entry) as Revised<NodeEntry>])),
     restoredOn: whole.restoredOn,

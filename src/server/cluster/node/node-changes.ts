@@ -6,7 +6,15 @@ import { leaveCheck } from "../etcd/leave-check.ts";
 import { readNodes } from "./cluster-view.ts";
 import { type IncarnationOptions, isLive } from "./incarnation.ts";
 import type { ClusterState } from "./membership.ts";
-import { addToNodeList, nameAt, namesOf, type NodeList, removeFromNodeList, storageNodeNames } from "./node-list.ts";
+import {
+  addToNodeList,
+  admitWitness,
+  nameAt,
+  namesOf,
+  type NodeList,
+  removeFromNodeList,
+  storageNodeNames,
+} from "./node-list.ts";
 import { homeSlots } from "./slot-homes.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
 import { timeouts } from "../../../mqtt/mesh/mod.ts";
@@ -28,8 +36,8 @@ export class NodeChanges {
   }
 
   /** @throws AkasaError `usage`, `broker_unreachable` */
-  async apply({ kind, node }: ClusterChange): Promise<ClusterAddresses> {
-    const { config, logger } = this.#options;
+  async apply({ kind, node, isWitness }: ClusterChange): Promise<ClusterAddresses> {
+    const { client, config, logger } = this.#options;
     const { cluster } = config;
     const address = parseNodeAddress(node);
     if (address === null) throw new AkasaError("usage", `expected a node as host or host:port, got ${node}`);
@@ -38,7 +46,8 @@ export class NodeChanges {
       const advice = "set cluster.tls or cluster.trusted_network on all nodes first";
       throw new AkasaError("usage", `${name} is a remote address: ${advice}`);
     }
-    const changing = kind === "join" ? this.#add(name) : this.#remove(name);
+    const changing =
+      kind === "leave" ? this.#remove(name) : isWitness === true ? admitWitness(client, name) : this.#add(name);
     const { nodes } = await changing.catch((error: unknown) => {
       if (error instanceof AkasaError) throw error;
       throw new AkasaError("broker_unreachable", `failed to write the change to etcd: ${errorDetail(error)}`);

@@ -42,6 +42,8 @@ export interface NodeList {
    * got its witness from 0.5.0 keeps two copies.
    */
   readonly singleCopyDefault?: boolean | undefined;
+  /** Former witnesses, which must not add themselves again. Default: none. */
+  readonly removedWitnesses?: readonly string[] | undefined;
   /** The node that had the data, if the cluster was created by a restore. */
   readonly restoredOn?: string;
 }
@@ -94,6 +96,17 @@ export async function addToNodeList(client: EtcdClient, name: string, stores: nu
 }
 
 /**
+ * Allows a witness to add itself when it starts, even if it was removed before.
+ * @throws AkasaError `usage`; EtcdUnavailable, EtcdError
+ */
+export function admitWitness(client: EtcdClient, name: string): Promise<NodeList> {
+  return changeNodeList(client, (before) => {
+    const list = known(before);
+    return { list: { ...list, removedWitnesses: list.removedWitnesses?.filter((each) => each !== name) } };
+  });
+}
+
+/**
  * Removes a node from the cluster. If the node is running, it notices the removal and shuts down.
  * @param check throws to veto the removal. It receives the storage nodes, and runs again after a concurrent change.
  * @throws AkasaError `usage`; EtcdUnavailable, EtcdError
@@ -107,7 +120,16 @@ export function removeFromNodeList(
     const { nodes, ...rest } = known(before);
     if (rest.witness?.name === name) {
       check(storageNodeNames(nodes));
-      return { list: { ...rest, nodes, witness: undefined, singleCopyDefault: rest.singleCopyDefault ?? false } };
+      const removedWitnesses = [...(rest.removedWitnesses ?? []), name];
+      return {
+        list: {
+          ...rest,
+          nodes,
+          removedWitnesses,
+          witness: undefined,
+          singleCopyDefault: rest.singleCopyDefault ?? false,
+        },
+      };
     }
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
     if (number < 0) throw usage(`${name} is not in the cluster, whose nodes are ${namesOf(nodes).join(", ")}`);

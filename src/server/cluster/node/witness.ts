@@ -17,6 +17,10 @@ export async function recordWitness(client: EtcdClient, name: string): Promise<v
   const etcdVersions = (await findEtcdPrograms()).map(({ version }) => version);
   await changeNodeList(client, (list) => {
     if (list === null) throw new Error("the storage nodes have not formed their cluster yet");
+    if (list.witness?.name !== name && list.removedWitnesses?.includes(name) === true) {
+      const advice = `add it by running "akasa cluster join ${name} --witness" against a running node`;
+      throw new AkasaError("config_invalid", `cluster.node: ${name} was removed from this cluster: ${advice}`);
+    }
     const { name: other = name } = list.witness ?? {};
     if (other !== name || namesOf(list.nodes).includes(name))
       throw new AkasaError("config_invalid", `cluster.witness: first remove ${other} with akasa cluster leave`);
