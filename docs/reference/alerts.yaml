@@ -42,6 +42,15 @@ groups:
         annotations:
           summary: A queue is full and rejects publishes.
           description: Add workers, or raise the queue's limits with `akasa queues update`.
+      - alert: AkasaAddressUnassigned
+        expr: akasa_problems{problem="addressUnassigned"} > 0
+        for: 1m
+        labels:
+          severity: critical
+          problem: addressUnassigned
+        annotations:
+          summary: No running node has the floating address, so devices cannot connect.
+          description: Check that keepalived runs on both nodes, with the right interface, address and readiness URL.
       - alert: AkasaNoMajority
         expr: akasa_cluster_has_leader == 0 and on (instance) akasa_cluster_node_running
         for: 1m
@@ -69,6 +78,24 @@ groups:
         annotations:
           summary: A cluster node is down.
           description: Start the node and read its log, or remove it with `akasa cluster leave`.
+      - alert: AkasaSingleCopy
+        expr: akasa_problems{problem="singleCopy"} > 0
+        for: 5m
+        labels:
+          severity: critical
+          problem: singleCopy
+        annotations:
+          summary: The cluster has only one copy of its data. If that node's disk fails, acknowledged messages are lost.
+          description: Start or replace the other storage node. Until then, take backups with `akasa backup --complete`.
+      - alert: AkasaLogFull
+        expr: akasa_problems{problem="logFull"} > 0
+        for: 1m
+        labels:
+          severity: critical
+          problem: logFull
+        annotations:
+          summary: The replicated log is full, so durable writes are rejected.
+          description: Start the stopped storage nodes, or remove them with `akasa cluster leave`. With `cluster.allow_single_copy`, one node continues without a time limit.
       - alert: AkasaLogFilling
         expr: akasa_problems{problem="logFilling"} > 0
         for: 1m
@@ -77,7 +104,7 @@ groups:
           problem: logFilling
         annotations:
           summary: The replicated log grows while storage nodes are down. Durable writes stop when it is full.
-          description: Start the stopped storage nodes, or remove them with `akasa cluster leave`.
+          description: Start the stopped storage nodes, or remove them with `akasa cluster leave`. With `cluster.allow_single_copy`, one node continues without a time limit.
       - alert: AkasaNodeNotReady
         expr: akasa_problems{problem="nodeNotReady"} > 0
         for: 1m
@@ -229,6 +256,15 @@ groups:
         annotations:
           summary: The cluster has too few storage nodes to survive a failure.
           description: Run at least three storage nodes.
+      - alert: AkasaSinglePointOfFailure
+        expr: akasa_problems{problem="singlePointOfFailure"} > 0
+        for: 15m
+        labels:
+          severity: warning
+          problem: singlePointOfFailure
+        annotations:
+          summary: The failure of one machine would stop the cluster.
+          description: Start or replace the machines that are down. Two storage nodes need a witness or a third node.
       - alert: AkasaNodeCutOff
         expr: akasa_cluster_node_running == 1 and akasa_cluster_node_reachable == 0
         for: 1m

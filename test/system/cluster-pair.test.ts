@@ -27,7 +27,7 @@ class Machine extends Site {
     this.#port = port;
     this.name = `${host}:${port}`;
     const nodes = ports.slice(0, 2).map((each) => `${host}:${each}`);
-    const cluster = { nodes, node: this.name, lease_seconds: 10, drain_timeout_seconds: 0, ...settings };
+    const cluster = { nodes, node: this.name, lease_seconds: 10, floating_address: "192.0.2.10", ...settings };
     const listeners = { mqtt: { addr: `${host}:${port + 4}` }, http: { addr: `${host}:${port + 5}` } };
     writeFileSync(
       this.at("akasa.yaml"),
@@ -89,13 +89,21 @@ async function receiveAll(node: Machine): Promise<void> {
   while (owed.size > 0) owed.delete(Number.parseInt((await reader.next()).text));
 }
 
-test("two nodes and a witness form a cluster", slow, async () => {
+test("two nodes report that one failure would stop them, until a witness runs", slow, async () => {
   await Promise.all([first.run(), second.run()]);
+  await first.reports(/singlePointOfFailure/);
   await witness.run();
   await using reader = await first.connect(persistent);
   await reader.client.subscribeAsync("large", { qos: 1 });
-  await eventually(async () => assert.match(await second.akasa("cluster", "status"), /survives 1 more failure/));
+  await eventually(async () => assert.doesNotMatch(await second.health(), /singlePointOfFailure/));
 });
+
+test("status and health work on the witness", slow, async () => {
+  assert.equal(await eventually(() => witness.akasa("health")), "ok");
+  assert.match(await eventually(() => witness.akasa("status")), /^witness .*healthy\nnode .*running/);
+});
+
+test("a floating address that no node has is reported", slow, () => first.reports(/addressUnassigned/));
 
 test("a flow that is saved as a file on the first node runs after that node has failed", slow, async () => {
   const file = "akasa-data/managed/flows/copy.yaml";
@@ -152,6 +160,7 @@ test("durable writes resume when the other node returns to a full log", slow, as
 
 test("a removed witness does not add itself again until an operator admits it", slow, async () => {
   await witness.kill();
+  await eventually(() => witness.refuses(/is not running/, "health"));
   await eventually(() => first.akasa("cluster", "leave", witness.name));
   await witness.refuses(/was removed from this cluster/, ...start);
   await first.akasa("cluster", "join", witness.name, "--witness");

@@ -103,7 +103,8 @@ function causesOf({ kind, subject, tenant }: Alert): Cause[] {
   if (kind.startsWith("flow")) return [[causes.flow, links.flow(subject)]];
   if (kind.startsWith("queue")) return [[causes.queue, links.queue(subject, owner)]];
   if (kind.startsWith("stream")) return [[causes.stream, links.stream(subject, owner)]];
-  if (/^(?:node|etcd|noLeader|noFaultTolerance)/.test(kind)) return [[causes.cluster, links.nodes()]];
+  if (/^(?:node|etcd|noLeader|noFaultTolerance|single|logF|addressUnassigned)/.test(kind))
+    return [[causes.cluster, links.nodes()]];
   switch (kind) {
     case "messagesDropped":
       return [[causes.drops, links.events({ kind: "dropped", reason: subject })], ...dropCauses(subject)];

@@ -35,6 +35,14 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   ],
   streamDrift: ["各节点为消息流配置的上限不一致。", "请统一各节点的设置，然后运行 `akasa reload`。"],
   noFaultTolerance: ["存储节点太少，集群无法容错。", "请至少运行三个存储节点。"],
+  singlePointOfFailure: [
+    "再有一台机器故障，集群就会停止。",
+    "请启动或更换已停机的机器。两个存储节点需要一个见证节点或第三个节点。",
+  ],
+  addressUnassigned: [
+    "没有任何运行中的节点持有浮动地址，设备无法连接。",
+    "请检查两个节点上的 keepalived 是否在运行，以及网卡、地址和就绪检查 URL 是否正确。",
+  ],
   noLeader: [
     "集群没有领导者，持久化写入会被拒绝。",
     "请启动多数 etcd 成员。若已永久丢失，请使用 `akasa cluster recover`。",

@@ -31,6 +31,8 @@ function nodesWhere(applies: (node: NodeStatus) => boolean, textOf: (node: NodeS
 
 type Name =
   | "noFaultTolerance"
+  | "singlePointOfFailure"
+  | "addressUnassigned"
   | "noLeader"
   | "nodeUnreachable"
   | "nodePartitioned"
@@ -61,6 +63,28 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
       const warning = `cluster: only ${count} of ${nodes.length} nodes are storage nodes; no fault tolerance`;
       return when(count < Math.min(storageNodesMin, nodes.length), { warning });
     }),
+  },
+  singlePointOfFailure: {
+    severity: "warning",
+    summary: "The failure of one machine would stop the cluster.",
+    remedy: "Start or replace the machines that are down. Two storage nodes need a witness or a third node.",
+    message: (hosts) => `the cluster stops if ${hosts} fails`,
+    alert: { forMinutes: 15 },
+    find: inCluster(({ etcd }) => {
+      if (etcd?.hasQuorum !== true || etcd.failuresTolerated > 0) return [];
+      const needed = etcd.members.filter(({ state }) => state === "healthy");
+      const hosts = [...new Set(needed.map(({ url }) => new URL(url).hostname))].join(" or ");
+      return when(needed.length > 0, { subject: hosts, warning: `cluster: stops if ${hosts} fails` });
+    }),
+  },
+  addressUnassigned: {
+    severity: "critical",
+    summary: "No running node has the floating address, so devices cannot connect.",
+    remedy: "Check that keepalived runs on both nodes, with the right interface, address and readiness URL.",
+    alert: { forMinutes: 1 },
+    find: inCluster(({ isAddressUnassigned }) =>
+      when(isAddressUnassigned, { warning: "cluster: no node has the floating address" }),
+    ),
   },
   noLeader: {
     severity: "critical",

@@ -36,3 +36,4 @@ export { readBodies } from "./peer/read-bodies.ts";
 export { Relay } from "./peer/relay.ts";
 export type { FromReplica } from "./stateless/replica-message.ts";
 export { fenceOperation } from "./log/fence.ts";
+export { readWitnessStatus, type WitnessStatus } from "./node/witness-status.ts";

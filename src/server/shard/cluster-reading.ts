@@ -132,6 +132,8 @@ export interface ClusterStatus {
   readonly spaceProblem?: string;
   /** The effective value of `cluster.allow_single_copy`. Default: false. */
   readonly allowsSingleCopy?: boolean;
+  /** True if no running node has `cluster.floating_address`. Default: false. */
+  readonly isAddressUnassigned?: boolean;
 }
 
 /** A configuration file that differs between nodes, or that lacks a committed change. */

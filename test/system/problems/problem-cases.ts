@@ -242,6 +242,17 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
     ["logFilling", { ...peer({ state: "gone" }), logRatio: 0.2 }],
     ["logFull", { spaceProblem: "the replicated log is full" }],
     ["singleCopy", { ...peer({ state: "gone" }), allowsSingleCopy: true }],
+    ["addressUnassigned", { isAddressUnassigned: true }],
+    [
+      "singlePointOfFailure",
+      {
+        etcd: {
+          members: [{ url: "http://a:7884", version: null, state: "healthy" }],
+          hasQuorum: true,
+          failuresTolerated: 0,
+        },
+      },
+    ],
     ["nodeUnreachable", peer({ isReachable: false })],
     ["linkSlow", peer({ link: { state: "slow", delaySeconds: 2, pendingBytes: 1 } })],
     ["nodePartitioned", { isCutOff: true }],

@@ -9,6 +9,7 @@ import { addImportConfig, importAdvice } from "./import-config.ts";
 import { nodeName } from "../../../foundation/config/mod.ts";
 import type { JoinOptions } from "../join/join-cluster.ts";
 import { addSetupCommands, addTokenOptions, tokenFlags } from "../join/join-commands.ts";
+import { printWitnessStatus } from "../local-witness.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 
 type ClusterResponse = ApiSchemas["Cluster"];
@@ -111,6 +112,7 @@ export function addCluster(program: Command): void {
 }
 
 async function showStatus(options: ApiOptions): Promise<void> {
+  if (await printWitnessStatus(options)) return;
   const response = (await (await callApi(options, "/cluster")).json()) as ClusterResponse;
   if (options.json === true) return void process.stdout.write(`${JSON.stringify(response)}\n`);
   const rows = response.nodes.map((node) => {

@@ -13,12 +13,14 @@ import {
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { findLocalBroker } from "../local-broker.ts";
+import { checkWitness, findLocalWitness } from "../local-witness.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
 const more = `
 Requests /health if the configuration has an HTTP listener without TLS. Otherwise it only opens a connection to the
 first listener, which does not detect a hung broker. No credentials are required.
+On a witness, it checks that the etcd member has a quorum, and must be able to read cluster.tls.
 
 Exit code 0: the broker is healthy. 1: it is unhealthy, or did not respond within two seconds.
 `;
@@ -33,8 +35,12 @@ export function addHealth(program: Command): void {
     .option("-c, --config <file>", "the broker's configuration file (default: the file in use)")
     .addHelpText("after", more)
     .action(async ({ config: file }: { readonly config?: string }) => {
-      const problem = await healthProblem(loadConfigFile(file ?? fileOfLocalBroker()).config, timeoutMilliseconds);
-      if (problem !== null) throw new CommandError(ExitCode.failure, problem);
+      const { config } = loadConfigFile(file ?? fileOfLocalBroker());
+      if (config.cluster?.witness === true) await checkWitness(config.cluster);
+      else {
+        const problem = await healthProblem(config, timeoutMilliseconds);
+        if (problem !== null) throw new CommandError(ExitCode.failure, problem);
+      }
       process.stdout.write("ok\n");
     });
 }
@@ -42,7 +48,7 @@ export function addHealth(program: Command): void {
 /** Returns undefined if no broker is found, or if the broker has no configuration file. */
 function fileOfLocalBroker(): string | undefined {
   try {
-    return findLocalBroker()?.key.configFile;
+    return findLocalBroker()?.key.configFile ?? findLocalWitness()?.file;
   } catch (error) {
     // A health check may run as another user, who cannot read the key file.
     if (error instanceof AkasaError) return undefined;

@@ -3,6 +3,7 @@ import { AkasaError, formatDuration, formatRate, formatSize, systemClock } from 
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, nameWithTenant } from "../api-connection.ts";
 import { CommandError } from "../report-error.ts";
+import { printWitnessStatus } from "../local-witness.ts";
 import { safeText } from "../safe-text.ts";
 
 type Status = ApiSchemas["Status"];
@@ -23,6 +24,7 @@ export function addStatus(program: Command): void {
 }
 
 async function showStatus(options: ApiOptions): Promise<void> {
+  if (await printWitnessStatus(options)) return;
   const node = (await (await callApi(options, "/node")).json()) as ApiSchemas["Node"];
   const result = await readStatus(options);
   if (options.json === true) {

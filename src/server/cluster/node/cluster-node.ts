@@ -26,7 +26,7 @@ import { keyPrefix } from "../etcd/etcd-keys.ts";
 import { textKey } from "../etcd/text-key.ts";
 import { nodeRecorder } from "./known-nodes.ts";
 import { ClusterBans } from "./cluster-bans.ts";
-import { readNodes, refusalsIn } from "./cluster-view.ts";
+import { isAddressUnassigned, readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
 import {
   type ClusterNodeConfig,
@@ -208,6 +208,7 @@ export class ClusterNode implements ClusterPeers {
       logRatio: this.#current?.run.retention.ratio ?? 0,
       ...(spaceProblem === null ? {} : { spaceProblem: spaceMessages[spaceProblem] }),
       allowsSingleCopy: allowsSingleCopy(config.cluster.allow_single_copy, this.#latest ?? {}),
+      isAddressUnassigned: this.#latest !== null && isAddressUnassigned(this.#latest),
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
     };

@@ -38,3 +38,11 @@ export function readNodes(
     ];
   });
 }
+
+/** True if every running node has reported that its machine lacks the floating address. */
+export function isAddressUnassigned({ nodes, progress }: ClusterState): boolean {
+  const reports = Array.from(nodes, ([node, { run }]) =>
+    progress.get(node)?.run === run ? progress.get(node) : undefined,
+  );
+  return reports.length > 0 && reports.every((report) => report?.hasFloatingAddress === false);
+}

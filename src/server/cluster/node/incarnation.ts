@@ -142,7 +142,8 @@ export class Incarnation {
     const { config, name, index, about, client, tls, clock, logger } = options;
     const leaseSeconds = config.cluster.lease_seconds;
     const lease = new Lease(clock);
-    const membership = new Membership({ client, index, about, leaseSeconds, lease, clock, logger });
+    const floatingAddress = config.cluster.floating_address;
+    const membership = new Membership({ client, index, about, leaseSeconds, floatingAddress, lease, clock, logger });
     membership.onExpired = () => onGone("lease expired");
     const { host, port } = addressOf(name);
     const { run } = membership;

@@ -18,7 +18,7 @@ import {
 } from "../etcd/etcd-keys.ts";
 import { LeaseRenewal, renewalMilliseconds } from "../lease/lease-renewal.ts";
 import type { ClusterVersions } from "../lifecycle/version-negotiation.ts";
-import type { NodeInfo } from "./node-info.ts";
+import { hasAddress, type NodeInfo } from "./node-info.ts";
 import type { ListedNode, NodeList } from "./node-list.ts";
 import { fenceOperation } from "../log/fence.ts";
 import type { RefusedNode } from "../../shard/mod.ts";
@@ -71,6 +71,8 @@ export interface Progress {
   readonly behind: number;
   /** Number of connected clients. */
   readonly clients: number;
+  /** Whether the machine has the floating address. Absent if that is unknown, as with 0.5.0. */
+  readonly hasFloatingAddress?: boolean | undefined;
   /** True if the node was added but has not started yet. It will copy a snapshot, so it does not block compaction. */
   readonly isNew?: boolean;
   /** ID of the incarnation that sent the report. */
@@ -121,6 +123,8 @@ export interface MembershipOptions {
   readonly index: number;
   readonly about: NodeInfo;
   readonly leaseSeconds: number;
+  /** `cluster.floating_address`. Default: none. */
+  readonly floatingAddress?: string | null;
   /** Extended on each renewal. Determines how long this incarnation may serve its sessions. */
   readonly lease: Lease;
   readonly clock: Clock;
@@ -282,10 +286,11 @@ export class Membership {
 
   /** Reports this node's progress, which decides how much log is retained; see `LogRetention`. */
   async note(progress: Progress): Promise<void> {
-    const { index } = this.#options;
+    const { index, floatingAddress = null } = this.#options;
+    const hasFloatingAddress = floatingAddress === null ? undefined : hasAddress(floatingAddress);
     // A delayed report must not overwrite the report of a later incarnation, which may have lost its disk.
     const compare = [{ key: encoded(this.#nodeKey(index)), target: "LEASE", result: "EQUAL", lease: this.#lease }];
-    const success = [putOf(`${Prefix.position}${index}`, { ...progress, run: this.run })];
+    const success = [putOf(`${Prefix.position}${index}`, { ...progress, hasFloatingAddress, run: this.run })];
     await transact(this.#options.client, success, compare);
   }
 

@@ -1,6 +1,8 @@
 import { readlinkSync } from "node:fs";
-import { hostname } from "node:os";
+import { isIP, SocketAddress } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
 import { type Clock, packageVersion } from "../../../foundation/base/mod.ts";
+import { parseNodeAddress } from "../../../foundation/config/mod.ts";
 import { encodings, supportedBy } from "../lifecycle/protocol.ts";
 import type { SupportedVersions, VersionRange } from "../lifecycle/version-negotiation.ts";
 
@@ -39,6 +41,19 @@ export function localNodeInfo(clock: Clock): NodeInfo {
 /** The versions that a node advertises. */
 export function supportedIn({ format, newestFormat = format, logVersions }: NodeInfo): SupportedVersions {
   return { wire: { min: format, max: newestFormat }, log: logVersions ?? { min: 1, max: 1 } };
+}
+
+/** Whether this machine has an IP address. Returns undefined for a host name, which may lead to a router. */
+export function hasAddress(given: string): boolean | undefined {
+  const host = parseNodeAddress(given)?.host ?? "";
+  if (isIP(host) === 0) return undefined;
+  try {
+    const { address } = new SocketAddress({ address: host, family: isIP(host) === 6 ? "ipv6" : "ipv4" });
+    return Object.values(networkInterfaces()).some((list) => list?.some((each) => each.address === address));
+  } catch {
+    // A sandbox may forbid listing the interfaces.
+    return undefined;
+  }
 }
 
 function ownNetwork(): string {
