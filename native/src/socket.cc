@@ -60,6 +60,8 @@ int openTcpSocket(int family, bool reusePort) {
   setOption(fd, IPPROTO_TCP, TCP_NODELAY);
   setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, unsentBytesMax);
   watchIdlePeers(fd);
+  const linger reset{1, 0};
+  setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
   if (reusePort) setOption(fd, SOL_SOCKET, SO_REUSEPORT);
   return fd;
 }
@@ -141,6 +143,16 @@ void acknowledgeEverySecond(int fd) {
   setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof off);
 }
 
+void keepOutputOnClose(int fd) {
+  const linger off{0, 0};
+  setsockopt(fd, SOL_SOCKET, SO_LINGER, &off, sizeof off);
+}
+
+void closeOrderly(int fd) {
+  keepOutputOnClose(fd);
+  close(fd);
+}
+
 int openSpare() { return open("/dev/null", O_RDONLY | O_CLOEXEC); }
 
 int growDescriptorTable(int count) {
@@ -156,7 +168,7 @@ int growDescriptorTable(int count) {
 void refuseOne(int listener, int* spare) {
   if (*spare >= 0) close(*spare);
   const int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
-  if (fd >= 0) close(fd);
+  if (fd >= 0) closeOrderly(fd);
   *spare = openSpare();
 }
 

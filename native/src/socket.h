@@ -37,6 +37,12 @@ void removeUnsentLimit(int fd);
 // Enables delayed ACKs: TCP acknowledges only every second small packet, until the peer pauses.
 void acknowledgeEverySecond(int fd);
 
+// An accepted socket is reset when it is closed, so that the clients of a killed broker see an error and reconnect.
+// Some TLS clients give up after a plain FIN. This call restores the orderly close, which delivers the last bytes.
+void keepOutputOnClose(int fd);
+// Closes an accepted socket without a reset.
+void closeOrderly(int fd);
+
 // Accepts and closes one pending connection when the process is out of descriptors, so that the peer does not hang.
 // `spare` is a descriptor reserved for this purpose, or -1.
 void refuseOne(int listener, int* spare);

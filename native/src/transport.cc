@@ -44,7 +44,7 @@ Transport::~Transport() { Transport::shutDown(); }
 
 void Transport::shutDown() {
   for (Connection& connection : connections_) {
-    if (connection.fd >= 0) close(connection.fd);
+    if (connection.fd >= 0) closeOrderly(connection.fd);
   }
   connections_.clear();
   freeSlots_.clear();
@@ -181,7 +181,7 @@ int Transport::adopt(int fd, int listener) {
     slot = static_cast<int>(connections_.size());
     connections_.emplace_back();
   } else {
-    close(fd);
+    closeOrderly(fd);
     return -1;
   }
   Connection& connection = connections_[slot];
@@ -469,6 +469,8 @@ void Transport::end(int slot) {
 void Transport::shutIfDone(int slot) {
   Connection& connection = connections_[slot];
   if (!connection.ending || connection.shut || connection.dying || connection.output != nullptr) return;
+  // The process may exit before the peer has read everything.
+  keepOutputOnClose(connection.fd);
   ::shutdown(connection.fd, SHUT_WR);
   connection.shut = true;
   if (connection.ended) die(slot, 0);
@@ -490,7 +492,7 @@ void Transport::die(int slot, int error) {
 void Transport::released(int slot) {
   Connection& connection = connections_[slot];
   if (connection.fd < 0) return;
-  close(connection.fd);
+  closeOrderly(connection.fd);
   connection.fd = -1;
   closed_.push_back(slot);
 }

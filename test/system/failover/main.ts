@@ -16,12 +16,10 @@ import { until } from "./until.ts";
 const roles = ["witness", "standby", "active"] as const;
 const allSteps = [
   ...["power", "cable"].flatMap((fault) => roles.map((role) => `${fault}:${role}`)),
-  ...["switch", "freeze", "isolation", "loss"].map((fault) => `${fault}:active`),
+  ...["switch", "crash", "freeze", "isolation", "loss"].map((fault) => `${fault}:active`),
   "loss:witness",
   "quorum:standby",
   ...roles.map((role) => `upgrade:${role}`),
-  // Last, because mosquitto_sub 2.0.11 usually exits here, which ends the run.
-  "crash:active",
 ];
 const targetSeconds = 5;
 
