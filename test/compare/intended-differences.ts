@@ -32,4 +32,11 @@ export const intendedDifferences: readonly IntendedDifference[] = [
       "An operator sees a waiting job, which mosquitto does not show, and the worker gets the unprinted jobs, which the " +
       "releases lost. The cost is that jobs which return from another shard come last.",
   },
+  {
+    scenario: /^retained-states$/,
+    reference: /^mosquitto$/,
+    observation: /^recorder: live states: seconds$/,
+    here: 30,
+    gain: "A new subscriber gets the retained states before live QoS 0 messages, so an old state never replaces a new state.",
+  },
 ];

@@ -91,7 +91,7 @@ export class Scene implements Disposable {
 
   /** Records how many other messages the reader received before these messages. */
   position({ name, arrivals }: Reader, subject: string, messages: readonly Message[], since = 0): void {
-    const value = Math.max(...messages.map(({ id }) => arrivals.get(id)?.position ?? arrivals.size)) - since;
+    const value = Math.max(since, ...messages.map(({ id }) => arrivals.get(id)?.position ?? arrivals.size)) - since;
     this.observations.set(`${name}: ${subject}: messages ahead`, { kind: "position", value });
   }
 

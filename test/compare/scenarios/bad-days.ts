@@ -24,9 +24,11 @@ async function fullStore(scene: Scene, collector: Reader): Promise<void> {
   await gateway.publishAcked("mode", 1, { retain: true });
   const backend = await scene.device("backend", { protocolVersion: 5 });
   const images: Message[] = [];
-  while (images.length < 60) images.push(...(await backend.publishAcked("images", 2, { bytes: 100_000 })));
-  if (scene.broker.version.main !== null && images.at(-1)?.outcome !== "refused")
-    throw new Error("the store is not full");
+  const isFull = (): boolean => scene.broker.version.main === null || images.at(-1)?.outcome === "refused";
+  while (images.length < 60 || !isFull()) {
+    if (images.length >= 500) throw new Error("the store does not become full");
+    images.push(...(await backend.publishAcked("images", 2, { bytes: 100_000 })));
+  }
 
   const mode = gateway.publish("mode", 1, { qos: 1, retain: true, bytes: 100 });
   const rate = { perSecond: 5, seconds: 15 };
@@ -82,7 +84,11 @@ async function littleMemory(scene: Scene): Promise<void> {
   const healthy = await scene.subscriber("healthy", "images", 1);
   const camera = await scene.device("camera", { protocolVersion: 5 });
   const images: Message[] = [];
-  while (images.length < 1500) images.push(...(await camera.publishAcked("images", 100, { bytes: 50_000 })));
+  while (images.length < 1500) {
+    images.push(...(await camera.publishAcked("images", 100, { bytes: 50_000 })));
+    // The healthy subscriber keeps up, however fast the machine is.
+    await scene.expect([healthy], "acknowledged images", accepted(images));
+  }
   await scene.expect([healthy], "images", images);
 }
 
