@@ -57,6 +57,13 @@ export class Inbox {
     return packet;
   }
 
+  /** Resolves with true when a packet has arrived, or with false if the connection ends without a packet. */
+  async hasResponse(): Promise<boolean> {
+    const deadline = { within: withinMilliseconds, wanted: "a packet or the end of the connection" };
+    await this.#until(() => this.#packets.length > 0 || this.#end !== "open", deadline);
+    return this.#packets.length > 0;
+  }
+
   async take(type: ServerPacketType, options: Within & Selection): Promise<ServerPacket> {
     const { within = withinMilliseconds, packetId, topic } = options;
     const wanted = [type.toUpperCase(), packetId === undefined ? "" : `with packet id ${packetId}`, topic ?? ""].join(

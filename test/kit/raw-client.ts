@@ -74,11 +74,21 @@ export class RawClient {
 
   /** Sends CONNECT (clean start, keep-alive 0 and a unique client id unless told otherwise), returns CONNACK. */
   async connect(options: ConnectOptions = {}): Promise<ConnackPacket> {
+    this.#sendConnect(options);
+    return this.next("connack");
+  }
+
+  /** Sends CONNECT. Returns the reason code, or "closed" after a temporary refusal, which has no CONNACK. */
+  async tryConnect(options: ConnectOptions = {}): Promise<number | "closed"> {
+    this.#sendConnect(options);
+    return (await this.#inbox.hasResponse()) ? (await this.next("connack")).reasonCode : "closed";
+  }
+
+  #sendConnect(options: ConnectOptions): void {
     const clientId = options.clientId ?? uniqueName("c");
     this.#clientId = clientId.toString();
     this.#inbox.rules.limits = limitsOf(options.properties ?? []);
     this.send(packets.connect({ ...options, clientId, version: this.version }));
-    return this.next("connack");
   }
 
   send(...buffers: readonly Buffer[]): void {

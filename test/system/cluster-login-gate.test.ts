@@ -27,7 +27,6 @@ scenario(
     await using running = await startRunningBroker({
       listeners,
       durability: "quorum",
-      temporary_refusals: "reason_code",
       data_dir: join(folder, "data"),
       cluster,
     });
@@ -35,19 +34,19 @@ scenario(
     assert.ok(config.listeners.http !== null);
     const admin = await startAdmin({ listener: config.listeners.http, broker, nodeId: "n", version: "0" });
     await using _admin = { [Symbol.asyncDispose]: () => admin.stop() };
-    const expectLogins = (code: number, status: number): Promise<void> =>
+    const expectLogins = (code: number | "closed", status: number): Promise<void> =>
       eventually(async () => {
         const response = await fetch(`http://${admin.address}/api/v1/cluster`, {
           headers: { authorization: `Bearer ${key}` },
         });
         await response.body?.cancel();
         using client = await RawClient.open({ ...running, port: broker.listeners[0]?.port ?? 0 }, 5);
-        assert.deepEqual([(await client.connect()).reasonCode, response.status], [code, status]);
+        assert.deepEqual([await client.tryConnect(), response.status], [code, status]);
       });
     await expectLogins(0, 200);
     const bystander = await RawClient.connected(running, 5);
     await etcd.stop();
-    await expectLogins(0x88, 503);
+    await expectLogins("closed", 503);
     assert.match(await (await fetch(`http://${admin.address}/health`)).text(), /refusing new logins/);
     await bystander.ping();
     await using _restarted = startEtcd(site, join(folder, "etcd"));

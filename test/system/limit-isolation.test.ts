@@ -77,7 +77,6 @@ class Site implements Target, AsyncDisposable {
       createConfig({
         ...listener({}),
         sys_interval_seconds: 0,
-        temporary_refusals: "reason_code",
         auth,
         ...folder.settings,
         ...settings,
@@ -272,6 +271,9 @@ const withholdsAcknowledgements =
     return () => receivesOrCounts(site, subscriber, reason, 30);
   };
 
+/** For the rows that check the code of a limit that a waiting CONNECT would outlast. */
+const reasonCodes = { temporary_refusals: "reason_code" } as const;
+
 /** Many clients log in at once, until the broker refuses one of them with `code`. */
 const crowds =
   (code: number, userName: string): Offence =>
@@ -372,17 +374,17 @@ const limits: readonly (readonly [ConfigOverrides, string | null, Offence, ...st
   [{ max_connections: 3 }, "connections", isRefused("closed")],
   [listener({ max_connections: 3 }), "listener_connections", isRefused("closed")],
   [{ max_connections_per_address: 3 }, "address_connections", isRefused("closed")],
-  [{ max_connects_per_second: 2 }, "connect_rate", isRefused(0x9f)],
-  [{ max_connects_per_client: 2 }, "flapping", isRefused(0x8a, { clientId: "offender" })],
-  [{ max_sessions: 3 }, "sessions", isRefused(0x97)],
+  [{ max_connects_per_second: 2, ...reasonCodes }, "connect_rate", isRefused(0x9f)],
+  [{ max_connects_per_client: 2 }, "flapping", isRefused("closed", { clientId: "offender" })],
+  [{ max_sessions: 3 }, "sessions", isRefused("closed")],
   [{ max_client_id_bytes: 64 }, null, isRefused(0x85, { clientId: kilobyte })],
-  [ofTenant({ max_connections: 2 }), "quotaRejections", isRefused(0x97)],
-  [ofTenant({ max_sessions: 2 }), "quotaRejections", isRefused(0x97)],
+  [ofTenant({ max_connections: 2 }), "quotaRejections", isRefused("closed")],
+  [ofTenant({ max_sessions: 2 }), "quotaRejections", isRefused("closed")],
   [
     { max_failed_logins_per_address: 2 },
     "banned_address",
     async (site) => {
-      await until("a ban", async () => (await site.refusal({ password: "wrong" })) === 0x8a);
+      await until("a ban", async () => (await site.refusal({ password: "wrong" })) === "closed");
       return undefined;
     },
   ],
@@ -412,8 +414,8 @@ const limits: readonly (readonly [ConfigOverrides, string | null, Offence, ...st
     "max_memory_bytes",
   ],
   [hooked, "event_loop", blocksEventLoop, "max_event_loop_delay_ms"],
-  [{ max_concurrent_password_checks: 1, max_waiting_authentications: 1 }, null, crowds(0x89, "slow")],
-  [{ authenticators: [{ http: service }] }, null, crowds(0x88, "stranger")],
+  [{ max_concurrent_password_checks: 1, max_waiting_authentications: 1, ...reasonCodes }, null, crowds(0x89, "slow")],
+  [{ authenticators: [{ http: service }], ...reasonCodes }, null, crowds(0x88, "stranger")],
 
   [{ max_messages_per_second: rate }, "message_rate", floods],
   [{ max_bytes_per_second: byteRate }, "byte_rate", floods],

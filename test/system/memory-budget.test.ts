@@ -6,8 +6,7 @@ import { packets, prop, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
 import { scenario } from "./scenario.ts";
 
-const settings = `temporary_refusals: reason_code
-log_connections: false
+const settings = `log_connections: false
 max_event_loop_delay_ms: 0
 newest_value_only: [all/value]
 max_retained_bytes: 1000000000
@@ -42,10 +41,10 @@ async function publishAll(client: RawClient, topics: readonly string[], { retain
 async function addDevice(akasa: AkasaProcess, device: number): Promise<boolean> {
   const client = await RawClient.open(targetOf(akasa), 5);
   const will = { topic: `gone/${device}`, properties: [[prop.willDelayInterval, 3600]] } as const;
-  const { reasonCode } = await client.connect({ clientId: deviceId(device), will, ...persistent });
+  const reasonCode = await client.tryConnect({ clientId: deviceId(device), will, ...persistent });
   const filters = ["all/#", `own/${device}${"/+".repeat(50)}`];
   if (reasonCode === 0) await Promise.all(filters.map((filter) => client.subscribe(filter, { qos: 1 })));
-  else assert.equal(reasonCode, quotaExceeded);
+  else assert.equal(reasonCode, "closed");
   client.close();
   return reasonCode === 0;
 }
@@ -135,7 +134,7 @@ for (const shards of [1, 2]) {
       for (const topic of range(rounds).flatMap(stateTopics)) device.publish(topic, "", { retain: true });
       assert.equal(await publishAll(device, ["state/new"], { retain: true }), 1);
       // Another shard may learn of the deletions a moment later.
-      for (let attempt = 0; !(await addDevice(second, -1)); attempt++) assert.ok(attempt < 1000, "still refused");
+      for (let attempt = 0; !(await addDevice(second, -1)); attempt++) assert.ok(attempt < 20, "still refused");
     },
     { within: 400_000 },
   );

@@ -56,8 +56,8 @@ async function mayPublish(client: RawClient, topic: string): Promise<boolean> {
   return (await client.publishAcked(topic, "x", { qos: 1 })).reasonCode !== 0x87;
 }
 
-async function codeFor(target: Target, login: ConnectOptions): Promise<number> {
-  return (await (await RawClient.open(target, 5)).connect(login)).reasonCode;
+async function codeFor(target: Target, login: ConnectOptions): Promise<number | "closed"> {
+  return (await RawClient.open(target, 5)).tryConnect(login);
 }
 
 scenario("forbid binds every client, deny warns that it does not, and explain agrees with the broker", async () => {
@@ -174,29 +174,32 @@ scenario("a reload that ends anonymous access disconnects only the anonymous cli
   await user.ping();
 });
 
-scenario("a JWKS server that is down at start causes 0x88 and a health warning, but no ban", async () => {
-  const pair = await generateKeyPair("ES256");
-  const body = JSON.stringify({ keys: [await exportJWK(pair.publicKey)] });
-  let status = 503;
-  await using server = await startHttpServer(() => ({ status, body }));
-  const settings = { auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] };
-  await using admin = await startTestAdmin({
-    ...settings,
-    max_failed_logins_per_address: 2,
-    temporary_refusals: "reason_code",
-  });
-  const warnings = async (): Promise<unknown> =>
-    ((await (await fetch(`${admin.url}/health`)).json()) as { readonly warnings?: unknown }).warnings;
-  const password = await new SignJWT({ sub: "ann" })
-    .setProtectedHeader({ alg: "ES256" })
-    .setExpirationTime("1h")
-    .sign(pair.privateKey);
-  for (let attempt = 0; attempt < 4; attempt++) assert.equal(await codeFor(admin, { password }), 0x88);
-  assert.deepEqual(await warnings(), ["authentication: a JWKS server is unavailable"]);
-  status = 200;
-  while ((await warnings()) !== undefined) await pause(systemClock, 100);
-  assert.equal(await codeFor(admin, { password }), 0);
-});
+scenario(
+  "a JWKS server that is down at start causes a temporary refusal and a health warning, but no ban",
+  async () => {
+    const pair = await generateKeyPair("ES256");
+    const body = JSON.stringify({ keys: [await exportJWK(pair.publicKey)] });
+    let status = 503;
+    await using server = await startHttpServer(() => ({ status, body }));
+    const settings = { auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] };
+    await using admin = await startTestAdmin({
+      ...settings,
+      max_failed_logins_per_address: 2,
+    });
+    const warnings = async (): Promise<unknown> =>
+      ((await (await fetch(`${admin.url}/health`)).json()) as { readonly warnings?: unknown }).warnings;
+    const password = await new SignJWT({ sub: "ann" })
+      .setProtectedHeader({ alg: "ES256" })
+      .setExpirationTime("1h")
+      .sign(pair.privateKey);
+    const attempts = Array.from({ length: 4 }, () => codeFor(admin, { password }));
+    assert.deepEqual(new Set(await Promise.all(attempts)), new Set(["closed"]));
+    assert.deepEqual(await warnings(), ["authentication: a JWKS server is unavailable"]);
+    status = 200;
+    while ((await warnings()) !== undefined) await pause(systemClock, 100);
+    assert.equal(await codeFor(admin, { password }), 0);
+  },
+);
 
 const linesOf = (...names: readonly string[]): string =>
   names.map((name) => `${passwordLine(name, "pw", "sha256")}\n`).join("");

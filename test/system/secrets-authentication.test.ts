@@ -72,8 +72,6 @@ scenario(
         { http: { url: `${server.url}/p4th-secret?key=qu3ry-secret`, bearer_file: bearer } },
         { name: "keys", jwt: { keys_url: `${server.url}/p4th-secret?key=qu3ry-secret` } },
       ],
-      // The failing services would otherwise make each of the logins wait, and end without a CONNACK.
-      temporary_refusals: "reason_code",
       log_level: "debug",
     });
     await exerciseScram(broker);
@@ -84,20 +82,15 @@ scenario(
       `${secret.token({ sub: "ann", exp: now + 60 })}x`,
       secret.token({ sub: "ann", exp: now + 60, acl: "answ3r" }),
     ];
-    for (const password of [...tokens, "wr0ng-password", "s3cret-password"]) {
-      for (const userName of ["ann", "bob", "eve"]) {
-        const client = await RawClient.open(broker, 5);
-        await client.connect({ userName, password });
-      }
-      const client = await RawClient.open(broker, 5);
+    const logins = [...tokens, "wr0ng-password", "s3cret-password"].flatMap((password) => {
       const data = Buffer.from(`n,,\u0001auth=Bearer ${password}\u0001\u0001`);
       const properties = [
-        [prop.authenticationMethod, "OAUTHBEARER"] as const,
-        [prop.authenticationData, data] as const,
-      ];
-      client.send(packets.connect({ version: 5, clientId: "bearer", properties }));
-      await client.next("connack");
-    }
+        [prop.authenticationMethod, "OAUTHBEARER"],
+        [prop.authenticationData, data],
+      ] as const;
+      return [...["ann", "bob", "eve"].map((userName) => ({ userName, password })), { properties }];
+    });
+    await Promise.all(logins.map(async (each) => (await RawClient.open(broker, 5)).tryConnect(each)));
     const log = JSON.stringify(await broker.logged());
     assert.ok((await broker.logged()).filter(({ message }) => message === "client refused").length > 15, log);
     assert.ok(server.requests.some(({ headers }) => headers.authorization === "Bearer b3arer-token"));

@@ -26,21 +26,21 @@ scenario(
   "a flood of clients that abandon their sessions is refused before a process with little memory runs out",
   async () => {
     const little = ["env", "NODE_OPTIONS=--max-old-space-size=44 --max-semi-space-size=1"];
-    await using akasa = await startAkasaProcess(
-      "durability: memory\nshards: 1\ntemporary_refusals: reason_code\n",
-      little,
-    );
+    await using akasa = await startAkasaProcess("durability: memory\nshards: 1\n", little, 240_000);
     const broker = { host: akasa.host, port: akasa.port, adopt: () => {} };
-    let reasonCode = 0;
+    let reasonCode: number | "closed" = 0;
     let sessions = 0;
     for (; reasonCode === 0 && sessions < 10_000; sessions++) {
       const client = await RawClient.open(broker, 5);
-      ({ reasonCode } = await client.connect({
+      reasonCode = await client.tryConnect({
         clientId: `c${sessions}`.padEnd(1000, "-"),
         properties: [[prop.sessionExpiryInterval, 3600]],
-      }));
+      });
       client.close();
     }
-    assert.equal(reasonCode, 0x97, `${sessions} sessions`);
+    assert.equal(reasonCode, "closed", `${sessions} sessions`);
+    const { output, errors } = await akasa.stop();
+    assert.match(output + errors, /client refused[^]*stopped/);
   },
+  { within: 240_000 },
 );

@@ -66,11 +66,11 @@ const rows: readonly Row[] = [
     quotas: { max_will_bytes: 5000 },
     async use({ site, tenant }) {
       const client = await RawClient.open(site.admin, 5);
-      const { reasonCode } = await client.connect({
+      const outcome = await client.tryConnect({
         userName: tenant,
         will: { topic: "w", payload: "x".repeat(1000) },
       });
-      return reasonCode !== quotaExceeded;
+      return outcome !== "closed";
     },
     held: async ({ site, tenant }) => (await site.report(tenant)).clients - 2,
   },
@@ -136,7 +136,7 @@ for (const shards of [1, 2]) {
   describe(`with ${shards} shard${shards === 1 ? "" : "s"}`, () => {
     let site: TenantSite;
     before(async () => {
-      site = await tenantSite(flows, ["fast"], { shards, tenants, temporary_refusals: "reason_code" })();
+      site = await tenantSite(flows, ["fast"], { shards, tenants })();
     });
     after(() => site[Symbol.asyncDispose]());
 

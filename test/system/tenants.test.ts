@@ -163,7 +163,7 @@ scenario("a client or user can be banned in one tenant only", async () => {
 });
 
 scenario("a flapping client does not lock out the same identifier in another tenant", async () => {
-  await using broker = await given({ temporary_refusals: "reason_code", max_connects_per_client: 2 });
+  await using broker = await given({ max_connects_per_client: 2, ban_seconds: 600 });
   const codeOf = async (tenant: string | null, clientId: string): Promise<number> =>
     (await (await RawClient.open(broker.admin, 5)).connect({ clientId, ...loginOf(tenant) })).reasonCode;
   // Shards exchange their counts with a delay, so the ban may take further attempts.

@@ -213,7 +213,6 @@ scenario("while the HTTP server hangs others are served, and its clients are ref
         { jwt: { secret_file: secret.path } },
         { http: { url: server.url, timeout_milliseconds: 2000 } },
       ],
-      temporary_refusals: "reason_code",
     },
     { manualClock: true },
   );
@@ -225,6 +224,6 @@ scenario("while the HTTP server hangs others are served, and its clients are ref
   await other.publishAcked("a", "x");
   await other.receive();
   assert.deepEqual(waiting.drain(), []);
-  await broker.advance(2000);
-  assert.equal((await waiting.next("connack")).reasonCode, 0x88);
+  await broker.advance(4000);
+  assert.deepEqual(await waiting.expectClosed(), []);
 });

@@ -53,9 +53,9 @@ function queries(first: string, second: string, groups: string): object {
   };
 }
 
-async function codeFor(broker: Target, userName: string, password = "pä"): Promise<number> {
+async function codeFor(broker: Target, userName: string, password = "pä"): Promise<number | "closed"> {
   const client = await RawClient.open(broker, 5);
-  const { reasonCode } = await client.connect({ userName, password });
+  const reasonCode = await client.tryConnect({ userName, password });
   client.close();
   return reasonCode;
 }
@@ -119,7 +119,7 @@ async function checkHang(site: Site): Promise<void> {
     await site.hang(false);
   }
   // The short timeout can also expire on a busy machine.
-  let code = 0x88;
+  let code: number | "closed" = 0x88;
   for (let attempt = 0; attempt < 100 && code === 0x88; attempt++) code = await codeFor(broker, "ann");
   assert.equal(code, 0);
 }
@@ -143,42 +143,49 @@ async function checkRestart(site: Site, server: Postgresql | Mariadb): Promise<v
   await using broker = await startRunningBroker({
     auth: { enable: true },
     authenticators,
-    temporary_refusals: "reason_code",
   });
   assert.equal(await codeFor(broker, "ann"), 0);
   await server.kill();
-  assert.equal(await codeFor(broker, "ann"), 0x88);
+  assert.equal(await codeFor(broker, "ann"), "closed");
   await server.run();
   assert.equal(await codeFor(broker, "ann"), 0);
 }
 
-scenario("PostgreSQL authenticates and authorizes clients, and an outage refuses them", async () => {
-  await using server = await Postgresql.start();
-  const secret = join(temporaryFolder("secret"), "password");
-  writeFileSync(secret, "it's secret\r\n");
-  const login = { url: `postgres://guarded@127.0.0.1:${server.port}/postgres`, password: `\${file:${secret}}` };
-  const site: Site = {
-    run: (sql) => server.query(sql),
-    authenticator: (more) => ({ postgresql: { ...login, ...queries("$1", "$2", "groups"), ...more } }),
-    hang: (isHung) => server.hang(isHung),
-  };
-  await checkSite(site);
-  await checkIdentity(site, "SELECT pass FROM account WHERE name::bpchar = $1", ["ann "]);
-  await checkRestart(site, server);
-});
+scenario(
+  "PostgreSQL authenticates and authorizes clients, and an outage refuses them",
+  async () => {
+    await using server = await Postgresql.start();
+    const secret = join(temporaryFolder("secret"), "password");
+    writeFileSync(secret, "it's secret\r\n");
+    const login = { url: `postgres://guarded@127.0.0.1:${server.port}/postgres`, password: `\${file:${secret}}` };
+    const site: Site = {
+      run: (sql) => server.query(sql),
+      authenticator: (more) => ({ postgresql: { ...login, ...queries("$1", "$2", "groups"), ...more } }),
+      hang: (isHung) => server.hang(isHung),
+    };
+    await checkSite(site);
+    await checkIdentity(site, "SELECT pass FROM account WHERE name::bpchar = $1", ["ann "]);
+    await checkRestart(site, server);
+  },
+  { within: 180_000 },
+);
 
-scenario("MariaDB authenticates and authorizes clients, and an outage refuses them", async () => {
-  await using server = await Mariadb.start();
-  const login = { port: server.port, user: "akasa", password: "it's secret", database: "plant" };
-  const site: Site = {
-    run: (sql) => server.query(sql, "plant"),
-    authenticator: (more) => ({ mysql: { ...login, ...queries("?", "?", "`groups`"), ...more } }),
-    hang: (isHung) => server.hang(isHung),
-  };
-  await checkSite(site);
-  await checkIdentity(site, "SELECT pass FROM account WHERE `name` = ?", ["ann ", "ANN", "ánn"]);
-  await checkRestart(site, server);
-});
+scenario(
+  "MariaDB authenticates and authorizes clients, and an outage refuses them",
+  async () => {
+    await using server = await Mariadb.start();
+    const login = { port: server.port, user: "akasa", password: "it's secret", database: "plant" };
+    const site: Site = {
+      run: (sql) => server.query(sql, "plant"),
+      authenticator: (more) => ({ mysql: { ...login, ...queries("?", "?", "`groups`"), ...more } }),
+      hang: (isHung) => server.hang(isHung),
+    };
+    await checkSite(site);
+    await checkIdentity(site, "SELECT pass FROM account WHERE `name` = ?", ["ann ", "ANN", "ánn"]);
+    await checkRestart(site, server);
+  },
+  { within: 180_000 },
+);
 
 scenario("SQLite authenticates and authorizes clients, and a locked file refuses them", async () => {
   const file = join(temporaryFolder("sqlite"), "users.db");

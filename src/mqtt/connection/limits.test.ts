@@ -7,6 +7,7 @@ import type {
   ClientLimits,
   Verdict,
 } from "../../security/authentication/mod.ts";
+import { connectOutcome } from "../../../test/fixtures/shard/connect-outcome.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
@@ -193,7 +194,7 @@ for (const [what, settings] of [
   });
 }
 
-test("clients over the connection rate get 0x9F, and may connect again a second later", async () => {
+test("with reason codes, clients over the connection rate get 0x9F, and may connect again a second later", async () => {
   await using broker = new MemoryBroker({ temporary_refusals: "reason_code", max_connects_per_second: 2 });
   const words: string[][] = [];
   for (const clientId of ["a", "b", "c"]) words.push((await connected(broker, clientId)).words());
@@ -211,23 +212,22 @@ test("an address with too many failed logins is banned, longer each time, also w
     max_failed_logins_per_address: 2,
     ban_seconds: 10,
     ban_seconds_max: 100,
-    temporary_refusals: "reason_code",
   } as const;
   await using broker = new MemoryBroker(settings, { authenticator: new ManualAuthenticator() });
-  const login = async (change = {}): Promise<string | undefined> => (await connected(broker, "c", change)).words()[0];
-  assert.deepEqual([await login(), await login(), await login()], ["refused 134", "refused 134", "refused 138"]);
-  assert.equal(await login(withPassword), "refused 138");
+  const login = async (change = {}): Promise<string> => connectOutcome(broker, await connected(broker, "c", change));
+  assert.deepEqual([await login(), await login(), await login()], ["refused 134", "refused 134", "closed"]);
+  assert.equal(await login(withPassword), "closed");
   await broker.advance(10);
   assert.equal(await login(withPassword), "connack");
-  assert.deepEqual([await login(), await login(), await login()], ["refused 134", "refused 134", "refused 138"]);
+  assert.deepEqual([await login(), await login(), await login()], ["refused 134", "refused 134", "closed"]);
   await broker.advance(10);
-  assert.equal(await login(withPassword), "refused 138");
+  assert.equal(await login(withPassword), "closed");
   await broker.advance(10);
   assert.equal(await login(withPassword), "connack");
   assert.ok(reached(broker, "bannedAddress") >= 4);
 });
 
-test("a client that keeps reconnecting is banned temporarily; other clients are not", async () => {
+test("with reason codes, a client that keeps reconnecting gets 0x8A for a while; other clients are not", async () => {
   await using broker = new MemoryBroker({
     temporary_refusals: "reason_code",
     max_connects_per_client: 3,
@@ -242,7 +242,7 @@ test("a client that keeps reconnecting is banned temporarily; other clients are 
   assert.deepEqual((await connected(broker, "c")).words(), ["connack"]);
 });
 
-test("at the session limit, a new session is refused with 0x97 and an existing one is resumed", async () => {
+test("with reason codes, a session beyond the limit gets 0x97, and an existing one is resumed", async () => {
   await using broker = new MemoryBroker({ temporary_refusals: "reason_code", max_sessions: 2 });
   const first = await connected(broker, "a", persistent);
   await connected(broker, "b");
@@ -441,10 +441,7 @@ test("logins that wait while others from their address fail are refused unseen, 
     });
   };
   const authenticator = { authenticate, close() {} };
-  await using broker = new MemoryBroker(
-    { temporary_refusals: "reason_code", max_failed_logins_per_address: 2 },
-    { authenticator },
-  );
+  await using broker = new MemoryBroker({ max_failed_logins_per_address: 2, ban_seconds: 600 }, { authenticator });
   const clients = [{}, {}, {}, withPassword].map((change, index) => {
     const client = broker.stream();
     client.connect(`c${index}`, change);

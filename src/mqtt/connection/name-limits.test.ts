@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { connectOutcome } from "../../../test/fixtures/shard/connect-outcome.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import type { Will } from "../../foundation/protocol/mod.ts";
@@ -36,11 +37,11 @@ test("a shared subscription with a name that is too long is refused", async () =
 });
 
 test("wills have a limit until they are removed; a reconnect with a new will needs no more capacity", async () => {
-  await using broker = new MemoryBroker({ temporary_refusals: "reason_code", max_queued_bytes: 3000 });
+  await using broker = new MemoryBroker({ max_queued_bytes: 3000 });
   const { statistics } = broker.shard;
   const first = await connected(broker, "a", { ...persistent, ...willOf("t", "x".repeat(2000)) });
   assert.deepEqual(first.words(), ["connack"]);
-  assert.deepEqual((await connected(broker, "b", willOf("t", "x".repeat(2000)))).words(), ["refused 151"]);
+  assert.equal(await connectOutcome(broker, await connected(broker, "b", willOf("t", "x".repeat(2000)))), "closed");
   const again = await connected(broker, "a", { ...persistent, ...willOf("t", "y".repeat(2000)) });
   assert.deepEqual(again.words(), ["connack present"]);
   again.disconnect();

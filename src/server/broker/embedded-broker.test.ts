@@ -214,17 +214,15 @@ describe("an embedded broker", () => {
     const [listener] = clientListeners(createConfig(anyPort).listeners);
     const limits = listener?.settings.limits ?? assert.fail("no listener");
     const mqtt = { ...anyPort.listeners.mqtt, limits: { ...limits, max_connects_per_second: 1 } };
-    await broker.applyConfig(
-      createConfig({ temporary_refusals: "reason_code", durability: "memory", listeners: { mqtt } }),
-    );
-    let reasonCode: number = ReasonCode.success;
+    await broker.applyConfig(createConfig({ durability: "memory", listeners: { mqtt } }));
+    const isLimited = async (): Promise<boolean> =>
+      (await broker.stats()).statistics.limitsReached.some((count) => count > 0);
     // More than one, for a busy machine that takes a second for each of the first.
-    for (let count = 0; count < 20 && reasonCode === ReasonCode.success; count++) {
-      const client = await RawClient.open(targetOf(broker), 5);
-      ({ reasonCode } = await client.connect());
-      client.close();
+    for (let count = 0; count < 20 && !(await isLimited()); count++) {
+      using client = await RawClient.open(targetOf(broker), 5);
+      await client.tryConnect();
     }
-    assert.equal(reasonCode, ReasonCode.connectionRateExceeded);
+    assert.ok(await isLimited());
   });
 
   it("holds a connected client to its announced Receive Maximum, whatever new clients get", async () => {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { accept } from "../../mqtt/hooks/mod.ts";
-import { type ConnectPacket, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { type ConnectPacket } from "../../foundation/protocol/mod.ts";
 import { DropReason } from "../../mqtt/session/mod.ts";
+import { connectOutcome } from "../../../test/fixtures/shard/connect-outcome.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import { MemoryCluster } from "../../../test/fixtures/shard/memory-cluster.ts";
@@ -150,7 +151,6 @@ test("a client at its tenant's quotas can take over its connection on another sh
   const settings = {
     max_sessions: 1,
     tenant_defaults: { max_connections: 1, max_sessions: 1 },
-    temporary_refusals: "reason_code",
   } as const;
   await using broker = new MemoryCluster({ shards: 3, seed: 5, settings, hooks: tenantLogin });
   for (let shard = 0; shard < 12; shard++) {
@@ -159,7 +159,7 @@ test("a client at its tenant's quotas can take over its connection on another sh
   const other = broker.stream(0);
   other.connect("other", { userName: "acme" });
   await broker.settled();
-  assert.deepEqual(other.words(), [`refused ${ReasonCode.quotaExceeded}`]);
+  assert.equal(await connectOutcome(broker, other), "closed");
 });
 
 for (const settings of [{ max_queued_bytes: 4000 }, { tenant_defaults: { max_will_bytes: 4000 } }]) {
@@ -167,7 +167,7 @@ for (const settings of [{ max_queued_bytes: 4000 }, { tenant_defaults: { max_wil
     await using broker = new MemoryCluster({
       shards: 2,
       seed: 5,
-      settings: { ...settings, temporary_refusals: "reason_code" },
+      settings,
       hooks: tenantLogin,
     });
     const will = { topic: "will", payload: Buffer.alloc(2000), qos: 0, retain: false, properties: {} } as const;
@@ -178,7 +178,7 @@ for (const settings of [{ max_queued_bytes: 4000 }, { tenant_defaults: { max_wil
     const other = broker.stream(0);
     other.connect("other", { userName: "acme", will });
     await broker.settled();
-    assert.deepEqual(other.words(), [`refused ${ReasonCode.quotaExceeded}`]);
+    assert.equal(await connectOutcome(broker, other), "closed");
   });
 }
 

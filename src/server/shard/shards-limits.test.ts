@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConnectionLimiter } from "../../mqtt/admission/mod.ts";
 import type { ConfigSettings } from "../../foundation/config/mod.ts";
-import { ReasonCode } from "../../foundation/protocol/mod.ts";
 import { DropReason, Limit } from "../../mqtt/session/mod.ts";
+import { connectOutcome } from "../../../test/fixtures/shard/connect-outcome.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import { MemoryCluster } from "../../../test/fixtures/shard/memory-cluster.ts";
 
@@ -13,7 +13,7 @@ function clusterOf(settings: ConfigSettings, shards = 3): MemoryCluster {
   return new MemoryCluster({
     shards,
     seed,
-    settings: { durability: "memory", temporary_refusals: "reason_code", ...settings },
+    settings: { durability: "memory", ...settings },
   });
 }
 
@@ -24,10 +24,8 @@ async function connected(cluster: MemoryCluster, shard: number, clientId: string
   return client;
 }
 
-/** The reason code of the CONNACK. */
-async function codeOf(cluster: MemoryCluster, shard: number, clientId: string): Promise<number | undefined> {
-  const client = await connected(cluster, shard, clientId);
-  return client.take().find((packet) => packet.type === "connack")?.reasonCode;
+async function outcomeOf(cluster: MemoryCluster, shard: number, clientId: string): Promise<string> {
+  return connectOutcome(cluster, await connected(cluster, shard, clientId));
 }
 
 function refusals(cluster: MemoryCluster, limit: Limit): number {
@@ -84,18 +82,19 @@ test("a shard that comes later counts what was there before", async () => {
 
 test("connects per second are counted over all shards", async () => {
   await using cluster = clusterOf({ max_connects_per_second: 2 });
-  assert.equal(await codeOf(cluster, 0, "a"), ReasonCode.success);
-  assert.equal(await codeOf(cluster, 1, "b"), ReasonCode.success);
-  assert.equal(await codeOf(cluster, 2, "c"), ReasonCode.connectionRateExceeded);
+  assert.equal(await outcomeOf(cluster, 0, "a"), "connack");
+  assert.equal(await outcomeOf(cluster, 1, "b"), "connack");
+  const third = await connected(cluster, 2, "c");
+  assert.deepEqual(third.words(), []);
   await cluster.advance(1);
-  assert.equal(await codeOf(cluster, 2, "c"), ReasonCode.success);
+  assert.deepEqual(third.words(), ["connack"]);
 });
 
 test("sessions are counted over all shards", async () => {
   await using cluster = clusterOf({ max_sessions: 2 });
-  assert.equal(await codeOf(cluster, 0, "a"), ReasonCode.success);
-  assert.equal(await codeOf(cluster, 1, "b"), ReasonCode.success);
-  assert.equal(await codeOf(cluster, 2, "c"), ReasonCode.quotaExceeded);
+  assert.equal(await outcomeOf(cluster, 0, "a"), "connack");
+  assert.equal(await outcomeOf(cluster, 1, "b"), "connack");
+  assert.equal(await outcomeOf(cluster, 2, "c"), "closed");
 });
 
 test("a client that has a session may return by another shard, also at the limit of sessions", async () => {
@@ -108,15 +107,16 @@ test("a client that has a session may return by another shard, also at the limit
     client.disconnect();
     await cluster.settled();
   }
-  assert.equal(await codeOf(cluster, 1, "c"), ReasonCode.quotaExceeded);
+  assert.equal(await outcomeOf(cluster, 1, "c"), "closed");
   for (const shard of [1, 2, 0]) {
     const back = cluster.stream(shard);
     back.connect("a", persistent);
     await cluster.settled();
     assert.deepEqual(back.words(), ["connack present"]);
   }
-  assert.equal(await codeOf(cluster, 2, "c"), ReasonCode.quotaExceeded);
-  assert.equal(refusals(cluster, Limit.sessions), 2);
+  assert.equal(await outcomeOf(cluster, 2, "c"), "closed");
+  // Each of the two refused CONNECTs has met the limit in four attempts.
+  assert.equal(refusals(cluster, Limit.sessions), 8);
 });
 
 test("limits of a user with the longest name that MQTT knows reach the other shards", async () => {
@@ -130,7 +130,7 @@ test("limits of a user with the longest name that MQTT knows reach the other sha
 test("bans apply on a replacement shard for as long as on the others", async () => {
   const limits = { max_failed_logins_per_address: 2, max_connects_per_client: 3 };
   await using cluster = clusterOf({ ...limits, connects_per_client_window_seconds: 60 }, 2);
-  for (const shard of [0, 0, 0]) await codeOf(cluster, shard, "c");
+  for (const shard of [0, 0, 0]) await outcomeOf(cluster, shard, "c");
   for (let count = 0; count < 2; count++) cluster.shards[0]?.admission.failedLogin("192.0.2.1", cluster.clock.now());
   await cluster.settled();
   cluster.network.remove(0);
@@ -139,17 +139,17 @@ test("bans apply on a replacement shard for as long as on the others", async () 
   const admission = cluster.shards.at(-1)?.admission;
   const isBanned = (): boolean | undefined => admission?.isBanned("192.0.2.1", cluster.clock.now());
   assert.deepEqual([isBanned(), admission?.isBanned("192.0.2.2", cluster.clock.now())], [true, false]);
-  assert.equal(await codeOf(cluster, cluster.shards.length - 1, "c"), ReasonCode.banned);
+  assert.equal(await outcomeOf(cluster, cluster.shards.length - 1, "c"), "closed");
   await cluster.advance(3600);
   assert.equal(isBanned(), false);
 });
 
 test("a client that keeps reconnecting to different shards is banned on all", async () => {
   await using cluster = clusterOf({ max_connects_per_client: 3, connects_per_client_window_seconds: 60 });
-  for (const shard of [0, 1]) assert.equal(await codeOf(cluster, shard, "c"), ReasonCode.success);
-  assert.equal(await codeOf(cluster, 2, "c"), ReasonCode.banned);
-  for (const shard of [0, 1, 2]) assert.equal(await codeOf(cluster, shard, "c"), ReasonCode.banned);
-  assert.equal(await codeOf(cluster, 0, "other"), ReasonCode.success);
+  for (const shard of [0, 1]) assert.equal(await outcomeOf(cluster, shard, "c"), "connack");
+  assert.equal(await outcomeOf(cluster, 2, "c"), "closed");
+  for (const shard of [0, 1, 2]) assert.equal(await outcomeOf(cluster, shard, "c"), "closed");
+  assert.equal(await outcomeOf(cluster, 0, "other"), "connack");
 });
 
 test("failed logins on different shards ban the address on all", async () => {

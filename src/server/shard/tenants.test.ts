@@ -8,6 +8,7 @@ import type { Hooks } from "../../mqtt/hooks/mod.ts";
 import { type ConnectPacket, qualified, ReasonCode, type TopicFilter } from "../../foundation/protocol/mod.ts";
 import { DropReason } from "../../mqtt/session/mod.ts";
 import { MemoryListener } from "../../network/transport/mod.ts";
+import { connectOutcome } from "../../../test/fixtures/shard/connect-outcome.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import { MemoryCluster } from "../../../test/fixtures/shard/memory-cluster.ts";
@@ -16,7 +17,6 @@ import { namespaceOf } from "./listener-limits.ts";
 import { openSystemTopics } from "./system-topics.ts";
 
 const kept = { cleanStart: false, properties: { sessionExpiryInterval: 600 } } as const;
-const overQuota = `refused ${ReasonCode.quotaExceeded}`;
 const notAuthorized = `refused ${ReasonCode.notAuthorized}`;
 
 interface Login extends Partial<ConnectPacket> {
@@ -115,17 +115,17 @@ test("the quotas of connections and sessions apply across shards, with defaults 
     shards: 2,
     seed: 1,
     hooks: tenantLogin,
-    settings: { ...settings, temporary_refusals: "reason_code" },
+    settings,
   });
   const outcome = async (tenant: string, id: string, shard: number): Promise<string | undefined> =>
-    (await connect(cluster, tenant, id, { ...kept, shard })).words()[0];
+    connectOutcome(cluster, await connect(cluster, tenant, id, { ...kept, shard }));
   assert.equal(await outcome("acme", "a", 0), "connack");
-  assert.equal(await outcome("acme", "b", 1), overQuota);
+  assert.equal(await outcome("acme", "b", 1), "closed");
   assert.equal(await outcome("acme", "a", 0), "connack present");
   assert.equal(await outcome("acme", "a", 1), "connack present");
   assert.equal(await outcome("big", "a", 0), "connack");
   assert.equal(await outcome("big", "b", 1), "connack");
-  assert.equal(await outcome("big", "c", 1), overQuota);
+  assert.equal(await outcome("big", "c", 1), "closed");
 });
 
 test("the quota of queued bytes covers all sessions and delayed messages of a tenant, and is released", async () => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ConnectPacket, ReasonCode } from "../../foundation/protocol/mod.ts";
+import { type ConnectPacket } from "../../foundation/protocol/mod.ts";
 import { DropReason } from "../../mqtt/session/mod.ts";
+import { connectOutcome } from "../../../test/fixtures/shard/connect-outcome.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
 import { MemoryCluster } from "../../../test/fixtures/shard/memory-cluster.ts";
 import { tenantLogin } from "../../../test/fixtures/shard/tenant-login.ts";
@@ -97,7 +98,6 @@ for (const shards of [1, 3]) {
       const settings = {
         ...(cause === "a hook" ? {} : limited),
         tenant_defaults: { max_connections: 2 },
-        temporary_refusals: "reason_code",
       } as const;
       await using broker = new MemoryCluster({ shards, seed: 3, settings, hooks });
       if (cause !== "a hook") release();
@@ -110,7 +110,7 @@ for (const shards of [1, 3]) {
       const returning = broker.stream(1);
       returning.connect("gw", { userName: "acme" });
       await broker.settled();
-      assert.deepEqual(returning.words(), [`refused ${ReasonCode.quotaExceeded}`]);
+      assert.equal(await connectOutcome(broker, returning), "closed");
       release();
       await advance(broker, 2);
       assert.deepEqual(received(), numbers(0, 20));

@@ -45,8 +45,7 @@ const fatalMessage = /\bbug\b|internal error|(?:cannot|could not) be read|read f
 /** The indexes of the nodes. */
 export const nodeIndexes: readonly number[] = [0, 1, 2];
 
-// With reason codes, a history shows why a node has refused a client.
-const config = { ...createConfig({ durability: "local", temporary_refusals: "reason_code" }), shards: slotsMax };
+const config = { ...createConfig({ durability: "local" }), shards: slotsMax };
 
 /** As in `ClusterNode` and `Incarnation`. */
 const [lookMilliseconds, arrivalMilliseconds, meetMilliseconds, remainingSlotsMilliseconds] = [250, 5000, 5000, 1000];

@@ -60,7 +60,6 @@ describe("/api/v1/explain", () => {
     await using api = await startTestApi({
       auth: { enable: true, password_file },
       max_failed_logins_per_address: 1,
-      temporary_refusals: "reason_code",
       max_topic_levels: 2,
     });
     const publish = { action: "publish", clientId: "c", topic: "a/b/c" };
@@ -69,7 +68,7 @@ describe("/api/v1/explain", () => {
     const connect = { action: "connect", clientId: "c", userName: "ann", password: "wrong" };
     assert.match(await explanationOf(api, connect), /^denied: authentication: /);
     const client = await RawClient.open(api.admin, 5);
-    assert.notEqual((await client.connect({ clientId: "c", userName: "ann", password: "wrong" })).reasonCode, 0);
+    assert.notEqual(await client.tryConnect({ clientId: "c", userName: "ann", password: "wrong" }), 0);
     assert.match(
       await explanationOf(api, connect),
       /^denied: 127\.0\.0\.1 is banned for (?:\d+ s|1 min) after failed logins$/,

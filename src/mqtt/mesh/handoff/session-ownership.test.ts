@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Hooks } from "../../hooks/mod.ts";
+import { connectOutcome } from "../../../../test/fixtures/shard/connect-outcome.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
 import type { MemoryClient } from "../../../../test/fixtures/shard/memory-client.ts";
@@ -12,7 +13,7 @@ const options = {
   shards: 3,
   seed: 5,
   hooks,
-  settings: { session_ownership: true, temporary_refusals: "reason_code" } as const,
+  settings: { session_ownership: true } as const,
 };
 const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
 const will = { topic: "status", payload: Buffer.from("offline"), qos: 0, retain: true, properties: {} } as const;
@@ -58,7 +59,8 @@ for (const [name, change] of [
       }
       await cluster.settled();
       assert.deepEqual(own.words(), [change.cleanStart ? "connack" : "connack present"], `round ${round}`);
-      for (const other of others) assert.match(other.words().join(), /^refused 13[56]$/, `round ${round}`);
+      for (const other of others)
+        assert.match(await connectOutcome(cluster, other), /^(?:refused 135|closed)$/, `round ${round}`);
     }
   });
 }
@@ -71,7 +73,7 @@ test("an earlier attempt of another user that arrives late does not get a sessio
   const own = await connect(cluster, 2, "backend");
   cluster.network.carrier(0).release(1);
   await cluster.settled();
-  assert.deepEqual([own.words(), other.words()], [["connack"], ["refused 136"]]);
+  assert.deepEqual([own.words(), await connectOutcome(cluster, other)], [["connack"], "closed"]);
 });
 
 test("of several users who connect with a new client identifier concurrently, exactly one is accepted", async () => {
@@ -82,7 +84,7 @@ test("of several users who connect with a new client identifier concurrently, ex
 });
 
 test("refused attempts do not get the session's user banned for flapping, but its own connections do", async () => {
-  const settings = { ...options.settings, max_connects_per_client: 3 };
+  const settings = { ...options.settings, max_connects_per_client: 3, ban_seconds: 600 };
   await using cluster = new MemoryCluster({ ...options, settings });
   await connect(cluster, 0, "backend");
   for (let count = 0; count < 9; count++) assert.deepEqual((await connect(cluster, count % 3, "m")).words(), refused);
