@@ -24,15 +24,6 @@ export const intendedDifferences: readonly IntendedDifference[] = [
     gain: "Devices with certificates stay online when a script removes unknown password users.",
   },
   {
-    scenario: /^look-with-own-command$/,
-    reference: /^(?:mosquitto|cb751d19|d57727ec)$/,
-    observation: /^worker: unprinted jobs: out of order$/,
-    here: 1,
-    gain:
-      "An operator sees a waiting job, which mosquitto does not show, and the worker gets the unprinted jobs, which the " +
-      "releases lost. The cost is that jobs which return from another shard come last.",
-  },
-  {
     scenario: /^retained-states$/,
     reference: /^mosquitto$/,
     observation: /^recorder: live states: seconds$/,
