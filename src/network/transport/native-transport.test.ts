@@ -177,7 +177,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
         await turnsOver();
       }
       channel.widenSendBuffer();
-      for (let turn = 0; turn < 10_000 && channel.waitingBytes > 0; turn++) await turnsOver();
+      for (let round = 0; round < 10_000 && channel.waitingBytes > 0; round++) await turnsOver();
       assert.equal(channel.waitingBytes, 0);
     });
 
