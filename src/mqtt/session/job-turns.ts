@@ -11,8 +11,8 @@ import { turnMessages } from "./window-sizes.ts";
 export class JobTurns {
   readonly #mailbox: Mailbox;
   readonly #backlog: Backlog;
-  /** The jobs that may still pass the client's own messages. */
-  #jobsLeft = turnMessages;
+  /** The jobs that may still pass the own messages, which have the first turn. */
+  #jobsLeft = 0;
   /** The own messages that are sent until the jobs get their next turn. */
   #ownLeft = turnMessages;
   /** The sequence number of the last job that joined the end of the queue. No other job may pass it. */

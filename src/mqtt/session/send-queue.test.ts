@@ -86,6 +86,8 @@ describe("during a lookup of the receive right", () => {
     await using pool = await Pool.start(inMemory);
     const worker = await pool.connect("worker", 0, {}, ["$share/app/+/job", "own"]);
     const rights = new SlowRights(sessionOf(pool, "worker"));
+    const { turns } = sessionOf(pool, "worker").queue;
+    while (!turns.isDue) turns.sentOwn();
     await send(pool, await pool.connect("device", 0), { "asked/job": 0, own: 1, "known/job": 1 });
     rights.become("allowed");
     assert.deepEqual(await pool.work(worker, 3), ["asked/job", "own", "known/job"]);
