@@ -25,14 +25,16 @@ export function systemOf(architecture: Architecture): string {
 
 /**
  * Builds the native transport for these platforms into `folder`. Reuses cached builds of the same sources. A variable
- * such as CXX_LINUX_ARM64_GLIBC names another compiler for its platform.
+ * such as CXX_LINUX_ARM64_GLIBC names another compiler for its platform, and ADDON_CACHE another directory for the
+ * cached builds.
  */
 export async function buildNativeAddons(folder: string, wanted: readonly string[]): Promise<void> {
-  mkdirSync(folder, { recursive: true });
+  const builds = process.env["ADDON_CACHE"] ?? cache;
+  for (const each of [folder, builds]) mkdirSync(each, { recursive: true });
   for (const [system, target] of Object.entries(targets)) {
     if (!wanted.includes(system)) continue;
     const compiler = process.env[`CXX_${system.toUpperCase().replaceAll("-", "_")}`];
-    const built = join(cache, `${fingerprint(compiler ?? compilerPackage)}-${system}.node`);
+    const built = join(builds, `${fingerprint(compiler ?? compilerPackage)}-${system}.node`);
     if (!existsSync(built)) {
       const env =
         compiler !== undefined

@@ -1,7 +1,7 @@
 // Builds versions of Akasa as users get them, with the native transport, whose buffers decide what a slow reader loses.
 import { execFileSync, spawnSync } from "node:child_process";
 import { hash } from "node:crypto";
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { extractCommit } from "../../scripts/compatibility/check-out.ts";
@@ -21,7 +21,9 @@ export interface Version {
 export const mosquittoProgram = "/usr/sbin/mosquitto";
 
 const root = join(import.meta.dirname, "../..");
-const cache = join(homedir(), ".cache/akasa-tests/builds", hash("sha256", root).slice(0, 12));
+/** A build uses the libraries of a checkout, so checkouts with the same libraries share their builds. */
+const libraries = hash("sha256", readFileSync(join(root, "package-lock.json"))).slice(0, 12);
+const cache = join(homedir(), ".cache/akasa-tests/builds", libraries);
 
 function runScript(cwd: string, ...args: string[]): void {
   execFileSync(process.execPath, args, { cwd, env: { ...process.env, TEST_PROGRAM: undefined } });
@@ -35,7 +37,13 @@ function buildCommit(name: string): string {
   const { status, stdout } = spawnSync("git", ["rev-parse", "--verify", `${name}^{commit}`], { cwd: root });
   if (status !== 0) throw new SkipTest(`the git history does not contain commit ${name}`);
   const folder = join(cache, stdout.toString().trim());
-  if (existsSync(folder)) return folder;
+  if (existsSync(folder)) {
+    // The checkout that made the build may be gone.
+    const link = join(folder, `node_modules.${process.pid}`);
+    symlinkSync(join(root, "node_modules"), link);
+    renameSync(link, join(folder, "node_modules"));
+    return folder;
+  }
   process.stdout.write(`building ${name}\n`);
   const unfinished = `${folder}.${process.pid}`;
   mkdirSync(unfinished, { recursive: true });

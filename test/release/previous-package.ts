@@ -6,7 +6,7 @@ import { compilerFolder } from "../../scripts/release/compiler.ts";
 import { isEtcdAvailable } from "../../scripts/release/etcd-programs.ts";
 import { root } from "../../scripts/release/run.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { builtOnce, fileIn, succeed } from "./released.ts";
+import { builtOnce, fileIn, lastingCache, succeed } from "./released.ts";
 
 /** The last release. */
 const commit = "4927181d";
@@ -16,7 +16,7 @@ const uncompressed = '#!/bin/sh\nshift $(($# - 2))\nexec /usr/bin/dpkg-deb --roo
 
 /** The Debian package of the last release, built with that release's own scripts and dependencies. */
 export async function previousPackage(): Promise<string> {
-  return fileIn(await builtOnce("previous", build), /\.deb$/);
+  return fileIn(await builtOnce(`release-${commit}`, build, lastingCache), /\.deb$/);
 }
 
 async function build(output: string): Promise<void> {

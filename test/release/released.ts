@@ -1,7 +1,9 @@
 // The packages under test. Each is built by the first test that needs it, in the folder that TEST_RELEASE names.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { buildContainerImage, buildDebianBase } from "../../scripts/release/container-image.ts";
 import { root } from "../../scripts/release/run.ts";
@@ -23,9 +25,15 @@ export function succeed(program: string, ...words: readonly string[]): Promise<s
   return outputOf(run(program, words, withBuild));
 }
 
-/** Returns a folder that `build` has filled during this run of the tests. */
-export async function builtOnce(name: string, build: (folder: string) => Promise<unknown>): Promise<string> {
-  const parent = process.env["TEST_RELEASE"] ?? assert.fail("TEST_RELEASE is not set: run npm test -- release");
+/** Holds the inputs of the tests that take minutes to build, and are the same in every run. */
+export const lastingCache: string = join(homedir(), ".cache/akasa-tests/packages");
+
+/** Returns a folder that `build` has filled. @param parent default: a directory that is new in each run of the tests */
+export async function builtOnce(
+  name: string,
+  build: (folder: string) => Promise<unknown>,
+  parent: string = process.env["TEST_RELEASE"] ?? assert.fail("TEST_RELEASE is not set: run npm test -- release"),
+): Promise<string> {
   const [folder, unfinished] = [join(parent, name), join(parent, `${name}.unfinished`)];
   if (existsSync(folder)) return folder;
   rmSync(unfinished, { recursive: true, force: true });
@@ -54,7 +62,13 @@ export async function released(pattern: RegExp, build: keyof typeof builds = "ow
   const folder = await builtOnce(build, (output) => {
     needs("git", "dpkg", "binutils", "python3-pip");
     const command = [process.execPath, join(root, "scripts/release.ts"), "--quick", "--output", output];
-    return succeed("env", ...(build === "without-go" ? withoutGo() : []), ...command, ...builds[build]);
+    return succeed(
+      "env",
+      `ADDON_CACHE=${lastingCache}`,
+      ...(build === "without-go" ? withoutGo() : []),
+      ...command,
+      ...builds[build],
+    );
   });
   return fileIn(folder, pattern);
 }
@@ -79,7 +93,12 @@ export async function debianBase(): Promise<string> {
     throw new SkipTest("a Debian root file system needs root, with the permission to create namespaces");
   needs("mmdebstrap");
   const settings = aptSettings();
-  return join(await builtOnce("debian", (folder) => buildDebianBase(join(folder, "base.tar"), settings)), "base.tar");
+  // The system is built again each month, so that it follows Debian's updates.
+  const inputs = [new Date().toISOString().slice(0, 7), ...settings];
+  const recipe = readFileSync(join(root, "scripts/release/container-image.ts"), "utf8");
+  const name = `debian-${hash("sha256", inputs.join() + recipe).slice(0, 12)}`;
+  const built = await builtOnce(name, (folder) => buildDebianBase(join(folder, "base.tar"), settings), lastingCache);
+  return join(built, "base.tar");
 }
 
 /** The archive of the container image. */
