@@ -18,9 +18,6 @@ export class SessionModel {
   /** Summaries of the packets that the client receives. */
   got: string[] = [];
   #messages: Message[] = [];
-  /** QoS 0 messages, each behind the message that was last when it arrived. All have the same publisher. */
-  #waiting: { readonly payload: string; readonly after: Message; readonly since: number }[] = [];
-  #now = 0;
   #expiry = 0;
   #window = 0;
   #endsAt = Infinity;
@@ -30,7 +27,6 @@ export class SessionModel {
     // A takeover also ends the connection, and with it a session whose expiry interval is 0.
     if (clean || (this.online && this.#expiry === 0)) this.#end();
     this.got = [this.exists ? "connack present" : "connack"];
-    this.#waiting = [];
     this.online = this.exists = true;
     this.#expiry = expiry;
     this.#window = window;
@@ -45,8 +41,6 @@ export class SessionModel {
   }
 
   tick(now: number): void {
-    this.#now = now;
-    this.#waiting = this.#waiting.filter(({ since }) => now - since < 5);
     if (!this.online && now >= this.#endsAt) this.#end();
   }
 
@@ -57,9 +51,8 @@ export class SessionModel {
     const granted = Math.max(-1, ...matching.map(([, each]) => each));
     if (granted < 0) return;
     const lower = Math.min(granted, qos) as Qos;
-    const after = this.#messages.findLast(({ sent }) => !sent);
+    // QoS 0 passes the messages that wait for the window.
     if (lower > 0) this.#messages.push({ payload, qos: lower, packetId: 0, received: false, sent: false });
-    else if (after !== undefined) this.#waiting.push({ payload, after, since: this.#now });
     else if (this.online) this.got.push(`${payload} qos0`);
     this.#pump();
   }
@@ -80,7 +73,6 @@ export class SessionModel {
       const words = `${message.payload} qos${message.qos} #${message.packetId}${again ? " dup" : ""}`;
       this.got.push(message.received ? `pubrel #${message.packetId}` : words);
       message.sent = true;
-      while (this.#waiting[0]?.after === message) this.got.push(`${this.#waiting.shift()?.payload} qos0`);
     }
   }
 
