@@ -17,6 +17,8 @@ class Site implements AsyncDisposable {
   port = 0;
   folder = temporaryFolder("clock-steps");
   readonly clock = new ManualClock(Date.now());
+  /** Added to the lifetimes of messages. */
+  extraSeconds = 0;
   #broker: Broker | null = null;
   readonly #clients: RawClient[] = [];
 
@@ -26,7 +28,7 @@ class Site implements AsyncDisposable {
 
   async start(): Promise<void> {
     const destinations = {
-      streams: { history: { filter: "t", max_age_seconds: 3600 } },
+      streams: { history: { filter: "t", max_age_seconds: 3600 + this.extraSeconds } },
       queues: { jobs: { filter: "t" } },
     };
     const store = { durability: "local", data_dir: this.folder, shards: 1 } as const;
@@ -38,7 +40,10 @@ class Site implements AsyncDisposable {
   /** Publishes a message that expires after ten minutes. Returns the time of the clock. */
   async publish(): Promise<number> {
     const client = await RawClient.connected(this, 5);
-    await client.publishAcked("t", "x", { qos: 1, properties: [[prop.messageExpiryInterval, 600]] });
+    await client.publishAcked("t", "x", {
+      qos: 1,
+      properties: [[prop.messageExpiryInterval, 600 + this.extraSeconds]],
+    });
     await client.disconnect();
     return this.clock.wallTime();
   }
@@ -75,9 +80,13 @@ class Site implements AsyncDisposable {
   }
 }
 
-for (const hours of [1440, -1440]) {
-  it(`a boot whose clock is off by ${hours} hours and is then corrected expires nothing, and expiry continues`, async () => {
+for (const [hours, days] of [
+  [1440, 7],
+  [-1440, 0],
+] as const) {
+  it(`a boot whose clock is off by ${hours} hours and is then corrected counts as ${days} days`, async () => {
     await using site = new Site();
+    site.extraSeconds = days * 86_400;
     await site.start();
     const first = await site.publish();
     for (const error of [hours * hour, 0]) {
