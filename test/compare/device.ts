@@ -154,7 +154,7 @@ export class Device extends Reader {
     this.#client.stream.destroy();
   }
 
-  /** Loses the connection for good, and returns the will. */
+  /** Loses the connection permanently, and returns the will. */
   die(): Message {
     this.drop();
     this.#client.end(true);

@@ -25,7 +25,7 @@ export interface RevokedAccess extends RevocationResult {
   readonly crlProblem: string | null;
 }
 
-/** Allows a change that is often a mistake. Without it, such a change fails with `needs-confirmation`. */
+/** Allows a change that is often unintended. Without it, such a change fails with `needs-confirmation`. */
 export interface Confirmation {
   readonly confirm?: boolean;
 }

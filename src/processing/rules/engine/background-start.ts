@@ -3,7 +3,7 @@
 import { errorDetail, FaultLogger, pause, type Timer } from "../../../foundation/base/mod.ts";
 import type { HookBroker } from "../../../mqtt/hooks/mod.ts";
 
-/** Long enough to find the errors of most models, which then prevent the start like those of any rule. */
+/** Long enough to find the errors of most models, which then prevent the start like any rule error. */
 const waitMilliseconds = 3000;
 const retryMilliseconds = 30_000;
 
