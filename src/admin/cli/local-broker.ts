@@ -1,11 +1,11 @@
 // Finds the broker that runs on this machine, and sends it requests through its control channel.
 
 import { existsSync } from "node:fs";
-import { type IncomingMessage, request } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { resolve } from "node:path";
 import { Readable } from "node:stream";
-import { AkasaError, readTextFile, systemClock } from "../../foundation/base/mod.ts";
+import { AkasaError, nodeHttp, readTextFile, systemClock } from "../../foundation/base/mod.ts";
 import { installed, inWorkingDirectory, readYaml } from "../../foundation/config/mod.ts";
 import { connectControlChannel, type ControlKey, readControlKey } from "../daemon/mod.ts";
 
@@ -73,7 +73,7 @@ export async function fetchLocal({ key }: LocalBroker, url: URL, { body, ...head
   const length = body === undefined ? {} : { "content-length": String(Buffer.byteLength(body)) };
   const options = { ...head, headers: { ...head.headers, ...length }, createConnection: (): Socket => socket };
   const message = await new Promise<IncomingMessage>((received, reject) => {
-    request(url, options, received).on("error", reject).end(body);
+    nodeHttp().request(url, options, received).on("error", reject).end(body);
   });
   const { statusCode: status = 500, headersDistinct } = message;
   const headers = Object.entries(headersDistinct).map(([name, values = []]): [string, string] => [

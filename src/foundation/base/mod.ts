@@ -28,6 +28,7 @@ export { type LogFields, type Logger, plainFields, silentLogger } from "./log.ts
 export type { Loop } from "./loop.ts";
 export { LogFeed, type LogLine, shortenedFields, withoutDetails } from "./log-feed.ts";
 export { configuredValuesMax, defaultValuesMax, exceedsValues, mayExceedValues, measureJson } from "./json-size.ts";
+export { nodeHttp } from "./node-http.ts";
 export { heapCost, MemoryLedger, type MemorySample, type MemorySize, MemoryUse } from "./memory-ledger.ts";
 export { memoryAvailable, memoryFraction } from "./memory-available.ts";
 export { editDistance, isMisspelling, nearest } from "./nearest.ts";

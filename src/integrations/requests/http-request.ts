@@ -1,5 +1,6 @@
 // Requests of the webhook, InfluxDB and S3 sinks, and the mapping from status codes to driver errors.
-import { Agent, type IncomingHttpHeaders } from "node:http";
+import type { Agent, IncomingHttpHeaders } from "node:http";
+import { nodeHttp } from "../../foundation/base/mod.ts";
 import { Agent as TlsAgent } from "node:https";
 import {
   readTls,
@@ -44,7 +45,11 @@ export class RowsSender {
 
   constructor(url: URL, tls: TlsSettings | null) {
     const tlsOptions = url.protocol === "https:" && tls !== null ? readTls(tls) : {};
-    this.#agent = new (url.protocol === "https:" ? TlsAgent : Agent)({ keepAlive: true, maxSockets: 1, ...tlsOptions });
+    this.#agent = new (url.protocol === "https:" ? TlsAgent : nodeHttp().Agent)({
+      keepAlive: true,
+      maxSockets: 1,
+      ...tlsOptions,
+    });
   }
 
   /**

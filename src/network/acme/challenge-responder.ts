@@ -1,9 +1,8 @@
 // Responds to http-01 and tls-alpn-01, on a port that is open only while there are challenges.
 
-import { createServer as createHttpServer } from "node:http";
 import { connect, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
-import { AkasaError, assert, type Clock } from "../../foundation/base/mod.ts";
+import { AkasaError, assert, type Clock, nodeHttp } from "../../foundation/base/mod.ts";
 import { acmeAddressOf, acmeChallengeOf, type AcmeConfig, parseListenerAddress } from "../../foundation/config/mod.ts";
 import { type ListeningSocket, listenWith } from "../transport/mod.ts";
 import type { AcmeFolder } from "./acme-folder.ts";
@@ -86,7 +85,7 @@ export class ChallengeResponder {
   }
 
   #httpServer(): Server {
-    return createHttpServer(({ url }, response) => {
+    return nodeHttp().createServer(({ url }, response) => {
       const found = this.#challenges.find(({ token }) => url === `/.well-known/acme-challenge/${token}`);
       response.writeHead(found === undefined ? 404 : 200, { "content-type": "text/plain", connection: "close" });
       response.end(found?.response);

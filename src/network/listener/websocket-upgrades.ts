@@ -1,7 +1,7 @@
-import { createServer, type IncomingMessage, type Server } from "node:http";
+import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { type WireProtocol, wireProtocolOf } from "../../foundation/base/mod.ts";
+import { nodeHttp, type WireProtocol, wireProtocolOf } from "../../foundation/base/mod.ts";
 import type { FrameLimits } from "./frame-reader.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
 import { chooseProtocol, refusalOf, refusalText, type UpgradeRefusal, type WebSocketRules } from "./upgrade-request.ts";
@@ -25,7 +25,7 @@ export class WebSocketUpgrades {
   readonly #limits: () => FrameLimits;
   readonly #candidates = new WeakMap<object, UpgradeCandidate>();
   readonly #sockets: WebSocketServer;
-  readonly #server: Server = createServer({ maxHeaderSize: headerBytesMax, keepAlive: false });
+  readonly #server: Server = nodeHttp().createServer({ maxHeaderSize: headerBytesMax, keepAlive: false });
 
   /** @param limits called for each connection */
   constructor(rules: WebSocketRules, limits: () => FrameLimits) {

@@ -1,4 +1,5 @@
-import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
+import type { IncomingMessage, RequestListener, Server } from "node:http";
+import { nodeHttp } from "../../../foundation/base/mod.ts";
 import type { Socket } from "node:net";
 import type { KeyOwner } from "./api-keys.ts";
 
@@ -18,6 +19,6 @@ export class LocalCommands {
   serve(socket: Socket, server: Server, maxHeaderSize: number): void {
     this.#sockets.add(socket);
     const handle: RequestListener = (request, response) => void server.emit("request", request, response);
-    createServer({ maxHeaderSize }, handle).emit("connection", socket);
+    nodeHttp().createServer({ maxHeaderSize }, handle).emit("connection", socket);
   }
 }

@@ -1,9 +1,9 @@
 // Decides whether a node without etcd data joins an existing cluster, bootstraps a new one, or waits.
 import { once } from "node:events";
-import { createServer as createHttpServer, type RequestListener } from "node:http";
+import type { RequestListener } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
-import { cannotListen, type Clock, errorDetail, type Logger } from "../../../foundation/base/mod.ts";
+import { cannotListen, type Clock, errorDetail, type Logger, nodeHttp } from "../../../foundation/base/mod.ts";
 import { sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type EtcdMember, hasRun, majorityOf, peerUrlOf } from "./etcd-members.ts";
 import { followRenewals, type NodeTls } from "../peer/node-tls.ts";
@@ -119,7 +119,7 @@ export async function serveEmptyStatus({
   };
   const server =
     tls === null
-      ? createHttpServer(answer)
+      ? nodeHttp().createServer(answer)
       : createHttpsServer({ ...tls, requestCert: true, rejectUnauthorized: true }, answer);
   followRenewals(server, tls);
   // The server does not track sockets during the TLS handshake, and an etcd member would keep its socket open.
