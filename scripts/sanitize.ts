@@ -1,6 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
+import { addonFingerprint } from "./release/native-addons.ts";
 import { reportSkippedRun } from "./expected-skips.ts";
 import { Report } from "./runner/report.ts";
 import { runJobs } from "./runner/run-jobs.ts";
@@ -10,7 +12,6 @@ import { testJobs } from "./runner/test-jobs.ts";
 // because it takes a minute.
 
 const root = join(import.meta.dirname, "..");
-const folder = join(root, "native/.build/sanitized/");
 const tests = [
   "src/network/listener/channel-contract.test.ts",
   "src/network/listener/native-tls.test.ts",
@@ -30,15 +31,20 @@ async function main(): Promise<boolean> {
   const library = runtimeLibrary();
   if (library === undefined)
     return reportSkippedRun("sanitizers", "g++ with libasan.so is missing (apt-get install g++)");
+  const compiler = spawnSync("g++", ["--version"], { encoding: "utf8" }).stdout;
+  const folder = join(homedir(), `.cache/akasa-tests/sanitized/${addonFingerprint(compiler)}/`);
   mkdirSync(folder, { recursive: true });
-  const build = ["native/install.js", "--sanitize", join(folder, "akasa-transport.node")];
-  if (spawnSync(process.execPath, build, { cwd: root, stdio: "inherit" }).status !== 0) return false;
+  const addon = join(folder, "akasa-transport.node");
+  const build = ["native/install.js", "--sanitize", addon];
+  if (!existsSync(addon) && spawnSync(process.execPath, build, { cwd: root, stdio: "inherit" }).status !== 0)
+    return false;
   // The test processes inherit these variables.
   Object.assign(process.env, {
     LD_PRELOAD: library,
     TEST_ADDON_FOLDER: folder,
     // Node.js does not free all memory on exit, and its own memory use causes false positives.
-    ASAN_OPTIONS: "detect_leaks=0:abort_on_error=1:halt_on_error=1",
+    // Recording a long stack trace for each allocation of V8 and OpenSSL would take much of the time.
+    ASAN_OPTIONS: "detect_leaks=0:abort_on_error=1:halt_on_error=1:malloc_context_size=2",
     UBSAN_OPTIONS: "halt_on_error=1:print_stacktrace=1",
   });
   const report = new Report();

@@ -34,7 +34,7 @@ export async function buildNativeAddons(folder: string, wanted: readonly string[
   for (const [system, target] of Object.entries(targets)) {
     if (!wanted.includes(system)) continue;
     const compiler = process.env[`CXX_${system.toUpperCase().replaceAll("-", "_")}`];
-    const built = join(builds, `${fingerprint(compiler ?? compilerPackage)}-${system}.node`);
+    const built = join(builds, `${addonFingerprint(compiler ?? compilerPackage)}-${system}.node`);
     if (!existsSync(built)) {
       const env =
         compiler !== undefined
@@ -50,7 +50,8 @@ export async function buildNativeAddons(folder: string, wanted: readonly string[
   }
 }
 
-function fingerprint(compiler: string): string {
+/** Identifies a build of the native transport by its sources, its compiler and the version of Node.js. */
+export function addonFingerprint(compiler: string): string {
   const hash = createHash("sha256").update(compiler).update(process.version);
   for (const folder of ["native/src", "native/install.js"].map((name) => join(root, name))) {
     const files = folder.endsWith(".js")

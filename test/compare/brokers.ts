@@ -11,7 +11,7 @@ import { type RealClient, run } from "../kit/real-clients.ts";
 import { SkipTest } from "../kit/skip-test.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 import { poll } from "../soak/wait.ts";
-import { mosquittoProgram, type Version } from "./versions.ts";
+import { mosquittoProgram, type Version } from "../kit/built-versions.ts";
 
 /** How the broker of a scenario differs from the defaults. */
 export interface Setup {

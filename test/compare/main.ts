@@ -13,7 +13,7 @@ import { clients } from "./scenarios/clients.ts";
 import { history } from "./scenarios/history.ts";
 import { programs } from "./scenarios/programs.ts";
 import { scripts } from "./scenarios/scripts.ts";
-import { provideVersion, type Version } from "./versions.ts";
+import { provideVersion, type Version } from "../kit/built-versions.ts";
 
 const usualReferences = `${releases.at(-1)},mosquitto`;
 

@@ -6,7 +6,7 @@ import type { Observations } from "./observations.ts";
 import type { Scenario } from "./scenario.ts";
 import { Scene } from "./scene.ts";
 import { Shell } from "./shell.ts";
-import { predates, type Version } from "./versions.ts";
+import { predates, type Version } from "../kit/built-versions.ts";
 
 export interface Layout {
   readonly shards: number;

@@ -5,17 +5,22 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { extractCommit } from "../../scripts/compatibility/check-out.ts";
 import { cliFile } from "../../scripts/compatibility/source-layout.ts";
+import { provideVersion } from "./built-versions.ts";
 import { SkipTest } from "./skip-test.ts";
 
 /** Node.js runs no TypeScript under node_modules. Each clone has its own folder, whose checkouts use its packages. */
 const cache = join(homedir(), ".cache/akasa-tests/releases", hash("sha256", import.meta.dirname).slice(0, 12));
 
+/** Clusters of these releases start dozens of threads, and a build starts three times as fast as the sources. */
+const builtReleases = new Set(["cb751d19", "d57727ec"]);
+
 /**
- * Returns the command-line entry point of an earlier release, which has no native addon. All tests share one checkout,
+ * Returns the command-line entry point of an earlier release. All tests share one checkout of its sources,
  * because the compile cache identifies a module by its path.
  * @throws SkipTest if the git history lacks the commit
  */
 export function mainOfRelease(commit: string): string {
+  if (builtReleases.has(commit)) return provideVersion(commit).main as string;
   if (spawnSync("git", ["cat-file", "-e", commit], { cwd: import.meta.dirname }).status !== 0) {
     throw new SkipTest(`the git history does not contain commit ${commit}`);
   }

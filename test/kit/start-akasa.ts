@@ -5,6 +5,7 @@ import { type DataFolder, dataFolderFor } from "./data-folder.ts";
 import { shardsUnderTest } from "./shards-under-test.ts";
 import { chosenListener, listenersOf, type TestListener } from "./test-listener.ts";
 import { transportUnderTest } from "./transport-under-test.ts";
+import { skipTime } from "./skip-time.ts";
 
 useBuiltThreads();
 
@@ -74,7 +75,7 @@ async function startOne({ config, kind, folder, manualClock }: Plan): Promise<Ru
     port: listener.port,
     kind,
     async advance(milliseconds) {
-      clock?.advance(milliseconds);
+      if (clock !== null) skipTime(clock, milliseconds);
       for (let turns = 0; turns < turnsToSettle; turns++) await turn();
     },
     stop: () => stop(broker, clock).finally(folder.remove),

@@ -186,7 +186,9 @@ export class TestCluster implements AsyncDisposable {
         assert.match(String(error), /ECONNREFUSED|ECONNRESET|closed/);
         if (this.#isOver) throw error;
       }
-      await new Promise((resolve) => void setTimeout(resolve, againMilliseconds));
+      // An attempt that runs a command takes CPU time from whatever it waits for.
+      const pause = Math.max(againMilliseconds, Math.min(5 * againMilliseconds, performance.now() - startedAt));
+      await new Promise((resolve) => void setTimeout(resolve, pause));
     }
   }
 
@@ -267,6 +269,7 @@ export async function letIn(connect: () => RealClient): Promise<RealClient> {
 /** Tries something until it does not fail, where nothing tells when it will not. */
 export async function eventually<T>(attempt: () => Promise<T> | T): Promise<T> {
   for (const until = performance.now() + patienceMilliseconds; ;) {
+    const startedAt = performance.now();
     try {
       return await attempt();
     } catch (error) {

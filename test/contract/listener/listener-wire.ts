@@ -22,6 +22,8 @@ import type { ProxySettings } from "../../../src/network/listener/proxy-peer.ts"
 
 const proxy: ProxySettings = { mode: "Normal", trusted: () => true, identityPart: null };
 const proxyHeader = "PROXY TCP4 192.0.2.7 192.0.2.1 56324 1883\r\n";
+/** These tests make thousands of handshakes, and the default offers a second, slower key exchange. */
+const ecdhCurve = "X25519:P-256";
 const handshakeLimits = {
   name: "contract",
   clock: systemClock,
@@ -51,9 +53,13 @@ export const webSocketSettings = {
   trusted: (): boolean => false,
 };
 
+const serverCertificates = new WeakMap<TestAuthority, ReturnType<TestAuthority["server"]>>();
+
 /** TLS with a server certificate alone. */
 export function tlsSettings(authority: TestAuthority): NonNullable<ClientListenerOptions["tls"]> {
-  const certificates = [authority.server()];
+  const certificate = serverCertificates.get(authority) ?? authority.server();
+  serverCertificates.set(authority, certificate);
+  const certificates = [certificate];
   const files = { certificates, caFile: null, crlFile: null };
   return { files, versionMin: "TLSv1.2", ticketSecret: null, verify: false, required: false, identityPart: null };
 }
@@ -87,7 +93,7 @@ function tlsListener(
 ): NetworkListener {
   const options = { tls: tlsSettings(authority), proxy: header === "" ? null : proxy, transport };
   // Shared by all clients, because a context is expensive to create.
-  const context = createSecureContext({ ca: authority.caPem, maxVersion: version });
+  const context = createSecureContext({ ca: authority.caPem, maxVersion: version, ecdhCurve });
   return {
     listen: (turn, accept) => openClientListener(listenerOptions(turn, accept, options)),
     async connect({ port }) {
@@ -101,7 +107,7 @@ function tlsListener(
 function webSocketListener(authority: TestAuthority | null, transport = nodeTransport): NetworkListener {
   const tls = authority === null ? null : tlsSettings(authority);
   const scheme = authority === null ? "ws" : "wss";
-  const ca = authority === null ? {} : { secureContext: createSecureContext({ ca: authority.caPem }) };
+  const ca = authority === null ? {} : { secureContext: createSecureContext({ ca: authority.caPem, ecdhCurve }) };
   return {
     listen: (turn, accept) =>
       openClientListener(listenerOptions(turn, accept, { tls, webSocket: webSocketSettings, transport })),

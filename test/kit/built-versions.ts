@@ -8,7 +8,7 @@ import { extractCommit } from "../../scripts/compatibility/check-out.ts";
 import { cliFile } from "../../scripts/compatibility/source-layout.ts";
 import { isBuildCurrent } from "../../scripts/current-build.ts";
 import { provideNativeTransport } from "../../scripts/native-transport.ts";
-import { SkipTest } from "../kit/skip-test.ts";
+import { SkipTest } from "./skip-test.ts";
 
 /** A broker to compare. */
 export interface Version {
