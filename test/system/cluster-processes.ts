@@ -186,9 +186,7 @@ export class TestCluster implements AsyncDisposable {
         assert.match(String(error), /ECONNREFUSED|ECONNRESET|closed/);
         if (this.#isOver) throw error;
       }
-      // An attempt that runs a command takes CPU time from whatever it waits for.
-      const pause = Math.max(againMilliseconds, Math.min(5 * againMilliseconds, performance.now() - startedAt));
-      await new Promise((resolve) => void setTimeout(resolve, pause));
+      await new Promise((resolve) => void setTimeout(resolve, againMilliseconds));
     }
   }
 
@@ -275,7 +273,9 @@ export async function eventually<T>(attempt: () => Promise<T> | T): Promise<T> {
     } catch (error) {
       if (performance.now() > until) throw error;
     }
-    await new Promise((resolve) => void setTimeout(resolve, againMilliseconds));
+    // An attempt that runs a command takes CPU time from whatever it waits for.
+    const pause = Math.max(againMilliseconds, Math.min(5 * againMilliseconds, performance.now() - startedAt));
+    await new Promise((resolve) => void setTimeout(resolve, pause));
   }
 }
 
