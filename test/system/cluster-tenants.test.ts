@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { askEtcd } from "../kit/etcd.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, oneMachine, TestCluster } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
@@ -16,7 +17,8 @@ scenario(
     writeFileSync(module, login);
     const env = ["env", `AKASA_HOOKS=${module}`, "AKASA_SYS_INTERVAL_SECONDS=1"];
     const at: ClusterSite["at"] = (node, argv) => (node === null ? argv : [...env, ...argv]);
-    await using nodes = await TestCluster.start({ ...(await oneMachine(2)), at }, 30);
+    const site = { ...(await oneMachine(2)), at };
+    await using nodes = await TestCluster.start(site, 30);
     await nodes.inTime(async () => {
       const tenants = ["acme", "zeta"];
       for (const username of tenants) {
@@ -40,6 +42,8 @@ scenario(
       }
       await nodes.akasa("tenants", "suspend", "acme");
       for (const node of [0, 1]) await assert.rejects(nodes.client(node, { clientId: "c", username: "acme" }));
+      const { kvs } = (await askEtcd(site, "kv/range", { key: btoa("akasa/bans") })) as { kvs: { value: string }[] };
+      assert.equal(atob(kvs[0]?.value ?? ""), "#suspended-tenant acme\n");
       assert.match(await nodes.akasa("tenants", "delete", "acme", "--yes"), /sessions: 2, retained messages: \d/);
       for (const node of [0, 1]) {
         await using customer = await nodes.client(node, { clientId: "c", username: "acme" });

@@ -1,13 +1,17 @@
 // The damage that a standalone broker leaves to its operator.
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { acknowledgeRepairs, readRepairReports } from "../../src/storage/archive/mod.ts";
+import { DatabaseSync } from "node:sqlite";
+import { crc32 } from "node:zlib";
+import { acknowledgeRepairs, readRepairReports, repairFolder } from "../../src/storage/archive/mod.ts";
 import { DiskStore } from "../../src/storage/store/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { checkpointOf, pageOf, zero } from "./damaged-fleet.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
+import { MqttJs } from "./mqttjs-client.ts";
+import { suspensionsFileOf } from "../../src/foundation/config/mod.ts";
 
 type Use = (broker: RunningBroker["broker"]) => Promise<unknown>;
 
@@ -54,10 +58,48 @@ scenario("a repair that could undo a purge stops", async () => {
   await assertStops(folder, /could bring deleted data back/);
 });
 
-scenario("a repair that could resume a suspended tenant stops, and the entry is not skipped", async () => {
-  const folder = await storeAfter((broker) => broker.call("suspendTenant", { tenant: "acme", suspended: true }));
-  overwrite(folder, "suspended");
-  await assertStops(folder, /could resume a suspended tenant/);
+const suspend: Use = (broker) => broker.call("suspendTenant", { tenant: "acme", suspended: true });
+const assertSuspended: Use = async (broker) =>
+  assert.equal(await broker.call("tenantState", { tenant: "acme" }), "suspended");
+
+for (const repair of ["automatic", "offline"]) {
+  scenario(`a tenant stays suspended after an ${repair} repair, until it is resumed`, async () => {
+    const data_dir = await storeAfter(suspend);
+    overwrite(data_dir, "suspended");
+    if (repair === "offline") await repairFolder(data_dir, { force: false });
+    const listeners = { mqtt: { addr: "127.0.0.1:0", tenant: "acme" } };
+    await using running = await startRunningBroker({ durability: "local", data_dir, listeners });
+    await assert.rejects(MqttJs.connected(running, 5), /Banned/);
+    await running.broker.call("suspendTenant", { tenant: "acme", suspended: false });
+    await using _admitted = await MqttJs.connected(running, 5);
+  });
+}
+
+scenario("a suspension that an earlier release has stored survives a later repair", async () => {
+  const data_dir = await storeAfter(suspend);
+  rmSync(suspensionsFileOf({ data_dir }));
+  await run(data_dir);
+  overwrite(data_dir, "suspended");
+  await repairFolder(data_dir, { force: false });
+  await run(data_dir, assertSuspended);
+  // A rollback and an export have only the store.
+  rmSync(suspensionsFileOf({ data_dir }));
+  await run(data_dir, assertSuspended);
+});
+
+scenario("a repair stops if 0.5.0 has left the only record of a suspension damaged", async () => {
+  const data_dir = await storeAfter(suspend);
+  rmSync(suspensionsFileOf({ data_dir }));
+  {
+    using database = new DatabaseSync(checkpointOf(data_dir));
+    const header = String(database.prepare("SELECT content FROM header").get()?.["content"]);
+    const content = header.replace(/\}(?=[^}]*$)/, ',"hasTenantLocks":true}');
+    database.prepare("UPDATE header SET content = ?, checksum = ?").run(content, crc32(content));
+    database.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+  }
+  overwrite(data_dir, "suspended");
+  await assertStops(data_dir, /could resume a suspended tenant/);
+  await assert.rejects(repairFolder(data_dir, { force: false }), /could resume a suspended tenant/);
 });
 
 scenario("a standalone broker does not repair the store of a cluster node", async () => {

@@ -17,6 +17,7 @@ const names = {
   anonymous: "anonymous",
   passwords: "passwords",
   bans: "bans",
+  suspensions: "suspended-tenants",
   keys: "api-keys",
   logins: "logins",
   flows: "flows",
@@ -27,6 +28,11 @@ const names = {
 
 function pathOf({ data_dir }: Pick<Config, "data_dir">, file: keyof typeof names): string {
   return resolve(data_dir, managedFolder, names[file]);
+}
+
+/** The file in which a standalone broker records its suspended tenants, even without `managed_files`. */
+export function suspensionsFileOf(config: Pick<Config, "data_dir">): string {
+  return pathOf(config, "suspensions");
 }
 
 /** The marker that exists from the creation of the managed files until a cluster node has loaded their content. */

@@ -118,6 +118,7 @@ export {
   markStandalone,
   newFilesMarkerOf,
   standaloneMarkerOf,
+  suspensionsFileOf,
 } from "./managed-files.ts";
 export {
   configFileReferences,

@@ -36,6 +36,8 @@ export class Admission {
   readonly overload: Overload;
   /** Bans set by operators; null if no ban file is configured. */
   kept: BanList | null = null;
+  /** The tenants whose suspension is recorded beside the bans. */
+  suspendedTenants: ReadonlySet<string> = new Set();
   readonly rates: RateLimitRegistry;
   readonly meters: ClientMeters;
   readonly takeovers: TakeoverNotices = new TakeoverNotices();

@@ -32,3 +32,4 @@ export { ShardMemory } from "./shard-memory.ts";
 export { type RefusalCause, refusalCauses, RefusalWatch } from "./refusal-watch.ts";
 export type { Replaced } from "./takeover-notices.ts";
 export { TokenBucket } from "./token-bucket.ts";
+export { changedSuspensions, suspendedIn, type SuspensionChange, withSuspended } from "./suspension-lines.ts";

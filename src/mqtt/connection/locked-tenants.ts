@@ -1,5 +1,6 @@
-// Keeps the clients of suspended tenants out. Every shard has the locks, because they are retained messages.
+// Keeps the clients of suspended tenants out.
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { TenantLock } from "../../storage/store/mod.ts";
 import { forEachConnection } from "./admit.ts";
 import { closeConnection, ConnectRefused } from "./close.ts";
 import type { Connection } from "./connection.ts";
@@ -7,8 +8,14 @@ import type { ConnectionContext } from "./context.ts";
 
 const reason = "the tenant is suspended";
 
+/** Returns why a tenant's clients are refused. Either the record of a suspension or its copy in the store suffices. */
+export function tenantLockOf({ dependencies }: ConnectionContext, tenant: string): TenantLock | null {
+  const { retained, admission } = dependencies;
+  return retained.lockedTenants.get(tenant) ?? (admission.suspendedTenants.has(tenant) ? "suspended" : null);
+}
+
 function isLocked({ namespace, context }: Connection): boolean {
-  return namespace?.tenant !== undefined && context.dependencies.retained.lockedTenants.has(namespace.tenant);
+  return namespace?.tenant !== undefined && tenantLockOf(context, namespace.tenant) !== null;
 }
 
 /** @throws ConnectRefused if the client's tenant is suspended or is being deleted */

@@ -25,5 +25,5 @@ export { describeConnection, disconnectCauseOf } from "./connection-record.ts";
 export { refusalKeyOf, type RefusedClient, shortened } from "./refused-clients.ts";
 export type { Takeover } from "./takeovers.ts";
 export type { Consumers, PreparedFilter, PreparedStart, StreamSubscriptions } from "./stream-subscriptions.ts";
-export { closeLockedTenants } from "./locked-tenants.ts";
+export { closeLockedTenants, tenantLockOf } from "./locked-tenants.ts";
 export { ConnectionOrder, type LeftoverReport } from "./connection-order.ts";

@@ -11,6 +11,7 @@ import {
   limitFor,
   type ListenerContext,
   resolveTenant,
+  tenantLockOf,
   topicLimit,
 } from "../../mqtt/connection/mod.ts";
 import { type Client, predictTopic } from "../../mqtt/hooks/mod.ts";
@@ -229,7 +230,7 @@ async function explainConnect(
     principal.identity,
   );
   if (!joined.ok) return denied("authentication", `authentication: ${joined.error}`, { reason: joined.error });
-  if (context.dependencies.retained.lockedTenants.has(joined.tenant ?? "")) {
+  if (tenantLockOf(context, joined.tenant ?? "") !== null) {
     return denied("banned", `the tenant ${joined.tenant} is suspended`, { who: joined.tenant ?? "" });
   }
   const clientId = qualified(joined.tenant, ownId);

@@ -42,3 +42,4 @@ export {
   type TopicActivity,
   type TopicSample,
 } from "./topic-activity.ts";
+export { storeSuspension } from "./tenant-lifecycle.ts";

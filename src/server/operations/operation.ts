@@ -1,3 +1,4 @@
+import type { SuspensionChange } from "../../mqtt/admission/mod.ts";
 import type { ConnectionContext } from "../../mqtt/connection/mod.ts";
 import type { FlowAssignment, Flows, SlotReport } from "../../processing/flow/mod.ts";
 import type { Streams } from "../../mqtt/streams/mod.ts";
@@ -27,6 +28,8 @@ export interface OperationShard {
   readonly conflicts: ClientConflicts;
   /** Runs a step of a change to a tenant on all shards. */
   readonly callTenantStep: (step: TenantStep) => Promise<readonly DeletedData[] | null>;
+  /** Records a suspension or its end beside the bans. Returns false if the change is not in effect on this shard. */
+  readonly recordSuspension: (change: SuspensionChange) => Promise<boolean>;
   /** The commands of device calls, loaded on first use. */
   readonly commands: () => Promise<Commands>;
   /** Live event watches, loaded on first use. */

@@ -48,6 +48,7 @@ interface Question {
 
 /** Runs operations on this shard and forwards them to other shards as needed. */
 export class ShardOperations implements OperationShard {
+  recordSuspension: OperationShard["recordSuspension"] = () => Promise.resolve(true);
   readonly context: ConnectionContext;
   readonly checks: ServerMessageChecks | null;
   /** How long operations have blocked this shard. */

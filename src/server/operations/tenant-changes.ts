@@ -50,8 +50,7 @@ export async function deleteTenant(shard: OperationShard, tenant: string): Promi
   if (deleted === null || streams === null) return incomplete;
   if ((await shard.callTenantStep({ tenant, step: "forget", state })) === null) return incomplete;
   if (!(await storeState(shard, tenant, "active"))) return incomplete;
-  // A shard that misses this step admits the tenant's clients a moment later.
-  await shard.callTenantStep({ tenant, step: "apply", state: "active" });
+  if ((await shard.callTenantStep({ tenant, step: "apply", state: "active" })) === null) return incomplete;
   return { ok: true, ...deleted, streams };
 }
 
@@ -77,7 +76,7 @@ async function deleteStreams(shard: OperationShard, tenant: string): Promise<num
 }
 
 /** Returns false if the state could not be committed. A full store takes it, because a deletion frees space. */
-function storeState(shard: OperationShard, tenant: string, state: TenantState): Promise<boolean> {
+export function storeState(shard: OperationShard, tenant: string, state: TenantState): Promise<boolean> {
   const { router, dispatcher, journal, turn } = shard.context.dependencies;
   return shard.act(false, () => {
     if (journal.admit("replace") !== "admitted") return false;

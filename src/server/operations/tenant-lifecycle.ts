@@ -1,5 +1,6 @@
 // The routing of the operations that suspend, resume and delete a tenant.
 import { noRates, type Rates } from "../../mqtt/admission/mod.ts";
+import { tenantLockOf } from "../../mqtt/connection/mod.ts";
 import { type OperationShard, onAllShards, onAnyShard, type Operation, type Single } from "./operation.ts";
 import type { DeletedData, OneTenantArgs, StepResult, TenantChange, TenantStep } from "./tenant-change-args.ts";
 import type * as Changes from "./tenant-changes.ts";
@@ -33,7 +34,7 @@ function changes({ tenant }: OneTenantArgs): Promise<typeof Changes> {
 }
 
 function stateOf({ context }: OperationShard, { tenant }: OneTenantArgs): TenantState {
-  return context.dependencies.retained.lockedTenants.get(tenant) ?? "active";
+  return tenantLockOf(context, tenant) ?? "active";
 }
 
 /** The entries of the operations table. */
@@ -54,3 +55,8 @@ export const tenantOperations: TenantOperations = {
     stepMilliseconds,
   ),
 };
+
+/** Writes the store's copy of a suspension. Returns false if it could not be committed. */
+export async function storeSuspension(shard: OperationShard, tenant: string): Promise<boolean> {
+  return (await changes({ tenant })).storeState(shard, tenant, "suspended");
+}

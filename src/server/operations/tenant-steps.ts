@@ -44,7 +44,7 @@ export async function runStep(shard: OperationShard, { tenant, step, state }: Te
   }
   if (step === "apply") {
     await closeLockedTenants(shard.context);
-    return nothingDeleted;
+    return (await shard.recordSuspension({ tenants: [tenant], suspended: state !== "active" })) ? nothingDeleted : null;
   }
   const deletion = new ShardDeletion(shard, tenant, isCurrent);
   const result = step === "delete" ? await deletion.deleteData() : await deletion.forgetHistory();

@@ -12,6 +12,7 @@ import {
   type TopicName,
 } from "../../foundation/protocol/mod.ts";
 import { quotasOf, type Tenant } from "../../mqtt/session/mod.ts";
+import { tenantLockOf } from "../../mqtt/connection/mod.ts";
 import type { TenantLock } from "../../storage/store/mod.ts";
 import type { OperationShard } from "./operation.ts";
 
@@ -119,6 +120,7 @@ export function listTenants({ context }: Pick<OperationShard, "context">, args: 
   const only = checkedTenant(args.tenant);
   const streams = context.streams?.countByTenant() ?? new Map<string, number>();
   const known = [listed, retained.tenants, retained.lockedTenants, streams].flatMap((byName) => [...byName.keys()]);
+  known.push(...context.dependencies.admission.suspendedTenants);
   for (const record of all.values()) if (!isDeleted(record)) known.push(record.name);
   const names = only === undefined ? [...new Set(known)] : [only];
   if (names.length > 0)
@@ -129,7 +131,7 @@ export function listTenants({ context }: Pick<OperationShard, "context">, args: 
     const usage = retained.tenants.get(tenant);
     return {
       tenant,
-      state: retained.lockedTenants.get(tenant) ?? "active",
+      state: tenantLockOf(context, tenant) ?? "active",
       isListed: listed.has(tenant),
       ...sumOfTenants([all.get(tenant)]),
       retainedMessages: usage?.messages ?? 0,

@@ -1,4 +1,4 @@
-import { BanList, banFileBytesMax, type OperatorBan, parseBans } from "../../mqtt/admission/mod.ts";
+import { banFileBytesMax, BanList, type OperatorBan, parseBans, suspendedIn } from "../../mqtt/admission/mod.ts";
 import {
   type Clock,
   coalesced,
@@ -9,6 +9,7 @@ import {
   WatchedFile,
   AkasaError,
 } from "../../foundation/base/mod.ts";
+import type { Config } from "../../foundation/config/mod.ts";
 import { closeBannedClients } from "../../mqtt/connection/mod.ts";
 import type { Shard } from "./shard.ts";
 
@@ -30,7 +31,7 @@ export async function readBans(path: string, guard?: TruncationGuard): Promise<r
 /** The operator-defined bans on one shard, from the ban file and from the cluster. */
 export class OperatorBans {
   readonly #list: BanList;
-  readonly #onChange: () => void;
+  readonly #onChange: (ofCluster: string) => void;
   /** Updates must not overlap, because each yields to the event loop between steps. */
   readonly #apply = coalesced(() => this.#replace());
   #ofFile: readonly OperatorBan[] = [];
@@ -38,16 +39,19 @@ export class OperatorBans {
   #file: WatchedFile<readonly OperatorBan[]> | null = null;
 
   /** @param onChange called after the list has been replaced */
-  constructor(list: BanList, onChange: () => void) {
+  constructor(list: BanList, onChange: (ofCluster: string) => void) {
     this.#list = list;
     this.#onChange = onChange;
   }
 
   /** Creates a shard's bans. A new ban disconnects matching clients. */
-  static of({ admission, context }: Shard, clock: Clock): OperatorBans {
+  static of({ admission, context }: Shard, clock: Clock, { cluster }: Pick<Config, "cluster">): OperatorBans {
     const list = new BanList(() => clock.wallTime());
     admission.kept = list;
-    return new OperatorBans(list, () => closeBannedClients(context));
+    return new OperatorBans(list, (ofCluster) => {
+      if (cluster !== null) admission.suspendedTenants = suspendedIn(ofCluster);
+      closeBannedClients(context);
+    });
   }
 
   /**
@@ -88,6 +92,6 @@ export class OperatorBans {
   async #replace(): Promise<void> {
     const ofCluster = await finishInSlices(parseBans(this.#ofCluster, "cluster bans"));
     await finishInSlices(this.#list.replace(ofCluster.length === 0 ? this.#ofFile : [...this.#ofFile, ...ofCluster]));
-    this.#onChange();
+    this.#onChange(this.#ofCluster);
   }
 }

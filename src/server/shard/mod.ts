@@ -71,3 +71,4 @@ export {
 } from "./websocket-attachment.ts";
 export { loadModules, openPlugins } from "./hook-set.ts";
 export { checkServiceNames } from "./porting-hints.ts";
+export { changedSuspensions, suspendedIn, type SuspensionChange, withSuspended } from "../../mqtt/admission/mod.ts";

@@ -91,7 +91,8 @@ export class SelfRepair implements DamagePolicy {
       this.#mayUndoPurge = found.mayUndoPurge;
       if (found.mayUndoPurge || found.losses.some(({ kind }) => kind === "deletions"))
         throw new AkasaError("store_damaged", "a repair could bring deleted data back");
-      if (found.mayResumeTenant) throw new AkasaError("store_damaged", "a repair could resume a suspended tenant");
+      if (found.losses.some(({ kind }) => kind === "suspensions"))
+        throw new AkasaError("store_damaged", "a repair could resume a suspended tenant");
       if (found.isReplica) throw new AkasaError("store_damaged", "the store belongs to a cluster node");
       const percent = Math.ceil(found.lostShare * 100);
       if (percent > lostPercentMax) {

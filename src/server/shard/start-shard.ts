@@ -74,6 +74,7 @@ import {
 } from "../../mqtt/session/mod.ts";
 import { formatFile, StoreTime } from "../../storage/store/mod.ts";
 import { Shard } from "./shard.ts";
+import { openSuspensions, type SuspensionServices } from "./suspensions.ts";
 import { tickMilliseconds } from "./ticker.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./websocket-attachment.ts";
@@ -110,7 +111,7 @@ export interface BrokerServices {
 }
 
 /** Additional dependencies of one shard. */
-export interface OneShardDependencies extends BrokerServices {
+export interface OneShardDependencies extends BrokerServices, Pick<SuspensionServices, "changeClusterSuspensions"> {
   /** The link to the broker's other shards. Default: this is the only shard. */
   readonly carrier?: Carrier;
   /** Default: the shard loads the configured plugins. */
@@ -321,6 +322,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await shard.mesh?.met();
     await streams.open();
     await restoreShard(shard, journal, logger);
+    await openSuspensions(config, shard, { ...services, clock, logger });
     await streams.start(config);
     if (buffersEvents(config)) services.onBuffering?.(() => shard.abort());
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
@@ -396,7 +398,7 @@ async function openBans(
   services: { clock: Clock; logger: Logger },
 ): Promise<OperatorBans | null> {
   if (path === null && cluster === null) return null;
-  const bans = (await import("./kept-bans.ts")).OperatorBans.of(shard, services.clock);
+  const bans = (await import("./kept-bans.ts")).OperatorBans.of(shard, services.clock, { cluster });
   if (path !== null) await bans.watch(path, services);
   return bans;
 }

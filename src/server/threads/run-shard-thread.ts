@@ -56,6 +56,7 @@ export async function runShardThread(
         carrier,
         ...place,
         beforeListeners,
+        changeClusterSuspensions: (change) => post({ kind: "suspension", change }),
       });
       const queue = { post, eventBytesWaiting: data.eventBytesWaiting, eventBytesMax: config.max_shard_waiting_bytes };
       const applied = (next: Config): void => {

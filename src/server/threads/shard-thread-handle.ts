@@ -2,6 +2,7 @@ import { type Transferable, Worker } from "node:worker_threads";
 import { errorDetail, errorSummaryWithStack, type Logger } from "../../foundation/base/mod.ts";
 import { PendingCalls } from "../../foundation/async/mod.ts";
 import { errorOf } from "../../storage/store/mod.ts";
+import type { SuspensionChange } from "../shard/mod.ts";
 import type { FromThread, ThreadData, ThreadStarted, ToThread } from "./shard-thread-message.ts";
 import type { ShardCalls } from "./thread-calls.ts";
 
@@ -23,6 +24,7 @@ export interface ThreadDependencies {
   readonly open: (data: ThreadData) => ThreadChannel;
   readonly logger: Logger;
   readonly onEvent: (event: ThreadEvent) => void;
+  readonly onSuspension?: (change: SuspensionChange) => void;
 }
 
 /** Entry point of a shard thread. */
@@ -121,6 +123,8 @@ export class ShardThread {
         return this.#calls.resolve(message.id, message.answer);
       case "fault":
         return this.#calls.reject(message.id, errorOf(message));
+      case "suspension":
+        return this.#dependencies.onSuspension?.(message.change);
       case "log":
         return this.#dependencies.logger[message.level](message.message, message.fields);
       case "message":

@@ -3,7 +3,7 @@ import type { LogFields } from "../../foundation/base/mod.ts";
 import type { PortEnd, ShardEnd } from "../../mqtt/mesh/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
 import type { ObservingPoint } from "../../mqtt/hooks/mod.ts";
-import type { Broker, BrokerListener, OneShardDependencies, StoreConnection } from "../shard/mod.ts";
+import type { Broker, BrokerListener, OneShardDependencies, StoreConnection, SuspensionChange } from "../shard/mod.ts";
 import type { PlainError } from "../../storage/store/mod.ts";
 import type { PlainEvent } from "./plain-event.ts";
 import type { PlainMessage } from "./plain-message.ts";
@@ -44,6 +44,7 @@ export type ToThread =
 /** A message from a shard thread to the supervisor. */
 export type FromThread =
   | { readonly kind: "prepared" }
+  | { readonly kind: "suspension"; readonly change: SuspensionChange }
   | ({ readonly kind: "started" } & ThreadStarted)
   | ({ readonly kind: "failed" } & PlainError)
   | { readonly kind: "answer"; readonly id: number; readonly answer: unknown }

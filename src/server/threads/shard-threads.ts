@@ -1,4 +1,12 @@
-import { type Clock, type Logger, pause, systemClock, type Timer, randomToken } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  errorDetail,
+  type Logger,
+  pause,
+  randomToken,
+  systemClock,
+  type Timer,
+} from "../../foundation/base/mod.ts";
 import { RestartBackoff } from "../../foundation/async/mod.ts";
 import { newChannel } from "../../mqtt/mesh/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
@@ -12,6 +20,7 @@ import {
   type ClusterStatus,
   openSharedStore,
   renewedConfig,
+  type SuspensionChange,
 } from "../shard/mod.ts";
 import { type FromStore, type SharedStore, ThreadPort, type ToStore } from "../../storage/store/mod.ts";
 import { watchShards } from "./shard-watchdog.ts";
@@ -45,7 +54,11 @@ export interface ClusterPeers {
   /** See `Broker.changeDrain`. */
   readonly changeDrain: Broker["changeDrain"];
   /** The cluster-wide bans. */
-  readonly bans: { readonly text: string; change(change: BanChange): Promise<boolean> };
+  readonly bans: {
+    readonly text: string;
+    change(change: BanChange): Promise<boolean>;
+    changeSuspensions(change: SuspensionChange): Promise<boolean>;
+  };
   /** The counters of the other nodes. */
   readCounters(): Promise<readonly BrokerStats[]>;
   /** Disconnects from the cluster after all local shards have stopped. */
@@ -344,7 +357,11 @@ export class ShardThreads {
     if (!this.#isWanted(slot)) throw new Error("the slot was released");
     const eventBytesWaiting = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT);
     const data = { shard, debugEnabled: logger.debugEnabled !== false, eventBytesWaiting };
-    const thread = new ShardThread(data, { open, logger, onEvent });
+    const onSuspension = (change: SuspensionChange): void =>
+      void peers?.bans.changeSuspensions(change).catch((error: unknown) => {
+        logger.error("cannot record suspended tenants in etcd", { error: errorDetail(error) });
+      });
+    const thread = new ShardThread(data, { open, logger, onEvent, onSuspension });
     const gone = thread.ended.then(() => this.#gone(shard, shardIndex));
     if (this.#store !== null) {
       const { port1, port2 } = new MessageChannel();

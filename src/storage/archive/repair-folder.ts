@@ -46,6 +46,7 @@ export function contentsOf(space: string): string {
 export function describeLoss(loss: StoreLoss): string {
   if (loss.kind === "checkpoint") return "the whole database: everything but the most recent changes";
   if (loss.kind === "header") return "the header of the database; other losses may be missing from this list";
+  if (loss.kind === "suspensions") return "possibly the suspensions of tenants: suspend these tenants again";
   if (loss.kind === "deletions") return `the list of unused pages in ${loss.file}, so deleted data may be back`;
   if (loss.kind === "blocks") return `parts of ${loss.file}: data of any kind, and deleted data may be back`;
   if (loss.kind === "log") {

@@ -16,8 +16,10 @@ import {
   loadConfig,
   patchYaml,
   readYaml,
+  suspensionsFileOf,
   withPathsRelativeTo,
 } from "../../../foundation/config/mod.ts";
+import { suspendedIn, withSuspended } from "../../../mqtt/admission/mod.ts";
 import { withSettings } from "../with-settings.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { asConfigError } from "../config-error.ts";
@@ -126,10 +128,7 @@ async function fill(
     await target.addFile(line);
     if (!line.continues) files++;
   }
-  const needsBansFile = config.cluster === null && manifest.clusterBans !== "";
-  if (needsBansFile && !(await target.append(config.bans_file ?? "", manifest.clusterBans))) {
-    throw usage("the bans of the cluster need a bans_file inside the restored folder");
-  }
+  if (config.cluster === null) await restoreClusterBans(target, config, manifest.clusterBans);
   let counts: ImportedCounts | null = null;
   if (manifest.hasStore && !isJoining) counts = await restoreStore(target, reader, config, manifest.clusterBans);
   else await reader.skipStore();
@@ -161,7 +160,8 @@ function restoredConfig(
     }
   };
   const first = load(values);
-  const lacksBansFile = clusterBans !== "" && first.config.cluster === null && first.config.bans_file === null;
+  const lacksBansFile =
+    withSuspended(clusterBans, []) !== "" && first.config.cluster === null && first.config.bans_file === null;
   return lacksBansFile ? load({ ...values, bans_file: join(target.folder, "files", "cluster-bans") }) : first;
 }
 
@@ -187,4 +187,13 @@ function isForService({ folder }: RestoreTarget): boolean {
 
 function usage(message: string): CommandError {
   return new CommandError(ExitCode.usage, message);
+}
+
+/** Gives a standalone broker the bans and suspensions of a cluster. */
+async function restoreClusterBans(target: RestoreTarget, config: Config, text: string): Promise<void> {
+  const [bans, suspensions] = [withSuspended(text, []), withSuspended("", suspendedIn(text))];
+  if (bans !== "" && !(await target.append(config.bans_file ?? "", bans)))
+    throw usage("the bans of the cluster need a bans_file inside the restored folder");
+  if (suspensions !== "" && !(await target.append(suspensionsFileOf(config), suspensions)))
+    throw usage("the suspended tenants of the cluster need a data_dir inside the restored folder");
 }

@@ -1,6 +1,13 @@
 import { AkasaError, type Clock, coalesced, errorDetail } from "../../../foundation/base/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { type BanChange, changedBans } from "../../shard/mod.ts";
+import {
+  type BanChange,
+  changedBans,
+  changedSuspensions,
+  suspendedIn,
+  type SuspensionChange,
+  withSuspended,
+} from "../../shard/mod.ts";
 import { textKey } from "../etcd/text-key.ts";
 import { bansKey } from "../etcd/etcd-keys.ts";
 
@@ -39,11 +46,21 @@ export class ClusterBans {
    * Resolves when the change is in effect on this node. Returns false if the ban to lift did not exist.
    * @throws AkasaError `usage`, `broker_unreachable`
    */
-  async change(change: BanChange): Promise<boolean> {
+  change(change: BanChange): Promise<boolean> {
+    return this.#edit((text) => changedBans(text, change, this.#clock.wallTime()));
+  }
+
+  /** Like {@link change}, for the suspended tenants. */
+  changeSuspensions(change: SuspensionChange): Promise<boolean> {
+    return this.#edit((text) => {
+      const after = changedSuspensions(suspendedIn(text), change);
+      return after && withSuspended(text, after);
+    });
+  }
+
+  async #edit(edit: (text: string) => string | null): Promise<boolean> {
     try {
-      const isChanged = await changeSharedBans(this.#client, (text) =>
-        changedBans(text, change, this.#clock.wallTime()),
-      );
+      const isChanged = await changeSharedBans(this.#client, edit);
       await this.read();
       await this.#applying;
       return isChanged;

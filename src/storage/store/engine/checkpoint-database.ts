@@ -17,6 +17,7 @@ import { segmentsSchema, SegmentWriter } from "./segment-files.ts";
 import { openCheckpoint, pageBytes, translated } from "./sqlite.ts";
 import { readTotals, totalsOfKeys, TotalsWriter } from "./totals-table.ts";
 import { InvalidTotals, isCountedSpace } from "./totals.ts";
+import { hasUnrecordedSuspensions } from "./unrecorded-suspensions.ts";
 
 /** The name of the database in the store's directory. */
 export const checkpointFile = "checkpoint.sqlite";
@@ -135,7 +136,8 @@ export class CheckpointDatabase {
     const unreadableRows = new Set<number>();
     const report: OnCorrupt = (key, omitted, row = 0) => {
       if (tolerance === "blocks") throw corruptRun(key);
-      if (key[0] === KeySpace.retained && this.#reader.header().hasTenantLocks) throw corruptRun(key);
+      if (key[0] === KeySpace.retained && hasUnrecordedSuspensions(folder, this.#reader.header()))
+        throw corruptRun(key);
       // An unreadable row never changes, so the totals stay valid. The next start and a repair need them.
       if (isCountedSpace(key[0]) && !unreadableRows.has(row)) this.#totals.discard("corrupt");
       onCorrupt(key, omitted);

@@ -20,7 +20,7 @@ import { isCorruptPage, openSqlite } from "./sqlite.ts";
 
 /** The single row of the table `header`, which every transaction rewrites. */
 export interface CheckpointHeader extends SegmentTotals {
-  /** Set once a retained entry has suspended a tenant. Losing that entry would admit the tenant's clients. */
+  /** Only 0.5.0 sets this; see `hasUnrecordedSuspensions`. */
   hasTenantLocks?: true;
   /** See `CheckpointStatus`. */
   firstLog: number;

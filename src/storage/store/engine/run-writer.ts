@@ -1,7 +1,6 @@
 // Applies sorted changes to the runs of the checkpoint database, inside a transaction of its caller.
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { assert } from "../../../foundation/base/mod.ts";
-import { isStateTopic } from "../../../foundation/protocol/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { compareEntries, compareKey, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
 import { type CheckpointHeader, corruptRun, type Run, type RunReader } from "./run-reader.ts";
@@ -68,7 +67,6 @@ export class RunWriter {
     const isChanged = this.#merge(stored, changes.subarray(start, end), header) || (isTarget && run.bytes === null);
     if (isChanged && isTarget && this.#reader.isUnreadable(run)) throw corruptRun(run.last);
     if (isChanged) this.#replace(isTarget ? run : null, key[0] as number, header);
-    if (key[0] === KeySpace.retained && hasTenantLock(this.#merged.bytes)) header.hasTenantLocks = true;
     // The entries of an intact run are its own bytes.
     if (isChanged && isTarget && key[0] === KeySpace.block && stored !== run.bytes) {
       this.#segments.recount(group.readUInt32BE(1), this.#reader.entriesOfGroup(group));
@@ -138,11 +136,4 @@ export class RunWriter {
     if (run !== null) this.writtenBytes += existingRowBytes;
     runs[space] = (runs[space] ?? 0) + added;
   }
-}
-
-/** The state topics of tenants begin with `$`, so they precede almost all other topics. */
-function hasTenantLock(retained: Buffer): boolean {
-  for (let at = 0; (retained[at + entryHead + 1] ?? Infinity) <= 0x24; at = entryEnd(retained, at))
-    if (isStateTopic(keyAt(retained, at).toString("latin1", 1))) return true;
-  return false;
 }

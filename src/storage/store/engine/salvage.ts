@@ -17,6 +17,7 @@ import { type PageRow, readDamagedFile, SqlitePages } from "./sqlite-pages.ts";
 import { openCheckpoint } from "./sqlite.ts";
 import { readTotals } from "./totals-table.ts";
 import { TotalKind, TotalsCursor } from "./totals.ts";
+import { hasUnrecordedSuspensions } from "./unrecorded-suspensions.ts";
 
 /** A part of a store that could not be read. */
 export type StoreLoss =
@@ -30,6 +31,8 @@ export type StoreLoss =
   | { readonly kind: "rows"; readonly space: number; readonly count: number }
   /** Without its header, the checkpoint cannot say which rows are missing. */
   | { readonly kind: "header" }
+  /** Lost retained messages may include the only record of a suspended tenant. */
+  | { readonly kind: "suspensions" }
   /** No row of the checkpoint is readable. */
   | { readonly kind: "checkpoint" }
   /** A file no longer says which of its entries are deleted or replaced, so these entries may be back. */
@@ -127,6 +130,8 @@ export function* salvageCheckpoint(
     parts.push({ kind: "entries", space, count, ...(saved.uncounted.has(space) && { isLowerBound: true }) });
   }
   if (header !== null) parts.push(...saved.missing(header));
+  const lacksRetained = parts.some((loss) => "space" in loss && loss.space === KeySpace.retained);
+  if (lacksRetained && hasUnrecordedSuspensions(folder, header)) losses.push({ kind: "suspensions" });
   const totals = database && header && saved.count === certain ? orNull(() => readTotals(database, header)) : null;
   losses.push(...(totals === null ? parts : withMessages(parts, asBuffer(totals), saved.intact)));
   return { header, ranges: saved.lostRanges(parts), lostShare: header === null ? 1 : saved.lostShare(header) };

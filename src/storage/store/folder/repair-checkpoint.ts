@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { mkdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { nextTurn, randomToken, syncDirectory } from "../../../foundation/base/mod.ts";
-import { localName, stateTopicOf } from "../../../foundation/protocol/mod.ts";
+import { localName } from "../../../foundation/protocol/mod.ts";
 import { checkpointFile, createCheckpoint, writeHeader } from "../engine/checkpoint-database.ts";
 import { CheckpointHost } from "../engine/checkpoint-host.ts";
 import { type DatabaseReader, entriesOf, getValue, pagesOf } from "../engine/database.ts";
@@ -33,8 +33,6 @@ export interface CheckpointLosses {
   readonly lostShare: number;
   /** True if the rule of an unfinished purge may be lost, so that its messages would be readable again. */
   readonly mayUndoPurge: boolean;
-  /** True if the entry that suspends a tenant may be lost. */
-  readonly mayResumeTenant: boolean;
   /** True if the store has a position in the log of a cluster. */
   readonly isReplica: boolean;
   /** The clients that may have lost data, by key space. For retained messages, the topics around each gap. */
@@ -125,16 +123,9 @@ async function copyCheckpoint(
   if (lacks(KeySpace.session) && !lacks(KeySpace.presence)) losses = await withSessions(losses, target);
   if (lacks(KeySpace.queueMessage, KeySpace.deadLetter)) losses = await withJobs(losses, current);
   const mayUndoPurge = lacks(KeySpace.delivery) && (lacks(KeySpace.destination) || (await hasPurged(target)));
-  const mayResumeTenant =
-    header.hasTenantLocks === true &&
-    ranges.some(([start, last]) => start.compare(stateKey("\x7F")) < 0 && last.compare(stateKey("\0")) > 0);
   const isReplica = lacks(KeySpace.position) || (await getValue(current, spaceStart(KeySpace.position))) !== null;
   const affected = await affectedBy(ranges, current);
-  return { header, losses, lostShare, mayUndoPurge, mayResumeTenant, isReplica, affected };
-}
-
-function stateKey(tenant: string): Buffer {
-  return Buffer.of(KeySpace.retained, ...Buffer.from(stateTopicOf(tenant)));
+  return { header, losses, lostShare, mayUndoPurge, isReplica, affected };
 }
 
 /** Makes the new checkpoint the owner of the existing segments. */

@@ -108,6 +108,10 @@ async function rebuild(
       const advice = "Restore a backup, or use --force to keep only the most recent changes";
       throw new AkasaError("usage", `${path}: no row of the database is readable, so nothing was changed. ${advice}`);
     }
+    if (!force && losses.some(({ kind }) => kind === "suspensions")) {
+      const advice = "use --force, and suspend such tenants again";
+      throw new AkasaError("usage", `${path}: a repair could resume a suspended tenant; ${advice}`);
+    }
     if (!force && (await store.position()) !== null) {
       const advice = "start the node, and it copies the data from its peers. If it has the last copy";
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
