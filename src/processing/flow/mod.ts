@@ -10,14 +10,8 @@ export type { DeadLetter } from "./host/dead-letters.ts";
 export type { FlowMessage, FlowModule, FlowOutput } from "./steps/flow-module.ts";
 export { FlowTrial, type FlowTrialMessage, type FlowTrialResult } from "./steps/flow-trial.ts";
 export type { FlowStatus, FlowState, FlowTap } from "./host/flow.ts";
-export {
-  type ConnectionStatus,
-  type FlowDraft,
-  type FlowReport,
-  Flows,
-  type FlowsDependencies,
-  type QueueChange,
-} from "./host/flows.ts";
+export { type ConnectionStatus, type FlowDraft, type FlowReport, Flows, type QueueChange } from "./host/flows.ts";
+export type { FlowsDependencies } from "./host/flows-dependencies.ts";
 export type { SkipResult } from "./host/message-skips.ts";
 export type { SentMessage, SentReport } from "./host/incoming-flow.ts";
 export { FlowCoordinator } from "./placement/flow-coordinator.ts";

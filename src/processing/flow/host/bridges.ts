@@ -11,7 +11,7 @@ import type { FromBridges, ToBridges } from "../worker/thread-message.ts";
 import { ownersOf, sessionsOf } from "./bridge-owners.ts";
 import { dropUnstored, type Enqueued, enqueueIncoming } from "./bridge-queues.ts";
 import type { FlowStatus } from "./flow.ts";
-import type { FlowsDependencies } from "./flows.ts";
+import type { FlowsDependencies } from "./flows-dependencies.ts";
 import { RetainedReplay, type RetainedReplayOptions } from "./retained-replay.ts";
 import { SessionRecords } from "./session-records.ts";
 import { StateTopics } from "./state-topics.ts";

@@ -1,74 +1,25 @@
 import { resolve } from "node:path";
-import {
-  type Clock,
-  type Fault,
-  FaultLogger,
-  type Logger,
-  pause,
-  pollFiles,
-  systemReason,
-  type Timer,
-  AkasaError,
-} from "../../../foundation/base/mod.ts";
-import { type Outcome, PendingCalls } from "../../../foundation/async/mod.ts";
-import type { LocalClient, LocalClientOptions, LocalSession } from "../../../mqtt/session/mod.ts";
-import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
-import type { Streams } from "../../../mqtt/streams/mod.ts";
+import { AkasaError, pause, pollFiles, systemReason, type Timer } from "../../../foundation/base/mod.ts";
+import type { Outcome } from "../../../foundation/async/mod.ts";
+import type { ShadowStats } from "../../rules/mod.ts";
 import { BatchWriter } from "../batch.ts";
-import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { hasQueue } from "../definition/has-queue.ts";
-import type { BridgeStorage } from "./bridge-storage.ts";
 import { Bridges } from "./bridges.ts";
 import { changeFlow, type FlowChange } from "./change-flow.ts";
-import { CrashSuspects } from "./crash-suspects.ts";
+import { FlowLifecycle } from "./flow-lifecycle.ts";
 import { FlowTable } from "./flow-table.ts";
 import { Flow, type FlowStatus, type FlowTap } from "./flow.ts";
+import type { FlowsDependencies } from "./flows-dependencies.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
 import { decodesSparkplug, deletedTenantMarker } from "../steps/decode-step.ts";
-import type { StepStates } from "../steps/flow-steps.ts";
 import { type FlowTrialMessage, publicationOf, type TriedMessage } from "../steps/flow-trial.ts";
 import { IncomingFlow, later, type SentMessage, type SentReport } from "./incoming-flow.ts";
 import { appendRecord, birthsClientIdOf } from "./stored-births.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
-import { type OutputDependencies, publishOutput } from "./publish-output.ts";
 import { readDraft } from "./read-draft.ts";
-import type { HeldRequest } from "../worker/held-rows.ts";
-import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
-import type { FlowShare } from "../placement/flow-share.ts";
 import { movingStatus } from "../placement/moving-status.ts";
-import { type ThreadCrash, WriterThread } from "../worker/writer-thread.ts";
-
-/** Dependencies of {@link Flows}. */
-export interface FlowsDependencies {
-  /** The flows directory. Null: there are no flows, and queues of earlier flows receive no more messages. */
-  readonly directory: string | null;
-  readonly openClient: (options: LocalClientOptions) => LocalClient;
-  /**
-   * Publishes messages in order until the broker refuses one temporarily. Resolves with the number handled, once they
-   * are stored at their durability levels. That number includes permanently rejected messages, which are reported to
-   * `onImpossible`. Full queues exceed their limits for messages for which `mustTake` returns true. The messages
-   * wait for full cluster links while `mayWait` returns true.
-   */
-  readonly publish: OutputDependencies["publish"];
-  /** Sessions of in-process clients. */
-  readonly sessions: ReadonlyMap<string, LocalSession>;
-  /** Absent: bridges can only send. */
-  readonly storage?: BridgeStorage;
-  /** Loads the streams. Absent, or resolves with null: the broker has no store. */
-  readonly streams?: () => Promise<Streams | null>;
-  /** Returns true if only a failed cluster node may have the flow's file. Default: never. */
-  readonly mayLackFile?: (flow: string) => boolean;
-  /** The file that records crashes of the flow thread. Absent: no message survives the process. */
-  readonly crashFile?: string | undefined;
-  /** Absent: this shard runs all flows. */
-  readonly share?: FlowShare;
-  /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable for a stored message. */
-  readonly wallTimeOf: (timestamp: number) => number;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
 
 /** The status of a connection file. */
 export interface ConnectionStatus {
@@ -127,44 +78,42 @@ export class Flows {
   #folder: FlowFolder = { flows: [], problems: new Map(), connections: new Map() };
   #problems: ReadonlyMap<string, string> = new Map();
   #connections: FlowFolder["connections"] = new Map();
-  /** Pending connection tests, by request number. */
-  readonly #tests = new PendingCalls<Outcome>();
-  /** Pending dry runs, by request number. */
-  readonly #trials = new PendingCalls<readonly TriedMessage[]>();
   /** Null forces the files to be read on the next poll. */
   #signature: string | null = null;
   /** The last error from reading the directory; empty after a success. */
   #unreadable = "";
-  readonly #suspects: CrashSuspects;
-  readonly #thread: WriterThread;
+  readonly #lifecycle: FlowLifecycle;
   readonly #timer: Timer | null = null;
-  #last = 0;
   readonly #inactive: InactiveQueues;
   readonly #bridges: Bridges;
   #stopping = false;
 
   constructor(dependencies: FlowsDependencies) {
     this.#dependencies = dependencies;
-    const { directory, clock, logger } = dependencies;
-    this.#suspects = new CrashSuspects(dependencies.crashFile ?? null, logger);
-    this.#thread = new WriterThread({
-      clock,
-      logger,
-      openMarkFile: () => this.#suspects.open(),
-      onMessage: (message, reply) => this.#receive(message, reply),
-      onCrash: (crash) => this.#onCrash(crash),
-    });
+    const { directory } = dependencies;
     this.#directory = directory === null ? null : resolve(directory);
     this.#bridges = new Bridges({
       ...dependencies,
       directory: this.#directory,
-      post: (message) => this.#thread.post(message),
+      post: (message) => this.#lifecycle.post(message),
     });
     this.#inactive = new InactiveQueues({
       ...dependencies,
       ownerOf: (name) => this.#ownerOf(name),
       onMoved: ({ from, to }) => {
-        for (const name of [from, to]) this.#beginNext(name);
+        for (const name of [from, to]) this.#lifecycle.beginNext(name);
+      },
+    });
+    this.#lifecycle = new FlowLifecycle({
+      ...dependencies,
+      directory: this.#directory,
+      flows: this.#flows,
+      inactive: this.#inactive,
+      bridges: this.#bridges,
+      tap: () => this.tap,
+      onChanged: () => {
+        this.#updateInactive();
+        this.#updateBridges();
       },
     });
     this.#inactive.resumeMoves();
@@ -237,7 +186,7 @@ export class Flows {
       const error = `${to} decodes Sparkplug B and lacks the births of ${from}; restore ${from}.yaml to write its queue`;
       return { ok: false, error };
     }
-    this.#suspend(target);
+    this.#lifecycle.suspend(target);
     const { started, done } = this.#inactive.move({ from, to });
     await started;
     const timeout = Promise.withResolvers<boolean>();
@@ -253,21 +202,14 @@ export class Flows {
     const flow = this.get(name);
     this.#flows.update(name, { isLocked: true });
     try {
-      if (flow !== null) this.#suspend(flow);
-      while (this.#isClosing(name) && !this.#stopping) await pause(this.#dependencies.clock, 10);
+      if (flow !== null) this.#lifecycle.suspend(flow);
+      while (this.#lifecycle.isClosing(name) && !this.#stopping) await pause(this.#dependencies.clock, 10);
       this.#inactive.release(name);
       return this.#stopping ? null : await work();
     } finally {
       this.#flows.update(name, { isLocked: false });
-      this.#beginNext(name);
+      this.#lifecycle.beginNext(name);
     }
-  }
-
-  /** Closes a flow, which continues with its state when its queue is free again. */
-  #suspend({ definition, pauseReason }: Flow): void {
-    this.#flows.update(definition.name, { suspended: { text: JSON.stringify(definition), states: {}, pauseReason } });
-    this.#close(definition.name);
-    this.#flows.setNext(definition.name, definition);
   }
 
   /** Removes the Sparkplug births and the samples of a deleted tenant. */
@@ -306,16 +248,11 @@ export class Flows {
   control(name: string, action: "pause" | "resume"): boolean {
     const flow = this.#flows.running(name)?.flow;
     flow?.[action]();
-    this.#storePause(flow);
+    this.#lifecycle.storePause(flow);
     if (flow !== undefined && action === "resume") this.#bridges.tryNow(flow.definition);
     const { suspended } = this.#flows.get(name);
     if (suspended !== null) suspended.pauseReason = action === "pause" ? "" : null;
     return flow !== undefined || suspended !== null;
-  }
-
-  #storePause(flow: Flow | IncomingFlow | undefined): void {
-    if (flow !== undefined && !this.#stopping)
-      this.#dependencies.share?.pauses.write(flow.definition, flow.pauseReason);
   }
 
   /** The names of the flows that are running, closing or about to restart on this shard. */
@@ -354,7 +291,7 @@ export class Flows {
     await changeFlow({ directory: this.#directory, name, definition }, change);
     this.reload();
     const number = this.#flows.running(name)?.number;
-    if (change.step !== null && number !== undefined) this.#thread.post({ kind: "reload", flow: number });
+    if (change.step !== null && number !== undefined) this.#lifecycle.post({ kind: "reload", flow: number });
     return true;
   }
 
@@ -362,7 +299,7 @@ export class Flows {
   async loadChanges(): Promise<void> {
     if (this.#directory === null || this.#stopping) return;
     this.#checkFiles();
-    for (const { number } of this.#flows.all("running")) this.#thread.post({ kind: "reload", flow: number });
+    for (const { number } of this.#flows.all("running")) this.#lifecycle.post({ kind: "reload", flow: number });
     await this.#dependencies.share?.distributed();
     await this.streamsOpened();
   }
@@ -370,7 +307,7 @@ export class Flows {
   /** Reloads the modules that have changed, and returns the errors of those that keep their previous version. */
   async reloadModules(): Promise<string[]> {
     const reloads = Array.from(this.#stopping ? [] : this.#flows.all("running"), ({ number: flow }) =>
-      this.#tests.call((test) => this.#thread.post({ kind: "reload", flow, test })),
+      this.#lifecycle.test((test) => ({ kind: "reload", flow, test })),
     );
     const outcomes = await this.#awaitBriefly(reloads);
     return outcomes?.flatMap((each) => (each.ok ? [] : [each.error])) ?? ["a flow module is still loading"];
@@ -412,9 +349,7 @@ export class Flows {
     }
     // Messages from a source are not sampled, so the draft is only validated.
     if (messages === null) return { problem: "", tried: [] };
-    const tried = await this.#trials.call((test) =>
-      this.#thread.post({ kind: "try", test, definition, directory, messages }),
-    );
+    const tried = await this.#lifecycle.try({ definition, directory, messages });
     return { problem: "", tried };
   }
 
@@ -425,14 +360,14 @@ export class Flows {
     const batch = new BatchWriter();
     for (const [index, sample] of samples.entries()) batch.add(publicationOf(sample), index + 1, sample.at);
     const messages = batch.take();
-    return this.#trials.call((test) => this.#thread.post({ kind: "try", test, definition, directory, messages }));
+    return this.#lifecycle.try({ definition, directory, messages });
   }
 
   /** Tests a validated connection, which need not have a file. Returns null on a shard that does not coordinate. */
   testDraft(connection: ConnectionDefinition): Promise<Outcome> | null {
     const directory = this.#directory;
     if (directory === null || this.#stopping || this.#dependencies.share?.isCoordinator === false) return null;
-    return this.#tests.call((test) => this.#thread.post({ kind: "test", test, connection, directory }));
+    return this.#lifecycle.test((test) => ({ kind: "test", test, connection, directory }));
   }
 
   /** The connections that flows can use. */
@@ -454,7 +389,7 @@ export class Flows {
     if (connection instanceof Error) return { ok: false, error: connection.message };
     if (this.#stopping) return { ok: false, error: "the broker is shutting down" };
     const directory = this.#directory;
-    return this.#tests.call((test) => this.#thread.post({ kind: "test", test, connection, directory }));
+    return this.#lifecycle.test((test) => ({ kind: "test", test, connection, directory }));
   }
 
   /** Checks the files for changes immediately, without waiting for the next poll. */
@@ -488,17 +423,17 @@ export class Flows {
     const removed = this.#flows.definitions
       .map(({ name }) => name)
       .filter((name) => !names.has(name) && !problems.has(name));
-    for (const definition of flows) this.#open(definition);
+    for (const definition of flows) this.#lifecycle.open(definition);
     for (const name of removed) {
       if (share?.isElsewhere(name) === true) {
         // The next node would repeat a write that is cut off, so wait for the sink's timeout.
-        this.#close(name, ((this.get(name)?.definition.timeout_seconds ?? 0) + 1) * 1000);
+        this.#lifecycle.close(name, ((this.get(name)?.definition.timeout_seconds ?? 0) + 1) * 1000);
         continue;
       }
       // In the same turn in which a renamed flow subscribes, so that each message is in exactly one of the two queues.
       this.get(name)?.unsubscribe();
       this.#flows.update(name, { suspended: null });
-      this.#close(name);
+      this.#lifecycle.close(name);
     }
     this.#updateInactive();
     this.#updateBridges();
@@ -506,95 +441,10 @@ export class Flows {
 
   /** Stops all flows. Unwritten messages stay queued for the next start. */
   async stop(): Promise<void> {
-    for (const { flow } of this.#flows.all("running")) this.#storePause(flow);
     this.#stopping = true;
     this.#timer?.cancel();
     this.#inactive.stop();
-    const flows = this.#flows.all("running").map(({ flow }) => flow);
-    await Promise.all(flows.map((flow) => new Promise<void>((end) => flow.finish(end))));
-    for (const { flow } of this.#flows.all("closing")) flow.close();
-    this.#flows.stopAll();
-    await this.#bridges.stop();
-    await this.#thread.stop();
-    this.#suspects.close();
-    this.#endTests();
-  }
-
-  #open(definition: FlowDefinition): void {
-    const { name } = definition;
-    const text = JSON.stringify(definition);
-    if (this.#flows.running(name)?.text === text) return;
-    this.#close(name);
-    if (this.#isClosing(name)) this.#flows.setNext(name, definition);
-    else this.#begin(definition);
-  }
-
-  /** @param states module state handed over by the previous version of the flow */
-  #begin(definition: FlowDefinition, states: StepStates = {}): void {
-    const { name } = definition;
-    if (this.#stopping) return;
-    if (hasQueue(definition) && (this.#inactive.isMoving(name) || this.#flows.get(name).isLocked)) {
-      this.#flows.setNext(name, definition);
-      return;
-    }
-    if (hasQueue(definition)) this.#inactive.release(name);
-    const { suspended } = this.#flows.get(name);
-    this.#flows.update(name, { suspended: null });
-    const number = ++this.#last;
-    const record = this.#bridges.recordOf(definition);
-    this.#thread.post({ kind: "open", flow: number, definition, directory: this.#directory ?? ".", states, ...record });
-    const { openClient, wallTimeOf, streams, clock, logger } = this.#dependencies;
-    const services = { openClient, wallTimeOf, streams, clock, logger, suspects: this.#suspects };
-    const send = (bytes: Uint8Array<ArrayBuffer>): void => {
-      this.#thread.post({ kind: "batch", flow: number, bytes }, [bytes.buffer]);
-    };
-    const isIncoming = !hasQueue(definition);
-    const tryNow = (): void => this.#thread.post({ kind: "tryNow", flow: number });
-    const skip = (request: number): void => this.#thread.post({ kind: "skip", flow: number, request });
-    const sendHeld = (request: HeldRequest): void => this.#thread.post({ kind: "held", flow: number, request });
-    const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
-    const births = {
-      retained: this.#dependencies.storage,
-      hasBirths: this.#dependencies.sessions.has(birthsClientIdOf(name)),
-      sendBirths: (records: readonly BirthRecord[]) => this.#thread.post({ kind: "births", flow: number, records }),
-    };
-    const flow = isIncoming
-      ? new IncomingFlow(definition, { send, control, clock, logger })
-      : new Flow(definition, { ...births, ...services, send, sendHeld, tryNow, skip, tap: () => this.tap });
-    const open = { number, flow, text: JSON.stringify(definition), shadows: new Map() };
-    this.#flows.update(name, { phase: { kind: "running", open } });
-    const isSuspended = suspended?.text === JSON.stringify(definition);
-    const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);
-    if (pauseReason === null) flow.resume();
-    else if (pauseReason !== undefined) flow.pause(pauseReason);
-    const crashReason = this.#suspects.takePauseReason(name, { hasQueue: !isIncoming });
-    if (crashReason !== null) flow.pause(crashReason);
-    this.#storePause(flow);
-    flow.begin();
-    const connection = sourceBridgeOf(definition)?.name ?? flow.read().connection;
-    logger.info("flow started", { flow: name, ...(connection === "" ? {} : { connection }) });
-  }
-
-  #close(name: string, milliseconds?: number): void {
-    const open = this.#flows.running(name);
-    if (open === undefined) return this.#flows.setNext(name, null);
-    const { number, flow } = open;
-    this.#flows.update(name, { phase: { kind: "closing", open, next: null } });
-    this.#storePause(flow);
-    flow.finish(() => this.#thread.post({ kind: "close", flow: number }), milliseconds);
-  }
-
-  #isClosing(name: string): boolean {
-    return this.#flows.get(name).phase.kind === "closing";
-  }
-
-  /** Starts the flow that waits for its previous version to close, or for a move. */
-  #beginNext(name: string, states: StepStates = this.#flows.get(name).suspended?.states ?? {}): void {
-    const { phase } = this.#flows.get(name);
-    if (phase.kind === "waiting") this.#begin(phase.next, states);
-    // If the flow was deleted or now has a source, its queue is orphaned now that its client is closed.
-    this.#updateInactive();
-    this.#updateBridges();
+    await this.#lifecycle.stop();
   }
 
   #ownerOf(name: string): QueueOwner {
@@ -648,132 +498,12 @@ export class Flows {
     return { ok: true, isComplete: true, ...this.#inactive.countsOf(name) };
   }
 
-  /** Restarts all flows immediately. Unacknowledged messages are redelivered to the next thread. */
-  #onCrash({ flow: number, problem, wasBlocked, mark }: ThreadCrash): void {
-    const { logger } = this.#dependencies;
-    this.#endTests();
-    if (this.#stopping) return;
-    const paused = this.#pausedFlows();
-    const crashed = this.#flows.byNumber("running", number)?.flow;
-    const culprit = crashed?.definition.name;
-    // A shadow module must not cause dead letters. Another attempt at a blocking message would stall all flows again.
-    const hasShadow = crashed?.definition.steps.some(({ shadow }) => shadow !== undefined) === true;
-    const isPoison = !hasShadow && this.#suspects.onCrash(mark);
-    const isRetried = crashed instanceof Flow && mark?.flow === culprit && !hasShadow && (isPoison || !wasBlocked);
-    if (culprit !== undefined && !isRetried) {
-      paused.set(culprit, problem);
-      logger.error("flow module crashed the worker thread; flow paused, other flows restarted", {
-        flow: culprit,
-        problem,
-      });
-    }
-    const running = this.#flows.all("running").map(({ flow }) => flow);
-    const { definitions } = this.#flows;
-    for (const { flow } of [...this.#flows.all("running"), ...this.#flows.all("closing")]) {
-      flow.close();
-      this.#reportFaults(flow, []);
-    }
-    this.#flows.stopAll();
-    for (const definition of definitions) this.#begin(definition);
-    for (const { definition } of running) {
-      const flow = this.#flows.running(definition.name)?.flow;
-      const reason = paused.get(definition.name);
-      if (reason !== undefined) flow?.pause(reason);
-      // An operator resumed the flow after its file was loaded.
-      else if (definition.paused) flow?.resume();
-    }
-    this.#updateInactive();
-    this.#bridges.reset();
-    this.#updateBridges();
-  }
-
-  /** Settles requests to a thread that has exited. Shutdown waits for pending HTTP requests. */
-  #endTests(): void {
-    this.#tests.resolveAll({ ok: false, error: "the flow thread has exited" });
-    this.#trials.resolveAll([]);
-  }
-
-  /** Pause reasons by flow name. Without them, two flows with endless modules would unpause each other in turns. */
-  #pausedFlows(): Map<string, string> {
-    const paused = new Map<string, string>();
-    for (const { flow } of this.#flows.all("running"))
-      if (flow.pauseReason !== null) paused.set(flow.definition.name, flow.pauseReason);
-    return paused;
-  }
-
-  #receive(message: FromFlowThread, reply: (message: ToFlowThread) => void): void {
-    if (message.kind === "publish") {
-      void publishOutput({ ...this.#dependencies, flows: this.#flows }, message.flow, message.bytes).then((result) =>
-        reply({ kind: "published", batch: message.batch, ...result }),
-      );
-      return;
-    }
-    if (message.kind === "bridge") {
-      this.#bridges.receive(message, reply);
-      return;
-    }
-    if (message.kind === "tested") {
-      this.#tests.resolve(message.test, message.outcome);
-      return;
-    }
-    if (message.kind === "tried") {
-      this.#trials.resolve(message.test, message.results);
-      return;
-    }
-    if (message.kind === "closed") {
-      this.#onClosed(message.flow, message.states);
-      return;
-    }
-    if (message.kind === "log") {
-      this.#dependencies.logger[message.level](message.message, message.fields);
-      return;
-    }
-    const open = this.#flows.byNumber("running", message.flow);
-    if (message.kind === "shadow") {
-      open?.shadows.set(message.step, message.reading);
-      return;
-    }
-    // A closing flow may still receive results.
-    const flow = open?.flow ?? this.#flows.byNumber("closing", message.flow)?.flow;
-    if (message.kind === "done" && flow instanceof IncomingFlow)
-      this.#suspects.onCompleted(flow.definition.name, Infinity);
-    if (flow === undefined) return;
-    if (message.kind === "done") flow.done(message.result);
-    else if (message.kind === "faults") this.#reportFaults(flow, message.faults);
-    else if (message.kind === "update") flow.onUpdate(message.update);
-    else if (message.kind === "record") this.#bridges.saveRecordOf(flow.definition, message.record);
-    else if (!(flow instanceof Flow)) return;
-    else if (message.kind === "held") flow.held.done(message.result);
-    else flow.skips.settle(message.request, message.outcome);
-  }
-
-  #reportFaults(flow: Flow | IncomingFlow, faults: readonly Fault[]): void {
-    const named = faults.map(({ kind, subject }) => {
-      const place = `flow ${flow.definition.name}`;
-      // The subject of a plugin's problem begins with the plugin's name.
-      return { kind, subject: kind === "pluginProblem" ? `${subject} (${place})` : `${place}: ${subject}` };
-    });
-    FaultLogger.report(this.#dependencies.logger, flow, named);
-  }
-
-  #onClosed(number: number, states: StepStates): void {
-    const closed = this.#flows.byNumber("closing", number)?.flow;
-    if (closed === undefined) return;
-    this.#reportFaults(closed, []);
-    const { name } = closed.definition;
-    const next = this.#flows.next(name);
-    this.#flows.update(name, { phase: next === null ? { kind: "stopped" } : { kind: "waiting", next } });
-    const { suspended } = this.#flows.get(name);
-    if (suspended !== null) suspended.states = states;
-    this.#beginNext(name, states);
-  }
-
   #poll(): void {
     this.#checkFiles();
     for (const { flow } of this.#flows.all("running")) {
       if (flow instanceof Flow) flow.watchQueue();
       // A flow can pause itself.
-      this.#storePause(flow);
+      this.#lifecycle.storePause(flow);
     }
     this.#updateInactive();
   }

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../../../foundation/base/mod.ts";
-import type { FlowsDependencies } from "./flows.ts";
+import type { FlowsDependencies } from "./flows-dependencies.ts";
 
 /** The connection state of a bridge, and where it is published. */
 export interface BridgeState {

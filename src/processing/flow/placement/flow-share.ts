@@ -1,7 +1,7 @@
 // The interfaces between `Flows`, which runs flows on one shard, and the placement of flows in a cluster.
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { FlowFolder } from "../definition/flow-files.ts";
-import type { FlowsDependencies } from "../host/flows.ts";
+import type { FlowsDependencies } from "../host/flows-dependencies.ts";
 import type { StoredPauses } from "./stored-pauses.ts";
 
 /** Decides which flows one shard runs. */

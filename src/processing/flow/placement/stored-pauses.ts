@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
-import type { FlowsDependencies } from "../host/flows.ts";
+import type { FlowsDependencies } from "../host/flows-dependencies.ts";
 import { StoredValues } from "../host/stored-values.ts";
 
 /** A pause state that differs from the flow's file. */

@@ -1,0 +1,303 @@
+import { type Outcome, PendingCalls } from "../../../foundation/async/mod.ts";
+import { type Fault, FaultLogger } from "../../../foundation/base/mod.ts";
+import type { BirthRecord } from "../../rules/mod.ts";
+import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
+import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { hasQueue } from "../definition/has-queue.ts";
+import type { StepStates } from "../steps/flow-steps.ts";
+import type { TriedMessage } from "../steps/flow-trial.ts";
+import type { HeldRequest } from "../worker/held-rows.ts";
+import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
+import { type ThreadCrash, WriterThread } from "../worker/writer-thread.ts";
+import type { Bridges } from "./bridges.ts";
+import { CrashSuspects } from "./crash-suspects.ts";
+import type { FlowTable } from "./flow-table.ts";
+import { Flow, type FlowTap } from "./flow.ts";
+import type { FlowsDependencies } from "./flows-dependencies.ts";
+import type { InactiveQueues } from "./inactive-queues.ts";
+import { IncomingFlow } from "./incoming-flow.ts";
+import { publishOutput } from "./publish-output.ts";
+import { birthsClientIdOf } from "./stored-births.ts";
+
+/** Dependencies of a {@link FlowLifecycle}. */
+export interface FlowLifecycleDependencies extends FlowsDependencies {
+  readonly flows: FlowTable;
+  readonly inactive: InactiveQueues;
+  readonly bridges: Bridges;
+  readonly tap: () => FlowTap | null;
+  /** Called when flows have closed or restarted in the background. */
+  readonly onChanged: () => void;
+}
+
+/** Opens and closes flows on the flow thread, passes the thread's results to them, and restarts them after a crash. */
+export class FlowLifecycle {
+  readonly #dependencies: FlowLifecycleDependencies;
+  readonly #flows: FlowTable;
+  readonly #inactive: InactiveQueues;
+  readonly #bridges: Bridges;
+  readonly #tests = new PendingCalls<Outcome>();
+  readonly #trials = new PendingCalls<readonly TriedMessage[]>();
+  readonly #suspects: CrashSuspects;
+  readonly #thread: WriterThread;
+  #last = 0;
+  #stopping = false;
+
+  constructor(dependencies: FlowLifecycleDependencies) {
+    const { clock, logger } = dependencies;
+    this.#dependencies = dependencies;
+    this.#flows = dependencies.flows;
+    this.#inactive = dependencies.inactive;
+    this.#bridges = dependencies.bridges;
+    this.#suspects = new CrashSuspects(dependencies.crashFile ?? null, logger);
+    this.#thread = new WriterThread({
+      clock,
+      logger,
+      openMarkFile: () => this.#suspects.open(),
+      onMessage: (message, reply) => this.#receive(message, reply),
+      onCrash: (crash) => this.#onCrash(crash),
+    });
+  }
+
+  post(message: ToFlowThread): void {
+    this.#thread.post(message);
+  }
+
+  /** Has the thread test a connection or reload a module. */
+  test(requestOf: (test: number) => ToFlowThread): Promise<Outcome> {
+    return this.#tests.call((test) => this.post(requestOf(test)));
+  }
+
+  /** Has the thread dry-run a definition. */
+  try(trial: Omit<Extract<ToFlowThread, { kind: "try" }>, "kind" | "test">): Promise<readonly TriedMessage[]> {
+    return this.#trials.call((test) => this.post({ kind: "try", test, ...trial }));
+  }
+
+  /** Starts a flow, or restarts it if its definition has changed. */
+  open(definition: FlowDefinition): void {
+    const { name } = definition;
+    const text = JSON.stringify(definition);
+    if (this.#flows.running(name)?.text === text) return;
+    this.close(name);
+    if (this.isClosing(name)) this.#flows.setNext(name, definition);
+    else this.#begin(definition);
+  }
+
+  /** @param states module state handed over by the previous version of the flow */
+  #begin(definition: FlowDefinition, states: StepStates = {}): void {
+    const { name } = definition;
+    if (this.#stopping) return;
+    if (hasQueue(definition) && (this.#inactive.isMoving(name) || this.#flows.get(name).isLocked)) {
+      this.#flows.setNext(name, definition);
+      return;
+    }
+    if (hasQueue(definition)) this.#inactive.release(name);
+    const { suspended } = this.#flows.get(name);
+    this.#flows.update(name, { suspended: null });
+    const number = ++this.#last;
+    const record = this.#bridges.recordOf(definition);
+    this.#thread.post({
+      kind: "open",
+      flow: number,
+      definition,
+      directory: this.#dependencies.directory ?? ".",
+      states,
+      ...record,
+    });
+    const { openClient, wallTimeOf, streams, tap, clock, logger } = this.#dependencies;
+    const services = { openClient, wallTimeOf, streams, clock, logger, suspects: this.#suspects };
+    const send = (bytes: Uint8Array<ArrayBuffer>): void => {
+      this.#thread.post({ kind: "batch", flow: number, bytes }, [bytes.buffer]);
+    };
+    const isIncoming = !hasQueue(definition);
+    const tryNow = (): void => this.#thread.post({ kind: "tryNow", flow: number });
+    const skip = (request: number): void => this.#thread.post({ kind: "skip", flow: number, request });
+    const sendHeld = (request: HeldRequest): void => this.#thread.post({ kind: "held", flow: number, request });
+    const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
+    const births = {
+      retained: this.#dependencies.storage,
+      hasBirths: this.#dependencies.sessions.has(birthsClientIdOf(name)),
+      sendBirths: (records: readonly BirthRecord[]) => this.#thread.post({ kind: "births", flow: number, records }),
+    };
+    const flow = isIncoming
+      ? new IncomingFlow(definition, { send, control, clock, logger })
+      : new Flow(definition, { ...births, ...services, send, sendHeld, tryNow, skip, tap });
+    const open = { number, flow, text: JSON.stringify(definition), shadows: new Map() };
+    this.#flows.update(name, { phase: { kind: "running", open } });
+    const isSuspended = suspended?.text === JSON.stringify(definition);
+    const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);
+    if (pauseReason === null) flow.resume();
+    else if (pauseReason !== undefined) flow.pause(pauseReason);
+    const crashReason = this.#suspects.takePauseReason(name, { hasQueue: !isIncoming });
+    if (crashReason !== null) flow.pause(crashReason);
+    this.storePause(flow);
+    flow.begin();
+    const connection = sourceBridgeOf(definition)?.name ?? flow.read().connection;
+    logger.info("flow started", { flow: name, ...(connection === "" ? {} : { connection }) });
+  }
+
+  close(name: string, milliseconds?: number): void {
+    const open = this.#flows.running(name);
+    if (open === undefined) return this.#flows.setNext(name, null);
+    const { number, flow } = open;
+    this.#flows.update(name, { phase: { kind: "closing", open, next: null } });
+    this.storePause(flow);
+    flow.finish(() => this.#thread.post({ kind: "close", flow: number }), milliseconds);
+  }
+
+  isClosing(name: string): boolean {
+    return this.#flows.get(name).phase.kind === "closing";
+  }
+
+  /** Starts the flow that waits for its previous version to close, or for a move. */
+  beginNext(name: string, states: StepStates = this.#flows.get(name).suspended?.states ?? {}): void {
+    const { phase } = this.#flows.get(name);
+    if (phase.kind === "waiting") this.#begin(phase.next, states);
+    // If the flow was deleted or now has a source, its queue is orphaned now that its client is closed.
+    this.#dependencies.onChanged();
+  }
+
+  /** Closes a flow, which continues with its state when its queue is free again. */
+  suspend({ definition, pauseReason }: Flow): void {
+    this.#flows.update(definition.name, { suspended: { text: JSON.stringify(definition), states: {}, pauseReason } });
+    this.close(definition.name);
+    this.#flows.setNext(definition.name, definition);
+  }
+
+  storePause(flow: Flow | IncomingFlow | undefined): void {
+    if (flow !== undefined && !this.#stopping)
+      this.#dependencies.share?.pauses.write(flow.definition, flow.pauseReason);
+  }
+
+  /** Lets the flows finish their writes, and ends the bridges and the thread. */
+  async stop(): Promise<void> {
+    for (const { flow } of this.#flows.all("running")) this.storePause(flow);
+    this.#stopping = true;
+    const flows = this.#flows.all("running").map(({ flow }) => flow);
+    await Promise.all(flows.map((flow) => new Promise<void>((end) => flow.finish(end))));
+    for (const { flow } of this.#flows.all("closing")) flow.close();
+    this.#flows.stopAll();
+    await this.#bridges.stop();
+    await this.#thread.stop();
+    this.#suspects.close();
+    this.#endTests();
+  }
+
+  /** Restarts all flows immediately. Unacknowledged messages are redelivered to the next thread. */
+  #onCrash({ flow: number, problem, wasBlocked, mark }: ThreadCrash): void {
+    const { logger } = this.#dependencies;
+    this.#endTests();
+    if (this.#stopping) return;
+    const paused = this.#pausedFlows();
+    const crashed = this.#flows.byNumber("running", number)?.flow;
+    const culprit = crashed?.definition.name;
+    // A shadow module must not cause dead letters. Another attempt at a blocking message would stall all flows again.
+    const hasShadow = crashed?.definition.steps.some(({ shadow }) => shadow !== undefined) === true;
+    const isPoison = !hasShadow && this.#suspects.onCrash(mark);
+    const isRetried = crashed instanceof Flow && mark?.flow === culprit && !hasShadow && (isPoison || !wasBlocked);
+    if (culprit !== undefined && !isRetried) {
+      paused.set(culprit, problem);
+      logger.error("flow module crashed the worker thread; flow paused, other flows restarted", {
+        flow: culprit,
+        problem,
+      });
+    }
+    const running = this.#flows.all("running").map(({ flow }) => flow);
+    const { definitions } = this.#flows;
+    for (const { flow } of [...this.#flows.all("running"), ...this.#flows.all("closing")]) {
+      flow.close();
+      this.#reportFaults(flow, []);
+    }
+    this.#flows.stopAll();
+    for (const definition of definitions) this.#begin(definition);
+    for (const { definition } of running) {
+      const flow = this.#flows.running(definition.name)?.flow;
+      const reason = paused.get(definition.name);
+      if (reason !== undefined) flow?.pause(reason);
+      // An operator resumed the flow after its file was loaded.
+      else if (definition.paused) flow?.resume();
+    }
+    this.#bridges.reset();
+    this.#dependencies.onChanged();
+  }
+
+  /** Settles requests to a thread that has exited. Shutdown waits for pending HTTP requests. */
+  #endTests(): void {
+    this.#tests.resolveAll({ ok: false, error: "the flow thread has exited" });
+    this.#trials.resolveAll([]);
+  }
+
+  /** Pause reasons by flow name. Without them, two flows with endless modules would unpause each other in turns. */
+  #pausedFlows(): Map<string, string> {
+    const paused = new Map<string, string>();
+    for (const { flow } of this.#flows.all("running"))
+      if (flow.pauseReason !== null) paused.set(flow.definition.name, flow.pauseReason);
+    return paused;
+  }
+
+  #receive(message: FromFlowThread, reply: (message: ToFlowThread) => void): void {
+    if (message.kind === "publish") {
+      void publishOutput({ ...this.#dependencies, flows: this.#flows }, message.flow, message.bytes).then((result) =>
+        reply({ kind: "published", batch: message.batch, ...result }),
+      );
+      return;
+    }
+    if (message.kind === "bridge") {
+      this.#bridges.receive(message, reply);
+      return;
+    }
+    if (message.kind === "tested") {
+      this.#tests.resolve(message.test, message.outcome);
+      return;
+    }
+    if (message.kind === "tried") {
+      this.#trials.resolve(message.test, message.results);
+      return;
+    }
+    if (message.kind === "closed") {
+      this.#onClosed(message.flow, message.states);
+      return;
+    }
+    if (message.kind === "log") {
+      this.#dependencies.logger[message.level](message.message, message.fields);
+      return;
+    }
+    const open = this.#flows.byNumber("running", message.flow);
+    if (message.kind === "shadow") {
+      open?.shadows.set(message.step, message.reading);
+      return;
+    }
+    // A closing flow may still receive results.
+    const flow = open?.flow ?? this.#flows.byNumber("closing", message.flow)?.flow;
+    if (message.kind === "done" && flow instanceof IncomingFlow)
+      this.#suspects.onCompleted(flow.definition.name, Infinity);
+    if (flow === undefined) return;
+    if (message.kind === "done") flow.done(message.result);
+    else if (message.kind === "faults") this.#reportFaults(flow, message.faults);
+    else if (message.kind === "update") flow.onUpdate(message.update);
+    else if (message.kind === "record") this.#bridges.saveRecordOf(flow.definition, message.record);
+    else if (!(flow instanceof Flow)) return;
+    else if (message.kind === "held") flow.held.done(message.result);
+    else flow.skips.settle(message.request, message.outcome);
+  }
+
+  #reportFaults(flow: Flow | IncomingFlow, faults: readonly Fault[]): void {
+    const named = faults.map(({ kind, subject }) => {
+      const place = `flow ${flow.definition.name}`;
+      // The subject of a plugin's problem begins with the plugin's name.
+      return { kind, subject: kind === "pluginProblem" ? `${subject} (${place})` : `${place}: ${subject}` };
+    });
+    FaultLogger.report(this.#dependencies.logger, flow, named);
+  }
+
+  #onClosed(number: number, states: StepStates): void {
+    const closed = this.#flows.byNumber("closing", number)?.flow;
+    if (closed === undefined) return;
+    this.#reportFaults(closed, []);
+    const { name } = closed.definition;
+    const next = this.#flows.next(name);
+    this.#flows.update(name, { phase: next === null ? { kind: "stopped" } : { kind: "waiting", next } });
+    const { suspended } = this.#flows.get(name);
+    if (suspended !== null) suspended.states = states;
+    this.beginNext(name, states);
+  }
+}
