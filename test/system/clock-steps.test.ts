@@ -140,3 +140,21 @@ for (const hours of [8, -8]) {
     assert.deepEqual(await imported.timestamps("$queue/jobs", 3), ofJobs);
   });
 }
+
+it("one message under a clock that is 60 days ahead does not give later messages its timestamp", async () => {
+  await using site = new Site();
+  await site.start();
+  const first = await site.publish();
+  site.clock.setWallTime(first + 1440 * hour);
+  const wrong = await site.publish();
+  site.clock.setWallTime(first);
+  site.clock.advance(5000);
+  const later = await site.publish();
+  assert.deepEqual(await site.timestamps("$stream/history@earliest", 3), [first, wrong, later]);
+  await site[Symbol.asyncDispose]();
+  await using imported = new Site();
+  imported.folder = join(imported.folder, "new");
+  await importLines(imported.folder, Readable.from(exportLines(site.folder)));
+  await imported.start();
+  assert.deepEqual(await imported.timestamps("$stream/history@earliest", 3), [first, wrong, later]);
+});

@@ -1,5 +1,7 @@
 // The real process, on a machine that boots with a wrong clock.
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { machineVariables } from "../kit/machine-variables.ts";
@@ -121,5 +123,37 @@ for (const [shards, signal] of [
     await site.stop(signal);
     await boot(site, "morning", day / 2);
     assert.deepEqual(textsOf(await receive(await site.connect("door"), 1)), ["report"]);
+  });
+}
+
+for (const [shards, signal] of [
+  [1, "SIGTERM"],
+  [2, "SIGKILL"],
+] as const) {
+  it(`an outage counts when the clock is set after the start (${shards} shards, ${signal})`, async () => {
+    await using site = await openSite(shards);
+    const hour = { properties: [[prop.messageExpiryInterval, 3600] satisfies Property] };
+    await boot(site, "before", 0);
+    await subscribeOffline(site, "door", "commands");
+    await subscribeOffline(site, "watcher", "later/#");
+    const will = { topic: "later/will", payload: "will", qos: 1 } as const;
+    const dying = await site.connect("dying", { will: { ...will, properties: [[prop.willDelayInterval, 3600]] } });
+    await dying.disconnect({ reasonCode: 4 });
+    await publish(site, "$delayed/3600/later/message", ["delayed"]);
+    await publish(site, "commands", ["open"], { ...hour, retain: true });
+    await site.stop(signal);
+
+    const stepFile = join(temporaryFolder("clock-step"), "milliseconds");
+    writeFileSync(stepFile, "0");
+    const machine = machineVariables({ boot: "after", bootedAt: Date.now() });
+    await site.start(akasaMain, [...machine, `TEST_CLOCK_STEP_FILE=${stepFile}`]);
+    await publish(site, "commands", ["since the boot"], hour);
+    writeFileSync(stepFile, String(day / 12));
+    assert.deepEqual(textsOf(await receive(await site.connect("watcher"), 2)).toSorted(), ["delayed", "will"]);
+    assert.deepEqual(textsOf(await receive(await site.connect("door"), 1)), ["since the boot"]);
+    const newcomer = await site.connect("newcomer");
+    await newcomer.subscribe("commands", { qos: 1 });
+    await publish(site, "commands", ["live"]);
+    assert.deepEqual(textsOf(await receive(newcomer, 1)), ["live"]);
   });
 }

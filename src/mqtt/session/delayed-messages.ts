@@ -1,7 +1,7 @@
 import { MemoryUse, type WheelEntry } from "../../foundation/base/mod.ts";
 import { tenantOf } from "../../foundation/protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
-import { admissionBytes, type Publication, type StoredDelayed } from "../../storage/store/mod.ts";
+import { admissionBytes, type LateDowntime, type Publication, type StoredDelayed } from "../../storage/store/mod.ts";
 import type { SessionClaims } from "./claims.ts";
 import { DeadlineHeap, type HeapItem } from "./deadline-heap.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
@@ -166,6 +166,17 @@ export class DelayedMessages implements WheelEntry {
     if (shardIndex === (this.#dependencies.journal.log?.shardIndex ?? 0))
       this.#lastOrder = Math.max(this.#lastOrder, number);
     this.#enqueue({ publication, due, order: number, stored: { shardIndex, number } });
+  }
+
+  /** Shortens the delays by downtime that was unknown when the messages were restored. */
+  countDowntime({ before, milliseconds }: LateDowntime): void {
+    for (const message of this.#queue.items.filter(({ publication }) => publication.receivedAt < before)) {
+      const due = message.due - milliseconds;
+      message.publication.receivedAt -= milliseconds;
+      this.#queue.set(message, Infinity);
+      this.#queue.set({ ...message, due }, due);
+    }
+    this.#schedule();
   }
 
   /** Starts publishing due messages. Call this once all sessions and subscriptions are restored. */

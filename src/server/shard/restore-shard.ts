@@ -3,11 +3,13 @@ import { ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { SessionRestorer } from "../../mqtt/session/mod.ts";
 import {
   type Journal,
+  type LateDowntime,
   LocalJournal,
   isSharedJournal,
   type SharedJournal,
   type StoreVisitor,
 } from "../../storage/store/mod.ts";
+import { countDowntime } from "./late-downtime.ts";
 import type { Shard } from "./shard.ts";
 
 /**
@@ -37,6 +39,8 @@ export async function restoreShard(
 ): Promise<void> {
   if (!(journal instanceof LocalJournal || isSharedJournal(journal))) return;
   const restorer = shard.restorer();
+  const whileRestoring: LateDowntime[] = [];
+  journal.log.time.onLateDowntime = (downtime) => void whileRestoring.push(downtime);
   await journal.restore(select?.(restorer) ?? restorer);
   const retainedIsCurrent = shard.mesh?.replication.follow();
   // Most brokers have never had a second shard, and do not need this code.
@@ -51,6 +55,8 @@ export async function restoreShard(
   restorer.removeMarks(log, slots);
   shard.memory.ledger.sample();
   restorer.finish();
+  log.time.onLateDowntime = (downtime) => countDowntime(shard, downtime, logger);
+  for (const downtime of whileRestoring) countDowntime(shard, downtime, logger);
   shard.memory.ledger.restored();
   shard.knownRepairs = journal.statistics.repairs ?? 0;
   // Messages that were in flight at the last exit are now either delivered or still in flight.

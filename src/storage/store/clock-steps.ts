@@ -17,6 +17,12 @@ export type ClockSteps = readonly ClockStep[];
 /** Limits the history of a machine whose clock steps all the time. */
 export const clockStepsMax = 1024;
 
+/** A timestamp that is further ahead came from a wrong clock. As a floor, it would repeat in all later messages. */
+export const floorMillisecondsMax: number = 24 * 3_600_000;
+
+/** A clock before the year 2020 has never been set. */
+export const firstValidTime: number = Date.UTC(2020, 0);
+
 /** Returns the history of a store that has recorded no step, in the whole seconds that formats 1 to 3 used. */
 export function initialSteps(ahead: number): ClockSteps {
   return [{ from: 0, shift: Math.round(ahead / 1000) * 1000 }];
@@ -24,7 +30,7 @@ export function initialSteps(ahead: number): ClockSteps {
 
 /**
  * Converts store time to the timestamp of a message.
- * @param stream identifies the message's stream, in which timestamps never decrease; 0 for a queue
+ * @param stream identifies the message's stream, which may have a floor; 0 for a queue
  */
 export function timestampAt(steps: ClockSteps, stored: number, stream = 0): number {
   let index = steps.length - 1;

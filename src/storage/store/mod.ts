@@ -61,7 +61,7 @@ export {
   type StoreVisitor,
   type ForwardedMessage,
 } from "./stored-message.ts";
-export { StoreTime } from "./store-time.ts";
+export { type LateDowntime, StoreTime } from "./store-time.ts";
 export { StoredPage } from "./stored-page.ts";
 export {
   type KeptMessage,

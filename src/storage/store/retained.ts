@@ -513,6 +513,18 @@ export class RetainedStore {
       return cursor.done;
     };
   }
+
+  /** Lets `change` correct the arrival time of each message that has an expiry interval. */
+  changeExpiring(change: (message: Publication) => void): void {
+    if (this.#expiring === 0) return;
+    for (const cursor = new LevelCursor(this.#root, null, this.#lastNumber, this.#slab); !cursor.done;) {
+      const held = cursor.nextHeld(1);
+      if (held === null || expires(held) === 0) continue;
+      const message = unpacked(held, this.#slab);
+      change(message);
+      if (typeof held === "string") (this.#levelOf(message.topic.name) as Level).message = pack(message, this.#scratch);
+    }
+  }
 }
 
 /** Children that a {@link LevelCursor} still has to visit. */

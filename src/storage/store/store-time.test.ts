@@ -135,3 +135,46 @@ describe("the time of the store", () => {
     }
   });
 });
+
+describe("a clock that is set after a reboot", () => {
+  function reboot(hours: number) {
+    const clock = Object.assign(machine("b", year2026 + hours * hour), { isSynchronized: (): boolean => false });
+    const time = new StoreTime(clock);
+    time.resume(new StoreTime(machine("a", year2026)).mark());
+    /** Returns the age in hours of a message from just before the reboot. */
+    const step = (stepHours: number): number => {
+      clock.setWallTime(clock.wallTime() + stepHours * hour);
+      time.countLateDowntime();
+      return (clock.now() - time.monotonicOf(year2026 - 1) - 1) / hour;
+    };
+    return { clock, time, step };
+  }
+
+  it("counts the outage, and not the time by which the clock was behind", () => {
+    for (const behind of [0, 0.5, year2026 / hour]) assert.equal(Math.round(reboot(-behind).step(behind + 2)), 2);
+  });
+
+  it("counts seven days at most until the clock is synchronized, and no later step", () => {
+    const { clock, step } = reboot(0);
+    assert.equal(step(1000), 168);
+    clock.isSynchronized = () => true;
+    assert.deepEqual([step(0), step(50)], [1000, 1000]);
+  });
+
+  it("ignores an unconfirmed step after the first day", () => {
+    const { clock, step } = reboot(0);
+    clock.advance(25 * hour);
+    assert.equal(step(1000), 25);
+  });
+
+  it("counts a step while the broker restarts, except for what was stored since the boot", () => {
+    const { clock, time } = reboot(0);
+    clock.advance(hour);
+    const mark = time.mark();
+    clock.setWallTime(year2026 + 3 * hour);
+    const next = new StoreTime(clock);
+    next.resume(mark);
+    const ages = [year2026 - hour, mark.stored].map((stored) => (clock.now() - next.monotonicOf(stored)) / hour);
+    assert.deepEqual(ages, [4, 0]);
+  });
+});

@@ -1,13 +1,23 @@
 import type { Clock, MachineUptime } from "../../foundation/base/mod.ts";
-import { type ClockSteps, initialSteps } from "./clock-steps.ts";
+import { type ClockSteps, firstValidTime, initialSteps } from "./clock-steps.ts";
 import { setUint16, setUint32 } from "./events/big-endian.ts";
 
-/** A reboot whose downtime store time has not counted as the wall clock shows it. */
+/** A reboot whose downtime store time has not counted, or may not have counted, as the wall clock shows it. */
 export interface TimeGap {
   /** The store time at which the next run began. */
   readonly at: number;
   /** Store time minus the wall clock, before the gap. */
   readonly ahead: number;
+  /** The store time of the last record before the reboot. Present while a correction of the clock still counts. */
+  readonly from?: number | undefined;
+  /** The downtime that was counted later. The times from `at` to `until` were stored before that, and lack it. */
+  readonly corrections?: readonly { readonly until: number; readonly milliseconds: number }[];
+}
+
+/** Everything that arrived `before` a monotonic time is older by `milliseconds` than it seemed. */
+export interface LateDowntime {
+  readonly before: number;
+  readonly milliseconds: number;
 }
 
 /** The last recorded relation between store time and the wall clock. */
@@ -41,8 +51,11 @@ const toleratedMilliseconds = 2000;
 /** The most that a reboot counts by an unconfirmed clock. A clock that is far ahead cannot end a default session. */
 const downtimeMillisecondsMax = 7 * 24 * 3_600_000;
 
-/** A clock before the year 2020 has never been set. */
-const firstValidTime = Date.UTC(2020, 0);
+/** A step of the clock this soon after a reboot is its correction, even if the system does not report that. */
+const correctionMillisecondsMax = 24 * 3_600_000;
+
+/** The time within which the shards on other threads learn of a correction. */
+const propagationMilliseconds = 5000;
 
 /** Each gap can leave store time a second or two ahead of the real time. */
 const gapErrorMilliseconds = 30_000;
@@ -61,6 +74,8 @@ export class StoreTime {
   gaps: readonly TimeGap[] = [];
   /** The last store time at which the previous run is known to have been running; Infinity if there was none. */
   stoppedAt: number = Infinity;
+  /** Set by the shard, whose memory holds times that were converted before the downtime was known. */
+  onLateDowntime: (downtime: LateDowntime) => void = () => {};
   readonly #clock: Clock;
   /** Store time at which the monotonic clock was zero. */
   #epoch: number;
@@ -95,7 +110,13 @@ export class StoreTime {
 
   /** Converts store time to this process's monotonic clock. */
   monotonicOf(stored: number): number {
-    return stored - this.#epoch;
+    let index = this.gaps.length - 1;
+    while (index >= 0 && (this.gaps[index] as TimeGap).at > stored) index--;
+    const corrections = index < 0 ? undefined : (this.gaps[index] as TimeGap).corrections;
+    if (corrections === undefined) return stored - this.#epoch;
+    let corrected = stored;
+    for (const { until, milliseconds } of corrections) if (corrected < until) corrected += milliseconds;
+    return corrected - this.#epoch;
   }
 
   /**
@@ -125,7 +146,7 @@ export class StoreTime {
       if (Math.abs(stored - exact) < error) nearest = stored;
       error = Math.min(error, Math.abs(stored - exact));
     }
-    return this.monotonicOf(nearest);
+    return nearest - this.#epoch;
   }
 
   /** Milliseconds by which the store is ahead of the wall clock. */
@@ -162,7 +183,10 @@ export class StoreTime {
     // The limit applies to messages from the future, which an import or another node can bring.
     this.stoppedAt = Math.max(mark.stored, Math.min(mark.latest ?? 0, mark.stored + timeRecordMilliseconds));
     const { passed, isGap } = this.#downtimeSince(mark, role);
-    const at = Math.max(mark.stored + passed, isGap ? (mark.bound ?? 0) : 0, this.stoppedAt);
+    const isReboot = mark.uptime !== null && mark.uptime.boot !== this.#clock.uptime?.()?.boot;
+    // A machine without a battery-backed clock boots with its last saved time.
+    const awaitsCorrection = isReboot && role === "standalone" && this.#clock.isSynchronized?.() !== true;
+    const at = Math.max(mark.stored + passed, isGap || awaitsCorrection ? (mark.bound ?? 0) : 0, this.stoppedAt);
     this.#epoch = at - this.#clock.now();
     // With a shift of whole seconds, `wallOf` is exact.
     if (isGap) this.ahead = Math.ceil(this.ahead / 1000) * 1000;
@@ -170,8 +194,41 @@ export class StoreTime {
     const ahead = mark.stored - mark.wall;
     this.#separatedAhead = ahead;
     // Stored times are rounded down to whole milliseconds.
-    this.#openGap = isGap ? { at: Math.floor(at), ahead } : null;
-    this.gaps = mark.gaps.concat(this.#openGap ?? []).slice(-gapsMax);
+    const gap = { at: Math.floor(at), ahead, from: awaitsCorrection ? mark.stored : undefined };
+    this.#openGap = isGap ? gap : null;
+    const earlier = isReboot ? mark.gaps.map((each) => ({ ...each, from: undefined })) : mark.gaps;
+    this.gaps = earlier.concat(isGap || awaitsCorrection ? gap : []).slice(-gapsMax);
+    if (role === "standalone") this.countLateDowntime();
+  }
+
+  /**
+   * Counts the downtime of the last reboot that only a correction of the clock, or its synchronization, has revealed.
+   * Only the store's thread calls this method. @returns true if {@link gaps} has changed
+   */
+  countLateDowntime(): boolean {
+    const gap = this.gaps.at(-1);
+    if (gap?.from === undefined) return false;
+    const isSynchronized = this.#clock.isSynchronized?.() === true;
+    const resumedAt = gap.at + lateMillisecondsOf(gap);
+    if (!isSynchronized && this.now() - resumedAt > correctionMillisecondsMax) return false;
+    const downtime = this.#advanceOfClock({ stored: gap.from, wall: gap.from - gap.ahead }, resumedAt - this.ahead);
+    const milliseconds = Math.floor(gap.from + downtime - resumedAt);
+    const isLate = milliseconds > toleratedMilliseconds;
+    if (!isLate && !isSynchronized) return false;
+    const until = Math.floor(this.now() + Math.min(propagationMilliseconds, milliseconds / 2));
+    const corrections = (gap.corrections ?? []).concat(isLate ? { until, milliseconds } : []);
+    this.#openGap = null;
+    this.followGaps(this.gaps.with(-1, { ...gap, from: isSynchronized ? undefined : gap.from, corrections }));
+    return true;
+  }
+
+  /** Takes the result of {@link countLateDowntime}. */
+  followGaps(gaps: readonly TimeGap[]): void {
+    const gap = gaps.at(-1) as TimeGap;
+    const milliseconds = lateMillisecondsOf(gap) - lateMillisecondsOf(this.gaps.at(-1) as TimeGap);
+    this.gaps = gaps;
+    this.#epoch += milliseconds;
+    if (milliseconds > 0) this.onLateDowntime({ before: this.monotonicOf(gap.at), milliseconds });
   }
 
   /** True if this run began with a gap, and {@link confirmClock} has not been called. */
@@ -214,19 +271,24 @@ export class StoreTime {
       return { passed: Math.abs(byWall - byUptime) > toleratedMilliseconds ? byUptime : byWall, isGap: false };
     }
     const awaitsPeers = role === "replica" && byWall > timeRecordMilliseconds;
-    const limit = this.#clock.isSynchronized?.() === true ? Infinity : downtimeMillisecondsMax;
-    const passed = awaitsPeers ? 0 : Math.max(0, Math.min(advanceOfClock(mark, wall + byWall), limit));
+    const passed = awaitsPeers ? 0 : this.#advanceOfClock(mark, wall + byWall);
     return { passed, isGap: Math.abs(byWall - passed) > toleratedMilliseconds };
+  }
+
+  /** Returns the advance of the wall clock that counts, which excludes the correction of a clock that was behind. */
+  #advanceOfClock({ stored, wall }: Pick<TimeMark, "stored" | "wall">, now: number): number {
+    const wasBehind = stored - wall > toleratedMilliseconds;
+    // A clock that is still behind store time has not been corrected. Store time may have followed a future clock.
+    const isStillBehind = now < stored - gapErrorMilliseconds && now - wall <= downtimeMillisecondsMax;
+    const since = wasBehind && !isStillBehind ? stored : wall;
+    if (since < firstValidTime && now >= firstValidTime) return 0;
+    const limit = this.#clock.isSynchronized?.() === true ? Infinity : downtimeMillisecondsMax;
+    return Math.max(0, Math.min(now - since, limit));
   }
 }
 
-/** Returns how far the wall clock has advanced since the record, without the correction of a clock that was behind. */
-function advanceOfClock({ stored, wall }: TimeMark, now: number): number {
-  const wasBehind = stored - wall > toleratedMilliseconds;
-  // A clock that is still behind store time has not been corrected. Store time may have followed a clock in the future.
-  const isStillBehind = now < stored - gapErrorMilliseconds && now - wall <= downtimeMillisecondsMax;
-  const since = wasBehind && !isStillBehind ? stored : wall;
-  return since < firstValidTime && now >= firstValidTime ? 0 : now - since;
+function lateMillisecondsOf({ corrections = [] }: TimeGap): number {
+  return corrections.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
 }
 
 function wholeSeconds(milliseconds: number): number {

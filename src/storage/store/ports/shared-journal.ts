@@ -263,6 +263,8 @@ export class SharedJournal extends EventJournal {
         this.log.time.gaps = message.gaps ?? [];
         if (!this.#hasSteps) this.log.time.steps = initialSteps(message.ahead);
         return undefined;
+      case "gaps":
+        return this.log.time.followGaps(message.gaps);
       case "clockSteps":
         this.#hasSteps = true;
         this.log.time.steps = message.steps;

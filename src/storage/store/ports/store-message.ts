@@ -84,6 +84,8 @@ export type FromStore =
     }
   /** Precedes the first part: the milliseconds by which store time is ahead of the wall clock, and its gaps. */
   | { readonly kind: "time"; readonly ahead: number; readonly gaps?: readonly TimeGap[] }
+  /** A correction of the clock has revealed more downtime. Only a standalone broker sends this message. */
+  | { readonly kind: "gaps"; readonly gaps: readonly TimeGap[] }
   /** Precedes the first response about streams or queues that needs this history. */
   | { readonly kind: "clockSteps"; readonly steps: ClockSteps }
   | ({

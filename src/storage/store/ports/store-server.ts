@@ -2,6 +2,7 @@ import { assert, freeBuffer, type Lease } from "../../../foundation/base/mod.ts"
 import { isFailing, roomBytesMax } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
+import type { TimeGap } from "../store-time.ts";
 import { asBuffer } from "../engine/entries.ts";
 import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import { type EntryVisitor, type LastNumbers, noEntries } from "../writer/restore.ts";
@@ -29,6 +30,7 @@ interface Client extends Recipient {
   readonly recent: RecentPages | null;
   /** The history that the shard has, if any. */
   steps?: ClockSteps;
+  gaps?: readonly TimeGap[];
   /** Present once the shard accepts live messages. */
   live?: LiveInbox;
 }
@@ -325,6 +327,12 @@ export class StoreServer implements SharedStore {
   }
 
   #broadcastState(): void {
+    const { gaps } = this.#writer.local.time;
+    for (const client of this.#clients.values()) {
+      if (!this.#isStandalone || client.gaps === undefined || client.gaps === gaps) continue;
+      client.gaps = gaps;
+      client.port.send({ kind: "gaps", gaps });
+    }
     for (const client of [...this.#clients.values(), ...this.#readers]) this.#sendState(client);
     if (isFailing(this.#writer.state)) this.#wakeBatchWaiters();
   }
@@ -447,8 +455,10 @@ export class StoreServer implements SharedStore {
     }
   }
 
-  #sendTime({ port }: Client): void {
-    port.send({ kind: "time", ahead: this.#writer.local.time.ahead, gaps: this.#writer.local.time.gaps });
+  #sendTime(client: Client): void {
+    const { ahead, gaps } = this.#writer.local.time;
+    client.gaps = gaps;
+    client.port.send({ kind: "time", ahead, gaps });
   }
 
   /** @param lastForwarded the restore has included all forwarded messages up to this number; 0 for a later shard */

@@ -1,5 +1,5 @@
 import { assert } from "../../../foundation/base/mod.ts";
-import { timestampAt, withStep } from "../clock-steps.ts";
+import { firstValidTime, floorMillisecondsMax, timestampAt, withStep } from "../clock-steps.ts";
 import { EntryList } from "../engine/entries.ts";
 import { appendedLayout, eventHead, EventType, messageLayout, numberBytes } from "../events/event-type.ts";
 import { TimeKey } from "../events/store-keys.ts";
@@ -147,7 +147,8 @@ export class StreamStore {
     for (const { data } of this.#catalog.entries) {
       if (!(data instanceof StoredStream) || data.tail.counters.next === 0) continue;
       const timestamp = timestampAt(steps, data.tail.counters.lastTimestamp, data.id);
-      if (timestamp > from - shift) floors[data.id] = timestamp;
+      const ahead = timestamp - (from - shift);
+      if (ahead > 0 && (ahead <= floorMillisecondsMax || from - shift < firstValidTime)) floors[data.id] = timestamp;
     }
     // No message belongs to a step that ends where it begins.
     time.steps = withStep(from === last?.from ? steps.slice(0, -1) : steps, { from, shift, floors });

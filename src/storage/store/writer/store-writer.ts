@@ -149,6 +149,7 @@ export class StoreWriter {
   #timeMark: TimeMark | null = null;
   /** See `TimeMark.bound`. */
   #timeBound = 0;
+  #isRestored = false;
   readonly #store: JournalDatabase;
   readonly #database: Database;
   readonly #pace: Clock;
@@ -246,6 +247,7 @@ export class StoreWriter {
     }
     await this.#recordTime();
     this.#measure();
+    this.#isRestored = true;
     return found;
   }
 
@@ -566,7 +568,7 @@ export class StoreWriter {
     const mark = this.#timeMark;
     if (mark === null || isFailing(this.state)) return null;
     const isCurrent = !this.time.hasJumpedSince(mark) && this.time.now() < mark.stored + timeRecordMilliseconds;
-    return isCurrent ? null : this.#recordTime();
+    return isCurrent && (!this.#isRestored || mark.gaps === this.time.gaps) ? null : this.#recordTime();
   }
 
   #waitForRecovery(): Promise<void> {
@@ -583,6 +585,7 @@ export class StoreWriter {
 
   async #maintain(): Promise<void> {
     this.#measure();
+    if (this.#isRestored && this.directory === null && this.time.countLateDowntime()) this.listener.state();
     await Promise.all([this.#database.maintain(), this.#recordTimeIfDue()]);
     if (this.#isClosed) return;
     this.#measure();
