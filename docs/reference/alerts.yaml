@@ -530,6 +530,14 @@ groups:
         annotations:
           summary: The event loop is delayed by more than 100 ms.
           description: Look for a flooding client with `akasa top` or for a slow hook, or add shards.
+      - alert: AkasaMemoryBudgetLow
+        expr: akasa_problems{problem="memoryBudgetLow"} > 0
+        labels:
+          severity: warning
+          problem: memoryBudgetLow
+        annotations:
+          summary: The memory budget is almost used up.
+          description: Add memory, or delete sessions or retained messages. `akasa clients` shows long queues.
       - alert: AkasaClientIdConflict
         expr: akasa_problems{problem="clientIdConflict"} > 0
         for: 10m

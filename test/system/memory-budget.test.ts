@@ -75,7 +75,7 @@ function stateTopics(round: number): string[] {
   return range(100).map((at) => `state/${round}/${at}`);
 }
 
-/** Floods a subscriber that has no stored session and acknowledges nothing, and then checks that nothing is lost. */
+/** Floods a clean subscriber that acknowledges nothing with more than the heap holds. A bystander gets everything. */
 async function fillQueue(akasa: AkasaProcess, publisher: RawClient): Promise<void> {
   const slow = await RawClient.connected(targetOf(akasa), 5, { properties: [[prop.receiveMaximum, 100]] });
   const flood = `flood/${slow.clientId}`;
@@ -85,18 +85,19 @@ async function fillQueue(akasa: AkasaProcess, publisher: RawClient): Promise<voi
     assert.ok(attempt < 1000, "no message reaches the subscriber");
     await slow.ping();
   }
-  let accepted = 1;
-  for (let last = 100; last === 100; accepted += last) {
-    last = await publishAll(
-      publisher,
-      range(100).map(() => flood),
-    );
-    // A shard reports that it is full only after it has seen the messages.
-    await slow.ping();
-    assert.ok(accepted < 100_000, "the publisher is never refused");
+  const healthy = await RawClient.connected(targetOf(akasa), 5);
+  await healthy.subscribe(flood, { qos: 1 });
+  await healthy.subscribe(`ready/${flood}`, { qos: 1 });
+  while ((await publisher.publishAcked(`ready/${flood}`, "x")).reasonCode !== 0) await healthy.ping();
+  while ((await healthy.receive(slowly)).topic === flood);
+  const topics = range(100).map(() => flood);
+  for (const _round of range(120)) {
+    assert.equal(await publishAll(publisher, topics), topics.length);
+    for (const _ of topics) await healthy.receive(slowly);
   }
   await assertServesDefaultClients(akasa);
-  for (; accepted > 0; accepted--) await slow.receive(slowly);
+  await healthy.disconnect();
+  for (const _ of range(100)) await slow.take("publish", slowly);
   slow.send(packets.disconnect({}));
   await slow.expectClosed(slowly);
 }

@@ -1,4 +1,4 @@
-import { isIntendedDrop } from "../../foundation/base/mod.ts";
+import { isIntendedDrop, MemoryUse } from "../../foundation/base/mod.ts";
 import { dropReasonNames } from "../../mqtt/session/mod.ts";
 import { faultsOf, type ProblemRows, when } from "./definition.ts";
 
@@ -20,6 +20,7 @@ type Name =
   | "ruleFailing"
   | "pluginProblem"
   | "eventLoopLate"
+  | "memoryBudgetLow"
   | "clientIdConflict"
   | "connectionsRefused";
 
@@ -108,6 +109,13 @@ export const brokerProblems: ProblemRows<Name> = {
     alert: { forMinutes: 5 },
     find: ({ shards, processStart }, time) =>
       when(time / 1000 - processStart >= startSeconds && shards.some((shard) => shard.loopDelayMax > lateMilliseconds)),
+  },
+  memoryBudgetLow: {
+    severity: "warning",
+    summary: "The memory budget is almost used up.",
+    remedy: "Add memory, or delete sessions or retained messages. `akasa clients` shows long queues.",
+    // Sessions and retained messages are refused just below their threshold.
+    find: ({ shards }) => when(shards.some(({ budgetUsage = 0 }) => budgetUsage * 100 > MemoryUse.state - 5)),
   },
   clientIdConflict: {
     severity: "warning",

@@ -2,7 +2,7 @@
 
 /** The percentage of the budget up to which each use may grow. Later uses are refused last. */
 export const MemoryUse = {
-  /** Objects that only save reads of the store. */
+  /** What can stay in the store instead: indexes, and the messages that returning clients fetch. */
   cache: 60,
   /** Data that outlives connections: persistent sessions, their subscriptions, retained and delayed messages. */
   state: 85,
@@ -75,6 +75,8 @@ export class MemoryLedger {
   allowanceBytes: number = allowanceBytesMax;
   /** False while any message for any number of sessions fits. The publish path reads nothing else. */
   isShort = false;
+  /** The memory of stored messages on their way to clients. Reads wait for room, so they make nothing else fail. */
+  readBytes = 0;
   readonly #budget: MemorySize;
   readonly #measure: () => MemorySample;
   #sampled = unused;
@@ -98,7 +100,8 @@ export class MemoryLedger {
   /** Reads the gauges, and returns the usage. Call on each tick. */
   sample(): MemorySize {
     const { heapBytes, totalBytes, clients } = (this.#sampled = this.#measure());
-    this.allowanceBytes = Math.floor(Math.min(allowanceBytesMax, (this.#budget.heapBytes * allowancePart) / clients));
+    const budgetBytes = Math.min(this.#budget.heapBytes, this.#budget.totalBytes);
+    this.allowanceBytes = Math.floor(Math.min(allowanceBytesMax, (budgetBytes * allowancePart) / clients));
     this.#waived = { heapBytes: this.#stillWaived("heapBytes"), totalBytes: this.#stillWaived("totalBytes") };
     this.charge(0);
     return { heapBytes: heapBytes + this.#charged.heapBytes, totalBytes: totalBytes + this.#charged.totalBytes };
@@ -113,6 +116,12 @@ export class MemoryLedger {
     return heap * 100 <= budget.heapBytes * use && total * 100 <= budget.totalBytes * use;
   }
 
+  /** True while {@link readBytes} may grow. Their buffers are outside the heap, so a full heap does not stop them. */
+  get hasRoomForReads(): boolean {
+    const bytes = this.#sampled.totalBytes + this.#charged.totalBytes + this.readBytes;
+    return bytes * 100 <= this.#budget.totalBytes * MemoryUse.cache;
+  }
+
   /** Returns true if the other shards should refuse the publishers of a queue that has these bytes in memory. */
   stopsQueue(memoryBytes: number): boolean {
     return this.isShort && memoryBytes >= stoppedQueueBytesMin && !this.hasRoom(MemoryUse.queue);
@@ -121,7 +130,7 @@ export class MemoryLedger {
   /** The used part of the budget, by the last sample. */
   get filled(): number {
     const of = (part: keyof MemorySize): number => (this.#sampled[part] + this.#charged[part]) / this.#budget[part];
-    return Math.max(of("heapBytes"), of("totalBytes"));
+    return Math.max(of("heapBytes"), of("totalBytes") + this.readBytes / this.#budget.totalBytes);
   }
 
   /** Like {@link hasRoom}, after a new sample. For additions that only a gauge will show. */

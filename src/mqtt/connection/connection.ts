@@ -204,6 +204,10 @@ export class Connection implements ChannelOwner, ClientWriter {
     return this.channel.waitingBytes + this.channel.outBytes + (this.#session?.waitingBytes ?? 0);
   }
 
+  closeStalled(): void {
+    closeConnection(this, ReasonCode.quotaExceeded, "unacknowledged messages use up the memory budget");
+  }
+
   /** Number of QoS 1 messages with a pending PUBACK, which count towards the Receive Maximum. */
   get unacknowledged(): number {
     return this.#acks?.pubacks ?? 0;

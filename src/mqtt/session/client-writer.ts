@@ -64,6 +64,10 @@ export interface ClientWriter {
   readonly consumers?: { readonly inflight: number; claimsTurn(): boolean } | null;
   /** Pumps the session in a later turn, when output space or data from the store is available. */
   pumpLater(): void;
+  /** Bytes that wait to be sent. Absent for an in-process client. */
+  readonly outputBytes?: number;
+  /** Closes the connection, because other clients wait for the memory of its unacknowledged messages. */
+  closeStalled?(): void;
   /** Sends PUBREL. */
   sendPubrel(packetId: number): void;
   /** True if the client has closed the connection, which then no longer counts towards its tenant's quota. */

@@ -14,7 +14,7 @@ import type { AwaitedAcks } from "./ack-tracker.ts";
 import type { BacklogEntry } from "./backlog.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
-import type { Reader } from "./read-ahead.ts";
+import { QueueReader } from "./queue-reader.ts";
 import type { SendQueue } from "./send-queue.ts";
 import { onlineMessagesMax, scannedBytes } from "./window-sizes.ts";
 
@@ -502,88 +502,5 @@ export class DurableQueue {
     if (!isSpent && !message.isLost) return publication === null || sequence <= this.sentTo ? "sent" : "unsent";
     this.log.finished(this.session, sequence, body);
     return isSpent ? "spent" : "lost";
-  }
-}
-
-/** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */
-class QueueReader implements Reader {
-  readonly #queue: DurableQueue;
-  /** A client that returns during a cancelled read may have a new send queue. */
-  #target: SendQueue;
-  /** A reader is `waiting` for a read-ahead slot. The result of a `cancelled` read is discarded. */
-  state: "idle" | "waiting" | "reading" | "cancelled" = "idle";
-  #pageBytes = 0;
-  /** Messages read from the store but not yet moved to the outbox. */
-  #page: StoredPage | null = null;
-  /** Size of the last batch moved to the outbox. */
-  lastBatchSize = 0;
-
-  constructor(queue: DurableQueue, target: SendQueue) {
-    this.#queue = queue;
-    this.#target = target;
-  }
-
-  /** True while messages are being read, or have been read and not yet consumed. */
-  get isAhead(): boolean {
-    return this.state !== "idle" || this.#page !== null;
-  }
-
-  load(target: SendQueue): void {
-    this.#target = target;
-    if (this.state !== "idle") return;
-    if (this.#page !== null) return this.#deliverPage(this.#page);
-    this.state = "waiting";
-    if (this.#target.mailbox.context.readAhead.enter(this)) this.onTurn();
-  }
-
-  onTurn(): void {
-    this.state = "reading";
-    const { journal, readAhead } = this.#target.mailbox.context;
-    const { committed } = journal;
-    this.#pageBytes = readAhead.pageBytes;
-    this.#queue.readPage(this.#pageBytes).then(
-      (page) => {
-        // A commit may have finished during the read. There will be no second notification, so retry.
-        const isStale = this.state === "cancelled" || (page.isEmpty && committed !== journal.committed);
-        this.state = "idle";
-        if (!isStale) return this.#deliverPage(page);
-        this.#releasePage();
-        return this.#target.mailbox.writer?.pumpLater();
-      },
-      (error: unknown) => this.#fail(error),
-    );
-  }
-
-  #fail(error: unknown): void {
-    this.state = "idle";
-    this.stop();
-    this.#target.mailbox.context.onUnreadable(this.#target.mailbox, error);
-  }
-
-  #deliverPage(page: StoredPage): void {
-    let messages: readonly StoredMessage[];
-    try {
-      messages = page.take(this.#pageBytes / 8);
-    } catch (error) {
-      return this.#fail(error);
-    }
-    this.#page = page;
-    this.lastBatchSize = messages.length;
-    const { durable, online } = this.#target.mailbox;
-    if (durable === this.#queue && online) this.#target.loaded(durable, messages);
-    // The messages are ignored if the client has disconnected.
-    const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
-    if (isExhausted && this.#page === page) this.#releasePage();
-  }
-
-  #releasePage(): void {
-    this.#page = null;
-    this.#target.mailbox.context.readAhead.leave(this);
-  }
-
-  stop(): void {
-    this.#releasePage();
-    this.lastBatchSize = 0;
-    if (this.state !== "idle") this.state = this.state === "waiting" ? "idle" : "cancelled";
   }
 }

@@ -165,6 +165,11 @@ export class Mailbox {
     return this.expirySeconds > 0;
   }
 
+  /** True for a network client whose messages end with its connection. */
+  get isClean(): boolean {
+    return this.expirySeconds === 0 && this.qosMin === 0 && !this.persistent && this.online;
+  }
+
   mayReceive(topic: TopicName): boolean {
     return this.permissions === null || this.permissions.mayReceive(topic);
   }

@@ -114,6 +114,14 @@ export class QueueAccount {
     return this.#isWithinShare(tenant, queuedBytesMax, this.#tenantBytes, moreBytes);
   }
 
+  /** True if the queue has more memory than it leaves free. The largest queue is full first, and others keep room. */
+  get crowdsBudget(): boolean {
+    const { memory } = this.#mailbox.context.statistics;
+    return (
+      this.memoryBytes > memory.allowanceBytes && !memory.hasRoom(MemoryUse.queue, this.#heapBytes, this.memoryBytes)
+    );
+  }
+
   /** Returns true if one more message stays within the session's share of the memory for all queues. */
   fitsMemoryShare(moreBytes: number): boolean {
     const { statistics, settings } = this.#mailbox.context;

@@ -48,6 +48,7 @@ function sentPartOf({ durable, qosMin }: Mailbox): { readonly messages: number; 
 function exceededByteLimit(mailbox: Mailbox, moreBytes: number): QueueLimit | null {
   if (!mailbox.hasRoomFor(moreBytes - sentPartOf(mailbox).bytes)) return "bytes";
   if (mailbox.tenant !== null && !mailbox.usage.fitsQuota(mailbox.tenant, moreBytes)) return "quota";
+  if (mailbox.isClean && mailbox.usage.crowdsBudget) return "memory";
   // A stored session keeps the message on disk instead.
   if (mailbox.persistent || mailbox.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
@@ -124,6 +125,7 @@ function isBelowCeiling(mailbox: Mailbox, bytes: number, extra: typeof burst): b
 
 /** Returns the heap that one more QoS 1 or 2 message needs, because the message can be neither sent nor stored. */
 export function heapForMessage(mailbox: Mailbox): number {
-  if (mailbox.persistent || mailbox.isReady || mailbox.room === 0) return 0;
+  // The queue of a clean session is full before the budget is, so its client cannot stop the other subscribers.
+  if (mailbox.persistent || mailbox.isClean || mailbox.isReady || mailbox.room === 0) return 0;
   return heapCost.message + (mailbox.online || mailbox.outbox !== null ? 0 : heapCost.queue + heapCost.outbox);
 }

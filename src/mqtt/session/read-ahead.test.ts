@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { MemoryLedger } from "../../foundation/base/mod.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { Statistics } from "./statistics.ts";
 
 class Queue {
   turns = 0;
+  heldBytes = 0;
+
+  disconnect(): void {
+    this.heldBytes = 0;
+  }
 
   onTurn(): void {
     this.turns++;
@@ -19,7 +25,7 @@ function readAhead(time: { now: number }, bytesMax = 1 << 30): ReadAhead {
 function fill(shared: ReadAhead): Queue[] {
   const queues: Queue[] = [];
   let queue = new Queue();
-  for (; shared.enter(queue); queue = new Queue()) queues.push(queue);
+  for (shared.enter(queue); queue.turns > 0; shared.enter((queue = new Queue()))) queues.push(queue);
   shared.leave(queue);
   return queues;
 }
@@ -29,7 +35,7 @@ describe("sessions that read their queues concurrently", () => {
     const shared = readAhead({ now: 0 });
     const [first, second] = fill(shared) as [Queue, Queue];
     const later = [new Queue(), new Queue()] as const;
-    for (const queue of later) assert.equal(shared.enter(queue), false);
+    for (const queue of later) shared.enter(queue);
     shared.leave(first);
     assert.deepEqual(
       later.map(({ turns }) => turns),
@@ -75,5 +81,39 @@ describe("sessions that read their queues concurrently", () => {
     shared.leave(gone);
     for (const queue of [first, second]) shared.leave(queue);
     assert.deepEqual([gone.turns, next.turns], [0, 1]);
+  });
+});
+
+describe("when unacknowledged messages use up the memory for reads", () => {
+  function exhausted() {
+    const time = { now: 0 };
+    const statistics = new Statistics(new MemoryLedger({ heapBytes: 1000, totalBytes: 1000 }));
+    const shared = new ReadAhead(100, statistics, () => time.now);
+    const queues = [50, 400, 0].map((heldBytes) => Object.assign(new Queue(), { heldBytes }));
+    for (const queue of queues) shared.enter(queue);
+    const [small, large, next] = queues as [Queue, Queue, Queue];
+    return { small, large, next, tick: (now: number) => shared.onTick((time.now = now)) };
+  }
+
+  it("the next session waits for acknowledgements", () => {
+    const { large, next, tick } = exhausted();
+    tick(1000);
+    assert.equal(next.turns, 0);
+    large.heldBytes = 0;
+    tick(1100);
+    assert.equal(next.turns, 1);
+  });
+
+  it("only the largest stalled client is disconnected", () => {
+    const { small, large, next, tick } = exhausted();
+    tick(60_000);
+    assert.deepEqual([small.heldBytes, large.heldBytes, next.turns], [50, 0, 1]);
+  });
+
+  it("a client that makes progress stays connected", () => {
+    const { large, tick } = exhausted();
+    large.heldBytes = 399;
+    tick(60_000);
+    assert.equal(large.heldBytes, 399);
   });
 });

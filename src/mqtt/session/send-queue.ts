@@ -304,7 +304,7 @@ export class SendQueue {
     while (left > 0 && this.#sendNext(writer)) left--;
     if (durable !== null && durable.messages > 0 && this.mailbox.writer === writer) {
       // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
-      const isIdle = outbox.next < 0 && outbox.room(writer) > 0 && !writer.congested;
+      const isIdle = outbox.next < 0 && outbox.room(writer) > 0 && !writer.congested && !this.mailbox.isWindowFull();
       if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) durable.load(this);
     }
     this.account();
@@ -330,7 +330,7 @@ export class SendQueue {
   #sendQueued(writer: ClientWriter): Attempt {
     const outbox = this.mailbox.openOutbox();
     const position = outbox.next;
-    if (position < 0) return outbox.room(writer) > 0 ? this.#storeAttempt : "blocked";
+    if (position < 0) return outbox.room(writer) > 0 && !this.mailbox.isWindowFull() ? this.#storeAttempt : "blocked";
     const qos = outbox.qos(position);
     // A newest value can be replaced only until it is written, so it waits until the socket has taken all output.
     if (qos === 0) return writer.isLagging === true ? "pending" : this.#sendFirst(writer, outbox, position);

@@ -205,3 +205,26 @@ it("restored data beyond the budget extends the budget only until it is deleted"
   assert.ok(ledger.admits(MemoryUse.client, 100));
   assert.ok(!ledger.admits(MemoryUse.client, 101));
 });
+
+for (const shard of [0, 1]) {
+  it(`near the budget, only the clean subscriber that stops acknowledging loses messages (shard ${shard})`, async () => {
+    await using broker = new MemoryCluster({ shards: 2, seed: 1 });
+    const [stuck, healthy] = [broker.stream(0), broker.stream(0)];
+    stuck.connect("stuck", { properties: { receiveMaximum: 1 } });
+    healthy.connect("healthy");
+    for (const client of [stuck, healthy]) client.subscribe("data");
+    const publisher = await join(broker, "publisher", shard);
+    const { statistics } = broker.shards[0] as Shard;
+    fill(broker.shards[0] as Shard, 0.951);
+    await broker.advance(1);
+    for (const client of [publisher, healthy]) client.take();
+    for (let number = 1; number <= 30; number++) {
+      publisher.publish("data", "x".repeat(100_000), { qos: 1 });
+      await broker.advance(1);
+      await broker.settled();
+      assert.deepEqual([publisher.words(), healthy.take().length], [[`puback #${number + 2}`], 1]);
+      healthy.answer("puback", number);
+    }
+    assert.ok(statistics.queuedBytes < 1_500_000, `${statistics.queuedBytes} bytes are queued`);
+  });
+}

@@ -3,18 +3,17 @@ import { asBuffer } from "./engine/entries.ts";
 /** Length-prefixed (4 bytes) values in one buffer, which can be transferred between threads without a copy. */
 export type PackedValues = Uint8Array<ArrayBuffer>;
 
-/** Packs values. @param allocate returns a buffer of that size with its own `ArrayBuffer` */
+/** Packs values, each whole or in parts. @param allocate returns a buffer of that size with its own `ArrayBuffer` */
 export function packValues(
-  values: readonly Buffer[],
+  values: readonly (Buffer | Buffer[])[],
   allocate: (size: number) => Buffer<ArrayBuffer> = (size) => Buffer.from(new ArrayBuffer(size)),
 ): PackedValues {
-  let size = 0;
-  for (const { length } of values) size += 4 + length;
-  const packed = allocate(size);
+  const packed = allocate(values.flat().reduce((sum, { length }) => sum + length, 4 * values.length));
   let at = 0;
   for (const value of values) {
-    at = packed.writeUInt32BE(value.length, at);
-    at += value.copy(packed, at);
+    const start = (at += 4);
+    for (const part of Array.isArray(value) ? value : [value]) at += part.copy(packed, at);
+    packed.writeUInt32BE(at - start, start - 4);
   }
   return packed;
 }

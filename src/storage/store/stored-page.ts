@@ -27,6 +27,11 @@ export class StoredPage {
     this.#onEnd = onEnd;
   }
 
+  /** The size of the buffer, until the last message is taken. */
+  get memoryBytes(): number {
+    return this.#bytes.buffer.byteLength;
+  }
+
   /** True if all messages have been taken. */
   get isEmpty(): boolean {
     return this.#next === this.#bytes.length;

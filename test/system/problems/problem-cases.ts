@@ -289,6 +289,7 @@ const injectedStatistics: ProblemCase = async (site, see) => {
     ["storeCorrupt", { journal: { ...journal, corrupt: 1 } }],
     ["storeRepaired", { gauges: { ...gauges, faults: [{ kind: "storeRepaired", subject: "repair-a lost nothing" }] } }],
     ["storeLostData", { journal: { ...journal, lostBytes: 1 } }],
+    ["memoryBudgetLow", { shards: [{ ...shard, budgetUsage: 0.85 }] }],
     ["eventLoopLate", { shards: [{ ...shard, loopDelayMax: 101 }] }],
     ["flowSlow", { flows: [{ ...flow, state: "running", oldestSeconds: 121 }] }],
     ["flowMoving", { flows: [{ ...flow, state: "moving" }] }],

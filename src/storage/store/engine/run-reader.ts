@@ -1,6 +1,8 @@
 // Reads the checkpoint database through one SQLite connection, for brokers, backups and repairs.
 import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { isMainThread } from "node:worker_threads";
 import { crc32 } from "node:zlib";
+import { freeBuffer } from "../../../foundation/base/mod.ts";
 import { damaged, unlessBadSector } from "../events/damaged.ts";
 import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
 import { corruptValue, isCorrupt } from "../events/value-checksum.ts";
@@ -184,7 +186,9 @@ export class RunReader {
       if (isLast && (run.bytes === null || groupOf(run.last).compare(lt) >= 0)) break;
       if (keysOnly && run.bytes === null) page.put(run.last, noKey);
       else {
-        const next = this.#addEntries(page, this.entriesOf(run, request), request);
+        const entries = this.entriesOf(run, request);
+        const next = this.#addEntries(page, entries, request);
+        freeRun(entries);
         if (next !== null) return pageTo(next);
       }
       if (isLast) break;
@@ -196,10 +200,13 @@ export class RunReader {
   /** Returns an entry with an empty key for each of the encoded keys. It is a deletion if the key does not exist. */
   getMany(keys: Buffer): Buffer<ArrayBuffer> {
     const values = new EntryList();
+    const runs = new Set<Buffer>();
     this.findMany(keys, (entries, at) => {
+      if (entries.length >= freedBytesMin) runs.add(entries);
       if (at === null) values.delete(noKey);
       else values.put(noKey, this.#valueAt(entries, at));
     });
+    for (const entries of runs) freeRun(entries);
     return values.bytes;
   }
 
@@ -305,6 +312,13 @@ export class RunReader {
 /** Returns the error for a run with a corrupt page or a wrong checksum. */
 export function corruptRun(last: Buffer): Error {
   return damaged(`checksum mismatch or unreadable page in ${spaceName(last[0] ?? 0)} entries`);
+}
+
+const freedBytesMin = 16 * 1024;
+
+/** The checkpoint's thread creates few objects, so V8 would let tens of megabytes of rows pile up. */
+function freeRun({ buffer, length }: Buffer): void {
+  if (!isMainThread && length >= freedBytesMin && length === buffer.byteLength) freeBuffer(buffer as ArrayBuffer);
 }
 
 function runOf([id, last, checksum, entries]: Row): Run {

@@ -16,7 +16,10 @@ export class PageMemory {
 
   /** Returns an uninitialized buffer of `size` bytes with its own `ArrayBuffer`. */
   take(size: number): Buffer<ArrayBuffer> {
-    const index = this.#free.findIndex(({ byteLength }) => byteLength >= size);
+    // A stalled client keeps its page, so a small page must not take a large buffer.
+    const index = this.#free.findIndex(
+      ({ byteLength }) => byteLength >= size && byteLength <= 4 * (size + granuleBytes),
+    );
     const found = index < 0 ? undefined : this.#free.splice(index, 1)[0];
     if (found === undefined)
       return Buffer.allocUnsafeSlow(Math.ceil(size / granuleBytes) * granuleBytes).subarray(0, size);

@@ -58,8 +58,8 @@ function packInline(pages: readonly Page[], allocate: Allocate): PackedValues | 
   return packed;
 }
 
-async function valuesOf(database: Database, pages: readonly Page[], bytesMax: number): Promise<Buffer[]> {
-  const values: Buffer[] = [];
+async function valuesOf(database: Database, pages: readonly Page[], bytesMax: number): Promise<Buffer[][]> {
+  const values: Buffer[][] = [];
   const apart: { readonly index: number; readonly body: number }[] = [];
   let bytes = 0;
   for (const [key, stored] of pages.flatMap(entriesOf)) {
@@ -69,7 +69,7 @@ async function valuesOf(database: Database, pages: readonly Page[], bytesMax: nu
     const body = bodyReference(value);
     bytes += entryOverhead + (body > 0 ? value.readUInt32BE(queuedLayout.storedBytes) : value.length);
     if (body > 0) apart.push({ index: values.length, body });
-    values.push(value);
+    values.push([value]);
   }
   if (apart.length > 0) await addBodies(database, values, apart);
   return values;
@@ -78,7 +78,7 @@ async function valuesOf(database: Database, pages: readonly Page[], bytesMax: nu
 /** Prepends the shared bodies, which have their own keys, to their entries. */
 async function addBodies(
   database: Database,
-  values: Buffer[],
+  values: Buffer[][],
   apart: readonly { readonly index: number; readonly body: number }[],
 ): Promise<void> {
   const keys = apart.map(({ body }) => numberKey(KeySpace.body, body));
@@ -86,7 +86,7 @@ async function addBodies(
   for (const [at, { index }] of apart.entries()) {
     const stored = bodies[at] ?? null;
     const body = stored === null ? null : openIfIntact(keys[at] as Buffer, stored);
-    if (body !== null) values[index] = Buffer.concat([body, values[index] as Buffer]);
+    if (body !== null) values[index]?.unshift(body);
   }
 }
 
