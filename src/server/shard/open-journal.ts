@@ -40,9 +40,11 @@ export function buffersEvents(config: Config): boolean {
 }
 
 async function openStore({ data_dir, shutdown_timeout_seconds }: Config, logger: Logger): Promise<DiskStore> {
+  const policy = new SelfRepair(data_dir, logger);
   const store = await DiskStore.open(data_dir, {
     logger,
-    policy: new SelfRepair(data_dir, logger),
+    policy,
+    acceptHole: (hole, checkpoint) => policy.acceptHole(hole, checkpoint),
     shutdownSeconds: shutdown_timeout_seconds,
     // A torn write is not corruption: it was never acknowledged.
     onInterrupted: (write) => {

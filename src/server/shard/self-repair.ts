@@ -1,12 +1,17 @@
-// The policy of a standalone broker for a corrupt checkpoint: repair it, or else skip what is corrupt and log why.
+// The policy of a standalone broker for a corrupt store: repair it, or else skip what is corrupt and log why.
 import { join } from "node:path";
 import { AkasaError, errorDetail, type Logger, systemClock, systemCode } from "../../foundation/base/mod.ts";
 import {
   checkpointFile,
+  type CheckpointHost,
+  type CheckpointLosses,
   checkReadable,
+  damagedStore,
   type DamagePolicy,
   isDamage,
   loadCheckpointRepair,
+  loadLogRepair,
+  type LogHole,
   storeFolder,
 } from "../../storage/store/mod.ts";
 
@@ -63,6 +68,19 @@ export class SelfRepair implements DamagePolicy {
     }
   }
 
+  /** See `DiskStoreOptions.acceptHole`. */
+  async acceptHole(hole: LogHole, checkpoint: CheckpointHost): Promise<void> {
+    const { writeRepairReport } = await import("../../storage/archive/mod.ts");
+    const { repairLog } = await loadLogRepair();
+    await repairLog(this.#path, hole, checkpoint, async (found, folder) => {
+      checkLimits(found);
+      await writeRepairReport(folder, found);
+    }).catch((error: unknown) => {
+      if (!isDamage(error)) throw error;
+      throw damagedStore(this.#path, `its log has a hole at byte ${hole.offset}; not repaired: ${error.message}`);
+    });
+  }
+
   /** Throws unless the call should be repeated because corrupt messages are skipped from now on. */
   #failed(damage: AkasaError, cause: unknown, milliseconds: number): void {
     const pause = isDamage(cause) ? Infinity : Math.max(pauseMillisecondsMin, milliseconds * pauseFactor);
@@ -89,20 +107,24 @@ export class SelfRepair implements DamagePolicy {
     let lost = "";
     await repairCheckpoint(this.#path, this.#stopping.signal, async (found, folder) => {
       this.#mayUndoPurge = found.mayUndoPurge;
-      if (found.mayUndoPurge || found.losses.some(({ kind }) => kind === "deletions"))
-        throw new AkasaError("store_damaged", "a repair could bring deleted data back");
-      if (found.losses.some(({ kind }) => kind === "suspensions"))
-        throw new AkasaError("store_damaged", "a repair could resume a suspended tenant");
-      if (found.isReplica) throw new AkasaError("store_damaged", "the store belongs to a cluster node");
-      const percent = Math.ceil(found.lostShare * 100);
-      if (percent > lostPercentMax) {
-        const loss = `a repair would lose ${percent} % of the data, and the limit is ${lostPercentMax} %`;
-        throw new AkasaError("store_damaged", loss);
-      }
+      checkLimits(found);
       lost = await writeRepairReport(folder, found);
     });
     this.repairs++;
     [this.tolerance, this.#failure] = ["blocks", null];
     this.#logger.error("store repaired; check the disk", { lost });
+  }
+}
+
+/** @throws AkasaError `store_damaged` if the repair is left to the operator */
+function checkLimits(found: CheckpointLosses): void {
+  if (found.mayUndoPurge || found.losses.some(({ kind }) => kind === "deletions"))
+    throw new AkasaError("store_damaged", "a repair could bring deleted data back");
+  if (found.mayResumeTenant) throw new AkasaError("store_damaged", "a repair could resume a suspended tenant");
+  if (found.isReplica) throw new AkasaError("store_damaged", "the store belongs to a cluster node");
+  const percent = Math.ceil(found.lostShare * 100);
+  if (percent > lostPercentMax) {
+    const loss = `a repair would lose ${percent} % of the data, and the limit is ${lostPercentMax} %`;
+    throw new AkasaError("store_damaged", loss);
   }
 }

@@ -11,6 +11,8 @@ export { commitDelayMillisecondsMax } from "./commit-scheduler.ts";
 export { freeBytes } from "./engine/folder-disk.ts";
 export { MessageSlab } from "./message-slab.ts";
 export type { RepairResult } from "./folder/repair-store.ts";
+export type { CheckpointHost } from "./engine/checkpoint-host.ts";
+export type { LogHole } from "./engine/log-records.ts";
 export type { StoreLoss } from "./engine/salvage.ts";
 export { KeySpace, spaceName, TimeKey } from "./events/store-keys.ts";
 export { StoreView } from "./folder/store-view.ts";
@@ -139,6 +141,7 @@ export {
 export {
   isSharedJournal,
   loadCheckpointRepair,
+  loadLogRepair,
   loadRepair,
   loadSalvage,
   loadSessionDirectory,

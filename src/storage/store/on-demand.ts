@@ -1,5 +1,6 @@
 // Loads the parts of the store that most brokers never use, so that they cost nothing at a start.
 import type * as CheckpointRepair from "./folder/repair-checkpoint.ts";
+import type * as LogRepair from "./folder/repair-log.ts";
 import type { repairStore } from "./folder/repair-store.ts";
 import type * as Salvage from "./folder/salvage-replica.ts";
 import type { SharedJournal } from "./ports/shared-journal.ts";
@@ -14,6 +15,11 @@ export async function loadRepair(): Promise<typeof repairStore> {
 /** For a standalone broker with corrupt data. */
 export function loadCheckpointRepair(): Promise<typeof CheckpointRepair> {
   return import("./folder/repair-checkpoint.ts");
+}
+
+/** For a standalone broker whose log has a hole. */
+export function loadLogRepair(): Promise<typeof LogRepair> {
+  return import("./folder/repair-log.ts");
 }
 
 /** For a cluster node with corrupt data. */

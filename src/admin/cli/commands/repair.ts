@@ -27,7 +27,7 @@ export function addRepair(program: Command): void {
     .command("repair")
     .description("Repair the damaged data directory of a stopped broker.")
     .argument("<data-dir>", "the data directory (data_dir in the configuration)")
-    .option("--force", "also repair if the whole database is unreadable, or if it belongs to a cluster node")
+    .option("--force", "also repair a wholly unreadable database or a cluster node, or if a purge may be undone")
     .addOption(new Option("--report", "only list what automatic repairs have lost").conflicts("force"))
     .addOption(new Option("--acknowledge", "like --report, and end the problem storeRepaired").conflicts("force"))
     .addHelpText("after", help)

@@ -149,6 +149,13 @@ export class CommitLog {
     if (this.#isMarkBehind) void this.#writeMark();
   }
 
+  /** See `Database.markPurge`. */
+  markPurge(): Promise<void> {
+    return this.#files.writeMark(highWaterMark({ file: this.file, offset: this.#size }), "PURGED").catch(() => {
+      // A purge has to work on a full disk.
+    });
+  }
+
   /** Syncs the current file and continues in a new file, unless the current file is empty. */
   async rotate(): Promise<void> {
     await this.append(Buffer.alloc(0), "now");

@@ -79,6 +79,8 @@ export interface Database extends DatabaseReader {
    * The batch must not change until the write has settled.
    */
   write(batch: EntryList, flush: Flush): Promise<void>;
+  /** Notes outside the log that the last write has purged data, so that no repair undoes it. Never rejects. */
+  markPurge?(): Promise<void>;
   /** Captures the state at the time of the call. */
   snapshot(): Snapshot;
   /** Announces the size that the owner allows, so that the database frees space before reaching it. */

@@ -22,11 +22,14 @@ export interface LogFiles {
   /** Creates a file unless an empty file exists, and makes its name durable. */
   create(file: number): Promise<LogFile>;
   remove(file: number): Promise<void>;
-  /** Returns the high-water mark as last written, an earlier one, or arbitrary bytes. Never rejects. */
-  readMark(): Promise<Buffer>;
-  /** Overwrites the high-water mark without an fsync. */
-  writeMark(mark: Buffer): Promise<void>;
+  /** Returns a mark as last written, an earlier one, or arbitrary bytes. Never rejects. */
+  readMark(name?: MarkName): Promise<Buffer>;
+  /** Overwrites a mark. The high-water mark gets no fsync. */
+  writeMark(mark: Buffer, name?: MarkName): Promise<void>;
 }
+
+/** A file with a position in the log: by default the high-water mark, or else the end of the last purge. */
+export type MarkName = "SYNCED" | "PURGED";
 
 /** The file system that a store is on, and the file that reserves space on it. */
 export interface Volume {

@@ -10,7 +10,7 @@ import type { Database, DatabaseProblem, Flush, Page, ReadRequest, Snapshot } fr
 import { type DiskSpace, isOutOfSpace, type Ledger } from "./disk-space.ts";
 import type { LogFiles } from "./disk.ts";
 import type { EntryList } from "./entries.ts";
-import { type InterruptedWrite, readLog } from "./log-records.ts";
+import { type InterruptedWrite, type LogHole, readLog } from "./log-records.ts";
 import { Overlay } from "./overlay.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { totalsWithChanges } from "./recent-totals.ts";
@@ -24,6 +24,8 @@ export interface EngineParts {
   readonly space: DiskSpace;
   /** Called for a torn write from the previous run, which is ignored, and for a log that has lost its end. */
   readonly onInterrupted: (write: InterruptedWrite) => void;
+  /** See `readLog`. */
+  readonly acceptHole?: ((hole: LogHole) => Promise<void>) | undefined;
   /** Called every second. While it returns an error, the engine does not own the files, and writes nothing. */
   readonly renewLock?: () => Error | null;
   /** Size of the table at which a checkpoint begins. Default: 6 MB, or less with little memory. */
@@ -126,9 +128,8 @@ export class Engine implements Database {
   static async open(parts: EngineParts): Promise<Engine> {
     const table = new RecentChanges();
     const layers = { tables: [table], generation: 0 };
-    const contents = await readLog(parts.files, parts.checkpoint.status.firstLog, (batch, file) =>
-      table.apply(batch, file),
-    );
+    const apply = (batch: Buffer, file: number): void => table.apply(batch, file);
+    const contents = await readLog(parts.files, parts.checkpoint.status.firstLog, apply, parts.acceptHole);
     const log = await CommitLog.open(parts.files, contents, (size) => {
       const { bytes, length } = layers.tables[0] as RecentChanges;
       assert(size <= length, "the unsynced batches are in the table that takes the writes");
@@ -201,6 +202,10 @@ export class Engine implements Database {
     if (this.#closing !== null) return Promise.reject(new Error("the store is closed"));
     this.#writesSinceMaintenance++;
     return this.#writes.run(() => this.#write(batch.bytes, flush));
+  }
+
+  markPurge(): Promise<void> {
+    return this.#log.markPurge();
   }
 
   snapshot(): Snapshot {

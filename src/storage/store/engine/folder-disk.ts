@@ -5,10 +5,9 @@ import { constants, type FileHandle, open, readdir, readFile, rm, statfs, trunca
 import { join } from "node:path";
 import { syncDirectory } from "../../../foundation/base/mod.ts";
 import { isOutOfSpace } from "./disk-space.ts";
-import type { LogFile, LogFiles, Volume } from "./disk.ts";
+import type { LogFile, LogFiles, MarkName, Volume } from "./disk.ts";
 
 const logName = /^log-(\d+)$/;
-const markFile = "SYNCED";
 
 /** The further reserves and temporary files of versions up to 0.4. */
 const formerName = /^RESERVE(?:-\d+|-log|-purge|\.new)$/;
@@ -64,13 +63,14 @@ export class FolderLogFiles implements LogFiles {
     return rm(this.pathOf(file), { force: true });
   }
 
-  readMark(): Promise<Buffer> {
-    return readFile(join(this.#folder, markFile)).catch(() => Buffer.alloc(0));
+  readMark(name: MarkName = "SYNCED"): Promise<Buffer> {
+    return readFile(join(this.#folder, name)).catch(() => Buffer.alloc(0));
   }
 
-  writeMark(mark: Buffer): Promise<void> {
+  writeMark(mark: Buffer, name: MarkName = "SYNCED"): Promise<void> {
     // Truncating the file would make ext4 flush it.
-    return writeFile(join(this.#folder, markFile), mark, { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 });
+    const flag = constants.O_WRONLY | constants.O_CREAT;
+    return writeFile(join(this.#folder, name), mark, { flag, mode: 0o600, flush: name === "PURGED" });
   }
 }
 

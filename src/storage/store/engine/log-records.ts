@@ -18,6 +18,9 @@ import type { LogFiles } from "./disk.ts";
 /** Bytes of a record before its batch. */
 export const recordHead = 18;
 
+/** The smallest unit that a disk writes. */
+const sectorBytes = 512;
+
 const layout = { length: 4, synced: 8, checksum: 14 } as const;
 const markLayout = { file: 4, offset: 10, end: 16 } as const;
 
@@ -34,6 +37,14 @@ export interface InterruptedWrite {
   readonly bytes: number;
   /** Present if the file was damaged or truncated: at least this much of the ignored or missing part was durable. */
   readonly lostBytes?: number;
+}
+
+/** Sectors in the last file that the disk has not written, although it had confirmed them. */
+export interface LogHole extends RecordPosition {
+  /** The size of the records from the hole on. */
+  readonly lostBytes: number;
+  /** The size of the log, including these records. */
+  readonly logBytes: number;
 }
 
 /** What reading a log has found. */
@@ -74,14 +85,22 @@ export function positionIn(mark: Buffer): RecordPosition {
   return { file: mark.readUIntBE(markLayout.file, 6), offset: mark.readUIntBE(markLayout.offset, 6) };
 }
 
+/** Returns true if the records from a position on may include the last purge. */
+export async function mayHoldPurge(files: LogFiles, { file, offset }: RecordPosition): Promise<boolean> {
+  const purge = positionIn(await files.readMark("PURGED"));
+  return purge.file > file || (purge.file === file && purge.offset > offset);
+}
+
 /**
  * Passes the batches of all files from `firstLog` on to `apply`, in order. Changes nothing.
+ * @param acceptHole resolves if the log may end at a hole
  * @throws AkasaError `store_damaged` if a file is missing, or a synced record is invalid
  */
 export async function readLog(
   files: LogFiles,
   firstLog: number,
   apply: (batch: Buffer, file: number) => void,
+  acceptHole?: (hole: LogHole) => Promise<void>,
 ): Promise<LogContents> {
   // Read first, because a running broker may advance the mark.
   const mark = positionIn(await files.readMark());
@@ -107,13 +126,18 @@ export async function readLog(
     endsWithZeros = file === last && isZeroFrom(bytes, size);
     if (endsWithZeros) continue;
     const end = { file, offset: size };
-    // A running broker may have overwritten the zeros during the read, and has then completed the record by now.
-    if (wasSynced(bytes, end) && readRecords(await readFile(files, file), end, () => {}) === size)
-      throw damagedStore(path, `the record at byte ${size} is corrupt`);
     interrupted = { file: path, bytes: bytes.length - size };
+    // A running broker may have overwritten the zeros during the read, and has then completed the record by now.
+    if (!wasSynced(bytes, end) || readRecords(await readFile(files, file), end, () => {}) > size) continue;
+    if (acceptHole === undefined || file < last || !hasHole(bytes, size, nextHeader(bytes, end)))
+      throw damagedStore(path, `the record at byte ${size} is corrupt`);
+    const lostBytes = bytes.findLastIndex((byte) => byte !== 0) + 1 - size;
+    await acceptHole({ ...end, lostBytes, logBytes: [...sizes.values()].reduce((sum, each) => sum + each, lostBytes) });
+    interrupted = { ...interrupted, lostBytes };
   }
   const lostBytes = mark.file < firstLog ? 0 : mark.offset - (sizes.get(mark.file) ?? 0);
-  if (lostBytes > 0) interrupted = { file: files.pathOf(mark.file), bytes: interrupted?.bytes ?? 0, lostBytes };
+  if (lostBytes > (interrupted?.lostBytes ?? 0))
+    interrupted = { file: files.pathOf(mark.file), bytes: interrupted?.bytes ?? 0, lostBytes };
   return { sizes, interrupted, endsWithZeros, tail };
 }
 
@@ -127,6 +151,17 @@ function readFile(files: LogFiles, file: number): Promise<Buffer> {
 /** Returns true if a file has only zeros from an offset on. */
 export function isZeroFrom(bytes: Buffer, offset: number): boolean {
   return bytes.subarray(offset).every((byte) => byte === 0);
+}
+
+/**
+ * True if part of `bytes[from..to)` was never written: zeros fill a sector, or the rest of the first one. A file system
+ * can leave such a hole after a power failure, because it writes unsynced pages in any order.
+ */
+export function hasHole(bytes: Buffer, from: number, to: number): boolean {
+  for (let start = from, end = 0; (end = start - (start % sectorBytes) + sectorBytes) <= to; start = end) {
+    if (bytes.subarray(start, end).every((byte) => byte === 0)) return true;
+  }
+  return false;
 }
 
 /** Passes the batches of consecutive valid records to `apply`. Returns the offset after the last of these records. */

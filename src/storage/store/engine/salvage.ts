@@ -9,7 +9,7 @@ import { checkpointFile } from "./checkpoint-database.ts";
 import { allKeys } from "./database.ts";
 import { asBuffer, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
-import { isZeroFrom, nextHeader, positionIn, readRecords } from "./log-records.ts";
+import { isZeroFrom, mayHoldPurge, nextHeader, positionIn, readRecords, type RecordPosition } from "./log-records.ts";
 import { type CheckpointHeader, type Run, RunReader } from "./run-reader.ts";
 import { groupOf, intactEntries, isMessageSpace, runChecksum, type SalvagedRun } from "./runs.ts";
 import { readBlock } from "./segment-files.ts";
@@ -40,7 +40,7 @@ export type StoreLoss =
   /** Parts of a file of formats 1 to 3, with entries and deletions of any kind. */
   | { readonly kind: "blocks"; readonly file: string }
   /** A part of a log file, or with null all of it. */
-  | { readonly kind: "log"; readonly file: string; readonly bytes: number | null };
+  | { readonly kind: "log"; readonly file: string; readonly bytes: number | null; readonly mayHoldPurge?: true };
 
 /** Yields the readable entries of a store as batches, oldest first, and adds the unreadable parts to `losses`. */
 export async function* salvage(folder: string, losses: StoreLoss[], ranges: LostRange[] = []): AsyncGenerator<Buffer> {
@@ -64,7 +64,7 @@ export async function* salvageLog(
   const numbers = new Set([first, ...later.flatMap((file) => (file > first ? [file - 1, file] : []))]);
   for (const file of [...numbers].toSorted((one, other) => one - other)) {
     const bytes = await files.read(file).catch(() => orNull(() => readDamagedFile(files.pathOf(file))));
-    if (bytes === null) losses.push({ kind: "log", file: files.pathOf(file), bytes: null });
+    if (bytes === null) losses.push(await logLoss(files, { file, offset: 0 }, null));
     for (let offset = 0; bytes !== null && offset < bytes.length;) {
       const batches: Buffer[] = [];
       const end = readRecords(bytes, { file, offset }, (batch) => batches.push(batch));
@@ -74,9 +74,15 @@ export async function* salvageLog(
       if (file === existing.at(-1) && isPastMark && isZeroFrom(bytes, end)) break;
       const next = nextHeader(bytes, { file, offset: end });
       offset = next < 0 ? bytes.length : next;
-      if (offset > end) losses.push({ kind: "log", file: files.pathOf(file), bytes: offset - end });
+      if (offset > end) losses.push(await logLoss(files, { file, offset: end }, offset - end));
     }
   }
+}
+
+/** Describes a lost part of the log. */
+export async function logLoss(files: FolderLogFiles, from: RecordPosition, bytes: number | null): Promise<StoreLoss> {
+  const loss = { kind: "log", file: files.pathOf(from.file), bytes } as const;
+  return (await mayHoldPurge(files, from)) ? { ...loss, mayHoldPurge: true } : loss;
 }
 
 /** The keys of lost messages are unknown, so any later deletion in their key space may refer to a lost message. */

@@ -11,7 +11,7 @@ import { DiskSpace, isOutOfSpace } from "../engine/disk-space.ts";
 import { Engine } from "../engine/engine.ts";
 import { EntryList, keyAfter } from "../engine/entries.ts";
 import { FolderLogFiles, FolderVolume } from "../engine/folder-disk.ts";
-import type { InterruptedWrite } from "../engine/log-records.ts";
+import type { InterruptedWrite, LogHole } from "../engine/log-records.ts";
 import type { OnCorrupt } from "../engine/runs.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import { isDamage } from "../events/damaged.ts";
@@ -42,6 +42,8 @@ export interface DiskStoreOptions {
   readonly logger?: Logger;
   /** Default: corrupt messages are skipped, and nothing is repaired. */
   readonly policy?: DamagePolicy;
+  /** Resolves if the log may end at a hole. Default: a hole is corruption. */
+  readonly acceptHole?: (hole: LogHole, checkpoint: CheckpointHost) => Promise<void>;
   /** The broker's shutdown timeout, of which the last checkpoint may take half. Default: no limit. */
   readonly shutdownSeconds?: number;
 }
@@ -237,7 +239,7 @@ async function openCheckpointHost(path: string, options: DiskStoreOptions): Prom
 }
 
 async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptions): Promise<Engine> {
-  const { onInterrupted = () => {}, shutdownSeconds = Infinity } = options;
+  const { onInterrupted = () => {}, acceptHole, shutdownSeconds = Infinity } = options;
   const folder = join(path, storeFolder);
   const volume = new FolderVolume(path);
   await volume.prepare();
@@ -251,6 +253,7 @@ async function openEngine(path: string, lock: StoreLock, options: DiskStoreOptio
       checkpoint,
       space,
       onInterrupted,
+      acceptHole: acceptHole && ((hole: LogHole) => acceptHole(hole, checkpoint)),
       renewLock: () => lock.renew(),
       closeMilliseconds: (shutdownSeconds * 1000) / 2,
     };

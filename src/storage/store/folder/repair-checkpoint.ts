@@ -7,7 +7,7 @@ import { nextTurn, randomToken, syncDirectory } from "../../../foundation/base/m
 import { localName } from "../../../foundation/protocol/mod.ts";
 import { checkpointFile, createCheckpoint, writeHeader } from "../engine/checkpoint-database.ts";
 import { CheckpointHost } from "../engine/checkpoint-host.ts";
-import { type DatabaseReader, entriesOf, getValue, pagesOf } from "../engine/database.ts";
+import { type DatabaseReader, entriesOf, pagesOf } from "../engine/database.ts";
 import { marginBytes } from "../engine/disk-space.ts";
 import { compareKey, EntryList, keyAfter, ownCopy } from "../engine/entries.ts";
 import { Overlay } from "../engine/overlay.ts";
@@ -22,19 +22,16 @@ import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { isFlowSession } from "../events/state-record.ts";
 import { KeySpace, numberKey, spaceName, spaceRange, spaceStart } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
-import { countLostJobs, hasPurged } from "../streams/repair-catalog.ts";
+import { countLostJobs } from "../streams/repair-catalog.ts";
 import { catalogMarker, checkFreeSpace, corruptFolder, repairFolder, storeFolder } from "./data-folder.ts";
 import { newPresence, sessionsIn } from "./flow-numbers.ts";
+import { lacks, type RepairRisks, risksOf } from "./repair-risks.ts";
 
 /** What a new checkpoint lacks. */
-export interface CheckpointLosses {
+export interface CheckpointLosses extends RepairRisks {
   readonly losses: readonly StoreLoss[];
   /** See `SalvagedCheckpoint.lostShare`. */
   readonly lostShare: number;
-  /** True if the rule of an unfinished purge may be lost, so that its messages would be readable again. */
-  readonly mayUndoPurge: boolean;
-  /** True if the store has a position in the log of a cluster. */
-  readonly isReplica: boolean;
   /** The clients that may have lost data, by key space. For retained messages, the topics around each gap. */
   readonly affected: Readonly<Record<string, readonly string[]>>;
 }
@@ -111,21 +108,19 @@ async function copyCheckpoint(
   }
   const { header, ranges, lostShare } = row.value;
   if (header === null) throw damaged("the header of the database is unreadable, so the loss is unknown");
-  const lacks = (...spaces: number[]): boolean => losses.some((loss) => "space" in loss && spaces.includes(loss.space));
   const table = new RecentChanges();
   for await (const batch of salvageLog(folder, header, [])) table.apply(batch);
   const current = new Overlay(target, { tables: [table], generation: 0 });
-  if (lacks(KeySpace.presence, KeySpace.subscription)) await target.apply((await placeholders(current, ranges)).bytes);
+  if (lacks(losses, KeySpace.presence, KeySpace.subscription))
+    await target.apply((await placeholders(current, ranges)).bytes);
   await target.finish(header.firstLog);
   const isChanged = ([start, last]: LostRange): boolean =>
     table.seek(start) !== noNode && compareKey(table.bytes, table.entryOf(table.seek(start)), last) <= 0;
   if (ranges.some(isChanged)) markUpperBounds(losses, table.bytes.subarray(0, table.length));
-  if (lacks(KeySpace.session) && !lacks(KeySpace.presence)) losses = await withSessions(losses, target);
-  if (lacks(KeySpace.queueMessage, KeySpace.deadLetter)) losses = await withJobs(losses, current);
-  const mayUndoPurge = lacks(KeySpace.delivery) && (lacks(KeySpace.destination) || (await hasPurged(target)));
-  const isReplica = lacks(KeySpace.position) || (await getValue(current, spaceStart(KeySpace.position))) !== null;
+  if (lacks(losses, KeySpace.session) && !lacks(losses, KeySpace.presence)) losses = await withSessions(losses, target);
+  if (lacks(losses, KeySpace.queueMessage, KeySpace.deadLetter)) losses = await withJobs(losses, current);
   const affected = await affectedBy(ranges, current);
-  return { header, losses, lostShare, mayUndoPurge, isReplica, affected };
+  return { header, losses, lostShare, affected, ...(await risksOf(losses, current)) };
 }
 
 /** Makes the new checkpoint the owner of the existing segments. */

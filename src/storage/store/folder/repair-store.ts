@@ -19,6 +19,7 @@ import {
 } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
 import { finishRepair, placeholders, withJobs } from "./repair-checkpoint.ts";
+import { type RepairRisks, risksOf } from "./repair-risks.ts";
 import { lockStore } from "./store-lock.ts";
 
 /** The data directory in which the new store is built. */
@@ -37,8 +38,7 @@ export interface RepairResult {
 
 /**
  * Replaces the store of a stopped broker. An interrupted repair can be repeated.
- * @param force also repairs a store whose checkpoint is unreadable, and the store of a cluster node, which then differs
- *   from the other nodes
+ * @param force also repairs a store whose checkpoint is unreadable, and accepts the `RepairRisks`
  * @throws AkasaError `usage`, `store_locked`, `file_unwritable`; `store_damaged` if the result does not open either
  */
 export async function repairStore(path: string, { force }: { readonly force: boolean }): Promise<RepairResult> {
@@ -108,14 +108,8 @@ async function rebuild(
       const advice = "Restore a backup, or use --force to keep only the most recent changes";
       throw new AkasaError("usage", `${path}: no row of the database is readable, so nothing was changed. ${advice}`);
     }
-    if (!force && losses.some(({ kind }) => kind === "suspensions")) {
-      const advice = "use --force, and suspend such tenants again";
-      throw new AkasaError("usage", `${path}: a repair could resume a suspended tenant; ${advice}`);
-    }
-    if (!force && (await store.position()) !== null) {
-      const advice = "start the node, and it copies the data from its peers. If it has the last copy";
-      throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
-    }
+    const objection = force ? null : objectionTo(await risksOf(losses, store.database));
+    if (objection !== null) throw new AkasaError("usage", `${path}: ${objection}`);
     const counted = await withJobs(losses, store.database);
     if (losses.length > 0) await store.database.write(await placeholders(store.database, ranges), "later");
     const renamed = await repairCatalog(store.database);
@@ -126,4 +120,11 @@ async function rebuild(
   } finally {
     await writer.close();
   }
+}
+
+function objectionTo({ mayUndoPurge, mayResumeTenant, isReplica }: RepairRisks): string | null {
+  const ofNode = "start the node, and it copies the data from its peers. If it has the last copy, use --force";
+  if (isReplica) return `belongs to a cluster node; ${ofNode}`;
+  if (mayResumeTenant) return "a repair could resume a suspended tenant; use --force, and suspend such tenants again";
+  return mayUndoPurge ? "a repair could bring purged data back; use --force, and repeat the recent purges" : null;
 }

@@ -1,5 +1,6 @@
+import { hasHole } from "../engine/log-records.ts";
 import { maskedCrc32c } from "./crc32c.ts";
-import { hasHole, mayFollowUnsynced } from "./unsynced-tail.ts";
+import { mayFollowUnsynced } from "./unsynced-tail.ts";
 
 /** A log is divided into blocks; a record that does not fit continues in the next one. */
 const blockBytes = 32 * 1024;

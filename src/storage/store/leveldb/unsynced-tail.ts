@@ -8,22 +8,8 @@ const unsyncedMarker = Buffer.of(0, 0x55);
 const markerAt = 12;
 const markerBytes = Buffer.concat([Buffer.of(0, unsyncedMarker.length), unsyncedMarker]);
 
-/** The smallest unit that a disk writes. */
-const sectorBytes = 512;
-
 /** True if the first fragment of a batch has the marker, or is too short to show it. */
 export function mayFollowUnsynced(fragment: Buffer): boolean {
   const start = fragment.subarray(markerAt, markerAt + markerBytes.length);
   return start.equals(markerBytes.subarray(0, start.length));
-}
-
-/**
- * True if part of `bytes[from..to)` was never written: zeros fill a sector, or the rest of the first one. A file system
- * can leave such a hole after a power failure, because it writes unsynced pages in any order.
- */
-export function hasHole(bytes: Buffer, from: number, to: number): boolean {
-  for (let start = from, end = 0; (end = start - (start % sectorBytes) + sectorBytes) <= to; start = end) {
-    if (bytes.subarray(start, end).every((byte) => byte === 0)) return true;
-  }
-  return false;
 }

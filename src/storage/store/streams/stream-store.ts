@@ -20,11 +20,15 @@ import { StreamMaintenance } from "./stream-maintenance.ts";
 import type { StreamChanges, StreamRequest, StreamResponse } from "./stream-request.ts";
 import { jsonValue, type KeyChanges } from "./stream-values.ts";
 
+const purges: ReadonlySet<StreamCommand["kind"]> = new Set(["delete", "discard", "erase", "purge"]);
+
 /**
  * The streams and queues of a store: a state machine that applies their events in commit order. Offsets are assigned
  * here, so they are the same on every node of a cluster.
  */
 export class StreamStore {
+  /** True if the last call of {@link apply} has deleted messages at an operator's request. */
+  hasPurged = false;
   readonly #dependencies: StreamStoreDependencies;
   readonly #catalog: Catalog;
   readonly #cursors = new StreamCursors();
@@ -82,6 +86,7 @@ export class StreamStore {
     this.#afterCommit ??= [];
     if (this.#maintenance.isBehind) await this.#maintenance.catchUp();
     const commands = segments.flatMap(({ events }) => commandsIn(events));
+    this.hasPurged = commands.some(({ kind }) => purges.has(kind));
     const batch = await QueueBatch.read(this.#dependencies.database, commands);
     batch.roomBytes = roomBytes;
     this.#followClock(batch.changes);

@@ -484,6 +484,7 @@ export class StoreWriter {
     const needsReads = target.hasExpired || hasStreams || target.inboxBodies.length > 0;
     if (needsReads && !(await this.#retryUntilDone("preparing", prepare))) return;
     if (!(await this.#retryUntilDone("writing", () => this.#database.write(target.batch, flush)))) return;
+    if (hasStreams && this.#streams.store?.hasPurged === true) await this.#database.markPurge?.();
     const { ended, forwardedMessages } = target;
     target.clear();
     this.#commit = { phase: "idle" };
