@@ -1,6 +1,5 @@
 // Requests of the webhook, InfluxDB and S3 sinks, and the mapping from status codes to driver errors.
 import type { Agent, IncomingHttpHeaders } from "node:http";
-import { nodeHttp } from "../../foundation/base/mod.ts";
 import { Agent as TlsAgent } from "node:https";
 import {
   readTls,
@@ -45,7 +44,9 @@ export class RowsSender {
 
   constructor(url: URL, tls: TlsSettings | null) {
     const tlsOptions = url.protocol === "https:" && tls !== null ? readTls(tls) : {};
-    this.#agent = new (url.protocol === "https:" ? TlsAgent : nodeHttp().Agent)({
+    // An import of node:http would load all of `fetch` into the thread.
+    const http = process.getBuiltinModule("node:http");
+    this.#agent = new (url.protocol === "https:" ? TlsAgent : http.Agent)({
       keepAlive: true,
       maxSockets: 1,
       ...tlsOptions,
