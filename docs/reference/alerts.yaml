@@ -319,6 +319,15 @@ groups:
         annotations:
           summary: A cluster node has configuration drift.
           description: Correct the file that `akasa cluster status` names.
+      - alert: AkasaNodeKeysPending
+        expr: akasa_problems{problem="nodeKeysPending"} > 0
+        for: 15m
+        labels:
+          severity: warning
+          problem: nodeKeysPending
+        annotations:
+          summary: The replacement of the cluster's keys is not complete, so the keys of removed machines still work.
+          description: Start, upgrade or remove the machines that `akasa cluster status` names.
       - alert: AkasaNodeRefused
         expr: akasa_cluster_nodes_refused > 0
         labels:

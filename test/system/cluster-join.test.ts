@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, globSync, mkdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect, createServer } from "node:tls";
 import { type ApiSchemas, parseJoinToken } from "../../src/admin/http/mod.ts";
@@ -41,8 +41,7 @@ class Machine extends Site {
   }
 
   async kill(): Promise<void> {
-    this.program?.signal("SIGKILL");
-    await this.program?.finished.catch(() => null);
+    await this.program?.stop("SIGKILL").catch(() => null);
     this.program = null;
   }
 
@@ -88,11 +87,30 @@ async function expectQueued(machine: Machine, clientId: string): Promise<void> {
   assert.equal((await device.next()).text, "from the standalone broker");
 }
 
+/** True if a port of etcd responds to a certificate from a machine's disk. */
+async function isAccepted(port: number, owner: Machine, base = `${managed}/cluster-ca/node`): Promise<boolean> {
+  const own = { cert: owner.read(`${base}.crt`), key: owner.read(`${base}.key`) };
+  const socket = connect({ host, port, ...own, rejectUnauthorized: false });
+  socket.write("GET /version HTTP/1.0\r\n\r\n");
+  const chunks = await socket.toArray().catch(() => []);
+  return chunks.join("").includes("etcdserver");
+}
+
+/** Waits until the remaining machines reject the keys of a former machine, and accept each other's keys. */
+function expectLockedOut(former: Machine, remaining: readonly [Machine, ...Machine[]]): Promise<void> {
+  return eventually(async () => {
+    for (const machine of remaining)
+      assert.ok(!machine.read(`${managed}/cluster-ca/ca.crt`).includes(former.read(`${managed}/cluster-ca/ca.crt`)));
+    for (const port of remaining.flatMap((machine) => [machine.port + 1, machine.port + 2]))
+      assert.deepEqual([await isAccepted(port, remaining[0]), await isAccepted(port, former)], [true, false]);
+  });
+}
+
 test("cluster init refuses a running broker", slow, async () => {
   await first.akasa("init", ...onLoopback, "--mqtts-port", "0", "--mutual-tls", "--ca-key-type", "ecdsa");
   await first.akasa("ca", "issue", "pump");
   await first.run();
-  for (const clientId of ["one", "two", "three", "four"]) {
+  for (const clientId of ["one", "two", "three", "four", "five"]) {
     await using device = await pump(first, clientId, "localhost");
     await device.client.subscribeAsync("orders", { qos: 1 });
   }
@@ -136,8 +154,15 @@ test("a server with a certificate from another CA receives nothing, whatever the
 let expiring = "";
 let used = "";
 
-test("a join that fails halfway adds no node, and can be repeated with its token", slow, async () => {
+test("a join without a compatible etcd is refused before it writes a certificate", slow, async () => {
   used = await first.token();
+  writeFileSync(spare.at("etcd"), "#!/bin/sh\necho etcd Version: 3.99.0\n", { mode: 0o755 });
+  const { errors } = await second.spawn(second.joining(first, used), [`PATH=${spare.path}`]).finished;
+  assert.match(errors, /this node has only 3\.99\.0.*etcd\/releases/);
+  assert.ok(!existsSync(second.at(`${managed}/cluster-ca`)));
+});
+
+test("a join that fails halfway adds no node, and can be repeated with its token", slow, async () => {
   const join = second.joining(first, used);
   await second.refuses(/max_connections/, ...join, "--set", "max_connections=many");
   assert.ok(existsSync(second.at(`${managed}/tls/ca.crt`)) && !existsSync(second.at("akasa.yaml")));
@@ -207,18 +232,8 @@ test("an expired token is refused", slow, () => spare.refuses(/token has expired
 test("a join never overwrites a node", slow, () => second.refuses(/never overwrites/, ...second.joining(first, used)));
 
 test("etcd accepts a node certificate, but no device certificate", slow, async () => {
-  const isAccepted = async (port: number, base: string): Promise<boolean> => {
-    const own = { cert: first.read(`${base}.crt`), key: first.read(`${base}.key`) };
-    const socket = connect({ host, port, ...own, ca: first.read(`${managed}/cluster-ca/ca.crt`) });
-    socket.write("GET /version HTTP/1.0\r\n\r\n");
-    const chunks = await socket.toArray().catch(() => []);
-    return chunks.join("").includes("etcdserver");
-  };
   for (const port of [second.port + 1, second.port + 2])
-    assert.deepEqual(
-      [await isAccepted(port, `${managed}/cluster-ca/node`), await isAccepted(port, "devices/pump")],
-      [true, false],
-    );
+    assert.deepEqual([await isAccepted(port, first), await isAccepted(port, first, "devices/pump")], [true, false]);
 });
 
 test("ca update changes the certificates of all nodes", slow, async () => {
@@ -235,10 +250,30 @@ test("a machine with a new address replaces the first node, with a token from th
   await first.kill();
   await second.sees(1);
   await spare.akasa(...join, "--replace", first.name);
+  assert.match(await second.akasa("cluster", "status"), new RegExp(`old keys still work.*${spare.name}`));
   await spare.run();
   const { nodes } = await spare.sees(2);
   assert.deepEqual(new Set(nodes.map(({ name }) => name)), new Set([spare.name, second.name]));
   await expectQueued(spare, "three");
+});
+
+test("the keys of a replaced node stop working, while a client stays connected", slow, async () => {
+  await using bystander = await pump(second, "bystander");
+  await expectLockedOut(first, [second, spare, witness]);
+  assert.ok(bystander.client.connected);
+  assert.equal(spare.read(`${managed}/cluster-ca/ca.key`), second.read(`${managed}/cluster-ca/ca.key`));
+  assert.ok(!existsSync(witness.at(`${managed}/cluster-ca/ca.key`)));
+});
+
+test("a replaced node that starts again logs that it needs a token", slow, async () => {
+  first.program = first.spawn(["start", "-c", "akasa.yaml"]);
+  assert.match(await first.program.line(/another cluster CA|waiting for etcd/), /join it again with a token/);
+  await first.kill();
+});
+
+test("a node whose address was changed names the remedy", slow, async () => {
+  writeFileSync(first.at("moved.yaml"), first.read("akasa.yaml").replaceAll(first.name, `127.0.0.2:${first.port}`));
+  await first.refuses(/joined as 127\.0\.0\.1.*restore the old address/, "start", "-c", "moved.yaml");
 });
 
 test("ca update on a stopped node warns that it changes one node", slow, async () => {
@@ -258,6 +293,35 @@ test("a machine is replaced at its old address while the server CA's key is offl
   await successor.sees(2);
   await expectQueued(successor, "four");
   assert.match(await successor.akasa("logins"), /admin/);
+});
+
+test("a machine that is replaced at its old address loses its access", slow, () =>
+  expectLockedOut(second, [spare, successor, witness]),
+);
+
+test("replace-keys ends the access of the machines that a recovery has dropped", slow, async () => {
+  await Promise.all(machines.map((machine) => machine.kill()));
+  await successor.akasa("cluster", "recover", "-c", "akasa.yaml", "--confirm", successor.name);
+  await successor.run();
+  assert.match(await successor.akasa("cluster", "replace-keys"), /new keys/);
+  await expectLockedOut(spare, [successor]);
+});
+
+test("a recovered node stops the lost machines that have revived the old cluster", slow, async () => {
+  await successor.program?.stop();
+  witness.program = witness.spawn(["start", "-c", "akasa.yaml"]);
+  await spare.run();
+  await successor.run();
+  for (const { program } of [spare, witness]) {
+    await program?.line(/which recovery 1 on/);
+    await program?.finished;
+  }
+  await expectQueued(successor, "five");
+});
+
+test("the lost machines remember the recovery while the recovered node is down", slow, async () => {
+  await successor.kill();
+  for (const lost of [spare, witness]) await lost.refuses(/which recovery 1 on/, "start", "-c", "akasa.yaml");
 });
 
 test("a first node that has only its certificates never bootstraps a second cluster", slow, async () => {

@@ -315,7 +315,7 @@ describe("nodes that run their etcd themselves", () => {
     assert.match(output, /local etcd member are applied[^]*Done/, errors);
     await machines.start(0);
     assert.equal(await fetchMessage(machines, 0), "fifth");
-    assert.match((await machines.launch(2).finished).errors, /contains the data of another cluster/);
+    assert.match((await machines.launch(2).finished).errors, /contains the data of another cluster, which recovery 1/);
   });
 });
 

@@ -105,6 +105,18 @@ test("status and health work on the witness", slow, async () => {
 
 test("a floating address that no node has is reported", slow, () => first.reports(/addressUnassigned/));
 
+test("a rule in the configuration file of one node is drift until the other node has it", slow, async () => {
+  const hooks = [{ module: "akasa:rule", options: { filter: "guarded", refuse_unless: "size > 0" } }];
+  const addRule = async (node: Machine): Promise<void> => {
+    writeFileSync(node.at("akasa.yaml"), JSON.stringify({ ...JSON.parse(node.read("akasa.yaml")), hooks }));
+    await node.akasa("reload");
+  };
+  await addRule(first);
+  await eventually(async () => assert.match(await second.akasa("cluster"), /drift in settings\/hooks/));
+  await addRule(second);
+  await eventually(async () => assert.doesNotMatch(await second.akasa("cluster"), /settings\/hooks/));
+});
+
 test("a flow that is saved as a file on the first node runs after that node has failed", slow, async () => {
   const file = "akasa-data/managed/flows/copy.yaml";
   writeFileSync(first.at(file), `from: [in]\nto: { topic: "'out'" }\n`);

@@ -39,6 +39,10 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "再有一台机器故障，集群就会停止。",
     "请启动或更换已停机的机器。两个存储节点需要一个见证节点或第三个节点。",
   ],
+  nodeKeysPending: [
+    "集群密钥尚未更换完毕，已移除机器的密钥仍然有效。",
+    "请启动、升级或移除 `akasa cluster status` 列出的机器。",
+  ],
   addressUnassigned: [
     "没有任何运行中的节点持有浮动地址，设备无法连接。",
     "请检查两个节点上的 keepalived 是否在运行，以及网卡、地址和就绪检查 URL 是否正确。",

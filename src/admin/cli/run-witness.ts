@@ -18,12 +18,14 @@ export async function runWitness(config: ClusterNodeConfig, logger: Logger, stop
   for (const [name, value] of Object.entries(smallMachine)) env[name] ??= value;
   const shards = { count: 0, isAutomatic: false };
   let isVoting = false;
-  const running = connectNode(config, { clock, logger, shards }, async ({ etcd }) => {
+  const running = connectNode(config, { clock, logger, shards }, async ({ etcd, recoveries }) => {
     isVoting = true;
     logger.info("running as a witness; no listeners are opened");
     const manager = new ServiceManager({ env, clock, logger, lives: () => Promise.resolve() });
     await manager.ready();
-    logger.info("stopping", { signal: await stop });
+    const signal = await Promise.race([stop, recoveries?.rejected ?? stop]);
+    if (signal instanceof Error) throw signal;
+    logger.info("stopping", { signal });
     await manager.stopping();
     await etcd?.stop();
   });

@@ -97,6 +97,10 @@ export interface ApiSchemas {
     readonly logVersion: number | null;
     readonly nodes: readonly ApiSchemas["ClusterNode"][];
     readonly refused: readonly ApiSchemas["RefusedNode"][];
+    readonly keyReplacement: {
+      readonly step: number;
+      readonly waitsFor: readonly string[];
+    } | null;
     readonly drift: readonly {
       readonly node: string;
       readonly document: string;
@@ -899,7 +903,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "storeRepaired" | "queueFull" | "addressUnassigned" | "noLeader" | "nodePartitioned" | "nodeDown" | "singleCopy" | "logFull" | "logFilling" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "deviceOutsideTenant" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "singlePointOfFailure" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "memoryBudgetLow" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "storeRepaired" | "queueFull" | "addressUnassigned" | "noLeader" | "nodePartitioned" | "nodeDown" | "singleCopy" | "logFull" | "logFilling" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "deviceOutsideTenant" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "singlePointOfFailure" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeKeysPending" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "memoryBudgetLow" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;

@@ -46,6 +46,7 @@ type Name =
   | "nodeBehind"
   | "nodeClock"
   | "nodeDrift"
+  | "nodeKeysPending"
   | "nodeRefused"
   | "etcdUnhealthy"
   | "etcdRestarted"
@@ -218,6 +219,15 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
     alert: { forMinutes: 5 },
     find: inCluster(({ drift = [] }) =>
       drift.map(({ node }) => ({ subject: node, warning: `cluster: ${node} has configuration drift` })),
+    ),
+  },
+  nodeKeysPending: {
+    severity: "warning",
+    summary: "The replacement of the cluster's keys is not complete, so the keys of removed machines still work.",
+    remedy: "Start, upgrade or remove the machines that `akasa cluster status` names.",
+    alert: { forMinutes: 15 },
+    find: inCluster(({ keyReplacement }) =>
+      when(Boolean(keyReplacement), { warning: "cluster: the old keys are valid until their replacement is complete" }),
     ),
   },
   nodeRefused: {

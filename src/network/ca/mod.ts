@@ -19,6 +19,7 @@ export {
   type RevocationResult,
 } from "./device-records.ts";
 export { ClusterNames, type NameChanges, withNameChanges } from "./cluster-names.ts";
+export { createClusterAuthority } from "./cluster-authority.ts";
 export { issueNodeCertificate } from "./node-certificate.ts";
 export { LocalRenewal } from "./local-renewal.ts";
 export { currentServerFolder, localServerOf, checkServerNames, serverFiles, serverNamesOf } from "./server-folder.ts";

@@ -5,6 +5,7 @@ import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
 import { type Config, type HookReference, newFilesMarkerOf, standaloneMarkerOf } from "../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
 import type { Broker, ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
+import { renewedConfig } from "../shard/mod.ts";
 import { ConfigurationCatalog } from "./configuration-catalog.ts";
 import { literalSecretIn, secretAdvice } from "./literal-secret.ts";
 
@@ -13,6 +14,7 @@ const blankAdvice = "it is empty or missing on this node; name it to empty or de
 /** The broker's side of the replicated configuration. It exists before the node joins. */
 export class FileHost implements ConfigurationHost {
   readonly catalog: ConfigurationCatalog;
+  config: Config;
   readonly #marker: string;
   readonly #standaloneMarker: string;
   /** True once the files are up to date for the first time. */
@@ -21,6 +23,7 @@ export class FileHost implements ConfigurationHost {
   readonly loaders: Set<() => Promise<unknown>> = new Set();
 
   constructor(config: Config) {
+    this.config = config;
     this.catalog = new ConfigurationCatalog(config);
     this.#marker = newFilesMarkerOf(config);
     this.#standaloneMarker = standaloneMarkerOf(config);
@@ -50,6 +53,7 @@ export interface ReplicatedFilesOptions {
   readonly configuration: NodeConfiguration;
   readonly broker: Pick<Broker, "call">;
   readonly sharedText: ClusterFiles["sharedText"];
+  readonly keys: ClusterFiles["keys"];
 }
 
 /** Changes the files of all nodes through the replicated configuration. */
@@ -58,6 +62,10 @@ export class ReplicatedFiles implements ClusterFiles {
 
   constructor(options: ReplicatedFilesOptions) {
     this.#options = options;
+  }
+
+  get keys(): ClusterFiles["keys"] {
+    return this.#options.keys;
   }
 
   isReplicated(path: string): boolean {
@@ -120,8 +128,15 @@ export class ReplicatedFiles implements ClusterFiles {
     return outcomes;
   }
 
+  applyConfig(config: Config): void {
+    const { host } = this.#options;
+    host.config = { ...renewedConfig(host.config, config), hooks: host.config.hooks };
+  }
+
   setHooks(hooks: readonly HookReference[]): void {
-    this.#options.host.catalog.setHooks(hooks);
+    const { host } = this.#options;
+    host.config = { ...host.config, hooks };
+    host.catalog.setHooks(hooks);
   }
 
   onChange(load: () => Promise<unknown>): Disposable {

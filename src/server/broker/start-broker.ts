@@ -134,7 +134,7 @@ async function startNode(
     const node = await ClusterNode.join(config, { clock, logger, shards, onJoining: onJoining && whileJoining }, host);
     const sharedText: ClusterFiles["sharedText"] = (id) => node.sharedDocument(id);
     const filesOf = (broker: Pick<Broker, "call">): ClusterFiles =>
-      new ReplicatedFiles({ config, host, configuration: node.configuration, broker, sharedText });
+      new ReplicatedFiles({ config, host, configuration: node.configuration, broker, sharedText, keys: node.keys });
     const { slots: count, listeners, openThread: open } = node;
     const certificates = new BrokerCertificates(config, { clock, logger });
     try {

@@ -37,3 +37,4 @@ export { Relay } from "./peer/relay.ts";
 export type { FromReplica } from "./stateless/replica-message.ts";
 export { fenceOperation } from "./log/fence.ts";
 export { readWitnessStatus, type WitnessStatus } from "./node/witness-status.ts";
+export { checkEtcdForJoin } from "./etcd/version-choice.ts";

@@ -1,5 +1,5 @@
 import type { SharedText } from "../../foundation/base/mod.ts";
-import type { HookReference } from "../../foundation/config/mod.ts";
+import type { Config, HookReference } from "../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs } from "../operations/mod.ts";
 
 /** The result of changing a file of a rule or flow. */
@@ -64,6 +64,10 @@ export interface ClusterFiles {
   readonly sharedText: (id: string) => SharedText;
   /** Makes this node's managed files the cluster's. Without `documents`: all files that differ, except blank files. */
   importFiles(documents: readonly string[]): Promise<readonly ImportOutcome[]>;
+  /** Starts a replacement of the cluster CA and all node keys. Null if an operator deploys the certificates. */
+  readonly keys: { begin(): Promise<void> } | null;
+  /** Updates the settings that the nodes compare, after a reload. */
+  applyConfig(config: Config): void;
   /** Updates the list of rule files after the hook modules were replaced. */
   setHooks(hooks: readonly HookReference[]): void;
   /** Calls `load` after files have changed. The change counts as applied when it resolves. */

@@ -134,6 +134,16 @@ export interface ClusterStatus {
   readonly allowsSingleCopy?: boolean;
   /** True if no running node has `cluster.floating_address`. Default: false. */
   readonly isAddressUnassigned?: boolean;
+  /** Default: no replacement of the cluster's keys is pending. */
+  readonly keyReplacement?: KeyProgress | null;
+}
+
+/** A pending replacement of the cluster's keys. */
+export interface KeyProgress {
+  /** From 1 to 5. */
+  readonly step: number;
+  /** The machines that have not finished the step. */
+  readonly waitsFor: readonly string[];
 }
 
 /** A configuration file that differs between nodes, or that lacks a committed change. */

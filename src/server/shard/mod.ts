@@ -22,6 +22,7 @@ export {
   type EtcdMemberStatus,
   type EtcdStatus,
   noCluster,
+  type KeyProgress,
   type NodeStatus,
   type ObstacleCause,
   type LinkStatus,

@@ -122,6 +122,7 @@ export class ThreadedBroker extends StartedBroker implements Broker {
   applyConfig(config: ChangedConfig): Promise<readonly BrokerListener[]> {
     const complete = completeConfig(config);
     this.#certificates?.apply(complete);
+    this.clusterFiles?.applyConfig(complete);
     return this.#threads.applyConfig(complete);
   }
 

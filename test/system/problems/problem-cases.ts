@@ -242,6 +242,7 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
     ["logFilling", { ...peer({ state: "gone" }), logRatio: 0.2 }],
     ["logFull", { spaceProblem: "the replicated log is full" }],
     ["singleCopy", { ...peer({ state: "gone" }), allowsSingleCopy: true }],
+    ["nodeKeysPending", { keyReplacement: { step: 1, waitsFor: ["b"] } }],
     ["addressUnassigned", { isAddressUnassigned: true }],
     [
       "singlePointOfFailure",

@@ -9,6 +9,7 @@ import { addImportConfig, importAdvice } from "./import-config.ts";
 import { nodeName } from "../../../foundation/config/mod.ts";
 import type { JoinOptions } from "../join/join-cluster.ts";
 import { addSetupCommands, addTokenOptions, tokenFlags } from "../join/join-commands.ts";
+import { awaitKeys, pendingKeysText } from "../join/replace-keys.ts";
 import { printWitnessStatus } from "../local-witness.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 
@@ -146,7 +147,10 @@ async function showStatus(options: ApiOptions): Promise<void> {
     ...((response as Partial<ClusterResponse>).drift ?? []).map(
       ({ node, document, reason }) => `${node}: configuration drift in ${document}: ${reason}`,
     ),
-    ...((response as Partial<ClusterResponse>).drift?.length ? [importAdvice] : []),
+    ...((response as Partial<ClusterResponse>).drift?.some(({ document }) => !document.startsWith("settings/"))
+      ? [importAdvice]
+      : []),
+    ...(response.keyReplacement ? [pendingKeysText(response.keyReplacement)] : []),
     ...response.refused.map(({ name, host, reason }) => `${host} could not join as ${name}: ${reason}`),
   ];
   const lines = [
@@ -261,6 +265,9 @@ async function leaveNode(node: string, options: ApiOptions): Promise<void> {
   const name = nodeName(node);
   const response = await callApi(options, `/cluster/nodes/${nameInProxiedPath(name)}`, { method: "DELETE" });
   const { nodes, etcd, heir } = (await response.json()) as AddressesResponse;
+  // A node that has removed itself stops responding.
+  const stalled = await awaitKeys(options).catch(() => null);
+  if (stalled !== null) process.stderr.write(`akasa: warning: ${pendingKeysText(stalled)}\n`);
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd, heir })}\n`);
   const outcome = heir === null ? `${name} leaves the cluster` : `${name} was removed; ${heir} took over its sessions`;
   process.stdout.write(`${safeText(outcome)}\n`);

@@ -1,4 +1,5 @@
 import { systemClock } from "../../../foundation/base/mod.ts";
+import { usesClusterCa } from "../../../foundation/config/mod.ts";
 import type { RecoveryReport } from "../../../server/cluster/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
@@ -30,6 +31,8 @@ export async function recoverCluster({
   const { node, lost } = recovered;
   const advice = "Start its broker now. Add other nodes with akasa cluster join, using empty data directories.";
   printLines(["", `Done: ${node} is the cluster${lost.length === 0 ? "" : `, without ${lost.join(", ")}`}.`, advice]);
+  if (usesClusterCa(config))
+    printLines(["The lost machines' keys stay valid until you run akasa cluster replace-keys."]);
 }
 
 function explanationOf(report: RecoveryReport): readonly string[] {

@@ -6,6 +6,7 @@ import { AkasaError, systemClock } from "../../../foundation/base/mod.ts";
 import {
   clusterTlsOf,
   loadConfig,
+  memberOf,
   newFilesMarkerOf,
   nodeName,
   patchYaml,
@@ -13,6 +14,7 @@ import {
   withPathsRelativeTo,
 } from "../../../foundation/config/mod.ts";
 import { authorityFiles, currentServerFolder, loadSigning, readAuthority } from "../../../network/ca/mod.ts";
+import { checkEtcdForJoin } from "../../../server/cluster/mod.ts";
 import { BackupReader } from "../../../storage/archive/mod.ts";
 import { joinAddressOf, type JoinOffer, type JoinPlan, type JoinStep, parseJoinToken } from "../../http/mod.ts";
 import { askToken } from "../ask-password.ts";
@@ -60,11 +62,20 @@ export async function joinCluster(member: string, options: JoinOptions): Promise
   const request = { secret: token.secret, attempt: await target.begin(), node, replaces, isWitness, publicKey };
   const call = (step: JoinStep): Promise<Buffer> => callMember(member, token, step, request);
   const offer = JSON.parse((await call("certificate")).toString()) as JoinOffer;
+  // The first three nodes are storage nodes in any cluster that survives a failure.
+  const { authorities = token.ca.toString(), runsEtcd = isWitness || offer.nodes.length <= 3 } = offer;
+  if (runsEtcd) {
+    const { peer } = memberOf({ tls: clusterTlsOf(dataDirectory) }, offer.member);
+    await checkEtcdForJoin(peer, {
+      tls: { ca: authorities, cert: offer.certificate, key: pemOf(key) },
+      clock: systemClock,
+    });
+  }
   await target.clear();
   const inherited = isWitness ? { text: "", values: witnessValues } : await unpack(await call("files"), target);
   await target.asOwner(() => {
     const tls = clusterTlsOf(dataDirectory);
-    saveFile(tls.ca_file, token.ca.toString());
+    saveFile(tls.ca_file, authorities);
     saveFile(tls.cert_file, offer.certificate);
     saveFile(tls.key_file, pemOf(key));
   });

@@ -6,6 +6,7 @@ import { hostList } from "../init/init-options.ts";
 import { shellWord } from "../output/shell-word.ts";
 import { quantityOption } from "../quantity.ts";
 import type { FirstNodeOptions } from "./first-node.ts";
+import { awaitKeys, replaceKeys } from "./replace-keys.ts";
 
 interface TokenOptions {
   readonly lifetimeSeconds: number;
@@ -16,7 +17,7 @@ interface TokenOptions {
 /** The flags of `akasa cluster join` that need `--token`. */
 export const tokenFlags = ["node", "replace", "output", "service", "set", "caKey"] as const;
 
-/** Adds `init` and `token`. */
+/** Adds `init`, `token` and `replace-keys`. */
 export function addSetupCommands(cluster: Command): void {
   cluster
     .command("init")
@@ -36,6 +37,11 @@ export function addSetupCommands(cluster: Command): void {
     .option("--data-dir <folder>", "data directory of the local broker, if it is not found automatically")
     .option("--json", "print JSON")
     .action(printToken);
+  cluster
+    .command("replace-keys")
+    .description("Replace the cluster CA and the keys of all machines. Run it on a running node.")
+    .option("--data-dir <folder>", "data directory of the local broker, if it is not found automatically")
+    .action(replaceKeys);
 }
 
 /** Adds `--token`, `--witness` and {@link tokenFlags}. */
@@ -59,6 +65,10 @@ function setOption(description: string): Option {
 
 async function printToken({ lifetimeSeconds, dataDir, json }: TokenOptions): Promise<void> {
   const local = { dataDir: localBrokerOf(dataDir).dataDirectory };
+  // A token ends with its CA. A replacement that has stalled may need the new machine to continue.
+  await awaitKeys(local).catch(() => {
+    // The next request reports the cause.
+  });
   const response = await callApi(local, "/cluster/tokens", { method: "POST", json: { lifetimeSeconds } });
   const created = (await response.json()) as Record<"token" | "member" | "expires", string>;
   if (json === true) return void process.stdout.write(`${JSON.stringify(created)}\n`);

@@ -69,7 +69,8 @@ function unreachable(member: string, cause: unknown): AkasaError {
 function adviceFor(member: string, code: string): string {
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") return "name the member as akasa cluster status does";
   if (code === "CERT_NOT_YET_VALID" || code === "CERT_HAS_EXPIRED") return "check the clock of this machine";
-  if (/CERT|SIGNATURE/.test(code)) return "it is not a member of the token's cluster, and the token was not sent";
+  if (/CERT|SIGNATURE/.test(code))
+    return "it is not a member of the token's cluster, or has replaced its keys since; the token was not sent";
   const { port } = joinAddressOf(member);
   return `repeat the command with a running member that is no witness, and whose port ${port} is reachable`;
 }

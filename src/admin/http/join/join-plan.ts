@@ -50,6 +50,16 @@ export function planJoin(
   };
 }
 
+/** False if the machine joins as a stateless node. @param storageNodes `cluster.storage_nodes` */
+export function hasEtcdMember(
+  nodes: ClusterStatus["nodes"],
+  { node, replaces, isWitness }: Pick<JoinRequest, "node" | "replaces" | "isWitness">,
+  storageNodes: number,
+): boolean {
+  const staying = nodes.filter(({ name, stores }) => stores && name !== replaces);
+  return isWitness || (nodes.find(({ name }) => name === node)?.stores ?? staying.length < storageNodes);
+}
+
 /** The client port of a member follows the port of its node. */
 function nodeOfMember(url: string): string {
   const { hostname, port } = new URL(url);

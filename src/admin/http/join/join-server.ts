@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { join, resolve, sep } from "node:path";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import type { SecureContextOptions } from "node:tls";
 import { createGzip } from "node:zlib";
 import {
   AkasaError,
@@ -19,11 +20,17 @@ import {
   randomToken,
   readPemFile,
 } from "../../../foundation/base/mod.ts";
-import { clusterCaFolderOf, configValuesOf, loadConfig, nodeName } from "../../../foundation/config/mod.ts";
+import {
+  clusterCaFolderOf,
+  clusterTlsOf,
+  configValuesOf,
+  loadConfig,
+  nodeName,
+} from "../../../foundation/config/mod.ts";
 import { issueNodeCertificate, localServerOf, readAuthority } from "../../../network/ca/mod.ts";
 import type { Broker } from "../../../server/broker/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
-import { type JoinPlan, planJoin } from "./join-plan.ts";
+import { hasEtcdMember, type JoinPlan, planJoin } from "./join-plan.ts";
 import { isJoinRequest, joinAddressOf, type JoinOffer, type JoinRequest, joinSteps } from "./join-protocol.ts";
 import { JoinTokens } from "./join-tokens.ts";
 
@@ -47,9 +54,13 @@ export async function serveJoins(options: JoinServerOptions): Promise<Disposable
   const { tls = null, bind_address: bound = null } = control.current.cluster ?? {};
   assert(broker.cluster !== null && tls !== null, "only a node with the cluster CA accepts joins");
   const { host, port } = joinAddressOf(broker.cluster.node);
-  const identity = { cert: readPemFile(tls.cert_file), key: readPemFile(tls.key_file) };
+  const identity = (): SecureContextOptions => ({
+    cert: readPemFile(tls.cert_file),
+    key: readPemFile(tls.key_file),
+    minVersion: "TLSv1.3",
+  });
   const timeouts = { handshakeTimeout: limits.milliseconds, requestTimeout: limits.milliseconds };
-  const server = createServer({ ...identity, ...timeouts, minVersion: "TLSv1.3" }, (request, response) => {
+  const server = createServer({ ...identity(), ...timeouts }, (request, response) => {
     response.setHeader("connection", "close");
     respond(request, response, options).catch((error: unknown) => {
       const [address, reason] = [response.socket?.remoteAddress ?? "", errorDetail(error)];
@@ -58,6 +69,14 @@ export async function serveJoins(options: JoinServerOptions): Promise<Disposable
       if (response.headersSent) response.destroy();
       else response.writeHead(error instanceof AkasaError && error.code === "usage" ? 400 : 503).end(reason);
     });
+  });
+  // A key replacement changes the files.
+  server.prependListener("connection", () => {
+    try {
+      server.setSecureContext(identity());
+    } catch {
+      // The previous certificate stays in use, and the node logs the problem of its files.
+    }
   });
   server.maxConnections = limits.connections;
   // Each pipelined request would read from etcd.
@@ -87,20 +106,32 @@ async function respond(message: IncomingMessage, response: ServerResponse, optio
   const request = { ...body, node: nodeName(body.node), replaces: body.replaces && nodeName(body.replaces) };
   const { member, plan } = await admit(request, options);
   logger.info("join request accepted", { step, other: request.node, address: response.socket?.remoteAddress ?? "" });
-  const { data_dir: directory } = options.control.current;
+  const { data_dir: directory, cluster } = options.control.current;
   switch (step) {
     case "certificate": {
       const subject = { host: joinAddressOf(request.node).host, publicKey: request.publicKey, now: clock.wallTime() };
       const certificate = await issueNodeCertificate({ ...subject, folder: clusterCaFolderOf(directory) });
       const serverNames = localServerOf(directory).names;
+      const authorities = readPemFile(clusterTlsOf(directory).ca_file);
+      const runsEtcd =
+        cluster?.etcd.length === 0 && hasEtcdMember(broker.cluster?.nodes ?? [], request, cluster.storage_nodes);
       return void response.end(
-        JSON.stringify({ certificate, member, nodes: plan.nodes, serverNames } satisfies JoinOffer),
+        JSON.stringify({
+          certificate,
+          authorities,
+          runsEtcd,
+          member,
+          nodes: plan.nodes,
+          serverNames,
+        } satisfies JoinOffer),
       );
     }
     case "files":
       return sendFiles(response, options);
     case "membership":
       for (const change of plan.changes) await broker.changeCluster(change);
+      // A machine that is replaced at its old address is not removed, but must lose its access too.
+      if (plan.changes.length === 0) await broker.clusterFiles?.keys?.begin();
       return void response.end(JSON.stringify(plan.changes));
   }
 }

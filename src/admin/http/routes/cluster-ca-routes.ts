@@ -1,9 +1,9 @@
-// The routes behind `akasa cluster token` and `akasa ca update`. A token gives access to the keys of the CAs, so no API
-// key can use these routes: they are for commands on the node's machine, which can read those keys anyway.
+// The routes behind `akasa cluster token`, `replace-keys` and `akasa ca update`. A token gives access to the CAs' keys,
+// so no API key can use these routes: they are for commands on the node's machine, which can read those keys anyway.
 
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { Type } from "typebox";
-import { AkasaError, pause, type SharedText } from "../../../foundation/base/mod.ts";
+import { AkasaError, pause } from "../../../foundation/base/mod.ts";
 import { clusterCaFolderOf, usesClusterCa } from "../../../foundation/config/mod.ts";
 import { ClusterNames, type NameChanges, readAuthority } from "../../../network/ca/mod.ts";
 import { localOwner } from "../auth/local-commands.ts";
@@ -18,18 +18,18 @@ const confirmation = { milliseconds: 15_000, pollMilliseconds: 200 } as const;
 /** Registers the routes. */
 export function addClusterCaRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
   const { broker, clock } = files;
-  const sharedTextFor = (owner: FastifyRequest["owner"]): ((id: string) => SharedText) => {
+  const clusterFilesFor = (owner: FastifyRequest["owner"]): NonNullable<typeof broker.clusterFiles> => {
     if (owner !== localOwner) throw new Problem("not-allowed", "only a command on the broker's machine can do this");
     const { clusterFiles = null } = broker;
     if (clusterFiles === null) throw new Problem("no-cluster", "stop the broker, and run akasa cluster init first");
-    return clusterFiles.sharedText;
+    return clusterFiles;
   };
   const lifetime = Type.Object({ lifetimeSeconds: Type.Integer({ minimum: 1, maximum: 604_800 }) });
   api.post<{ Body: { readonly lifetimeSeconds: number } }>(
     "/cluster/tokens",
     { config: { role: "admin" }, schema: { hide: true, body: lifetime } },
     async ({ owner, body }) => {
-      const sharedText = sharedTextFor(owner);
+      const { sharedText } = clusterFilesFor(owner);
       const config = configOf(files);
       if (!usesClusterCa(config))
         throw notConfigured("tokens need a cluster from akasa cluster init; add a node with akasa cluster join NODE");
@@ -40,12 +40,18 @@ export function addClusterCaRoutes(api: FastifyInstance, files: ConfiguredFiles)
       return { token: formatJoinToken({ secret, ca }), member: broker.cluster?.node, expires };
     },
   );
+  api.post("/cluster/keys", { config: { role: "admin" }, schema: { hide: true } }, async ({ owner }, reply) => {
+    const { keys } = clusterFilesFor(owner);
+    if (keys === null) throw notConfigured("only a cluster from akasa cluster init replaces its keys; use your own CA");
+    await keys.begin().catch(withoutQuorum);
+    return reply.code(202).send();
+  });
   const list = Type.Array(Type.String({ maxLength: 253 }), { maxItems: 200 });
   api.post<{ Body: NameChanges }>(
     "/cluster/server-names",
     { config: { role: "admin" }, schema: { hide: true, body: Type.Object({ added: list, removed: list }) } },
     async ({ owner, body }) => {
-      const names = new ClusterNames(sharedTextFor(owner));
+      const names = new ClusterNames(clusterFilesFor(owner).sharedText);
       await names.change(body).catch(withoutQuorum);
       for (const until = clock.now() + confirmation.milliseconds; ;) {
         await pause(clock, confirmation.pollMilliseconds);

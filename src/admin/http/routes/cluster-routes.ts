@@ -93,6 +93,13 @@ const Cluster = Type.Object(
     logVersion: orNull(Type.Integer(), { description: "Version of new log records. Null if unknown." }),
     nodes: Type.Array(Type.Ref("ClusterNode")),
     refused: Type.Array(Type.Ref("RefusedNode"), { description: "Recently rejected join attempts." }),
+    keyReplacement: orNull(
+      Type.Object({
+        step: Type.Integer({ description: "From 1 to 5." }),
+        waitsFor: Type.Array(Type.String(), { description: "The machines that have not finished the step." }),
+      }),
+      { description: "The pending replacement of the cluster's keys. Null if there is none." },
+    ),
     drift: Type.Array(
       Type.Object({
         node: Type.String(),
@@ -211,6 +218,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
         etcd: cluster.etcd ?? null,
         wireVersion: cluster.wireVersion ?? null,
         logVersion: cluster.logVersion ?? null,
+        keyReplacement: cluster.keyReplacement ?? null,
         drift: cluster.drift ?? [],
         unreadyMessage: cluster.obstacle,
         unreadyReason: cluster.obstacleCause,

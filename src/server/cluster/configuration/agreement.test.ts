@@ -224,23 +224,19 @@ for (const node of ["b", "c"]) {
   });
 }
 
-for (const [all, owners, waits] of [
-  ["abc", "b", false],
-  ["abc", "c", false],
-  ["ac", "a", false],
-  ["ac", "c", true],
-  ["abc", "ab", true],
+for (const [rule, outcome] of [
+  ["limit", /^limit$/],
+  ["invalid", /does not hold rule/],
 ] as const) {
-  test(`a rule on the nodes ${owners} of ${all} ${waits ? "blocks" : "allows"} the replacement of node c`, async () => {
-    const cluster = planned();
-    cluster.files = [...managedFiles, { id: "rule", path: "rule", isManaged: true, isRemovable: true }];
-    if (!all.includes("b")) cluster.disks.delete("b");
-    await started(cluster, all.split(""));
-    for (const node of owners) cluster.disk(node).files.set("rule", "limit");
-    // A running node would commit the rule.
-    await started(cluster, owners.split(""));
-    assert.notDeepEqual(await cluster.drift(), []);
-    assert.match(String(await cluster.format("c").start("c")), waits ? /does not hold rule/ : /^null$/);
+  test(`a new node never serves without a rule that was added on one stopped node: ${rule}`, async () => {
+    for (const owner of ["b", "c"]) {
+      const cluster = planned();
+      cluster.files = [...managedFiles, { id: "rule", path: "rule", isManaged: true, isRemovable: true }];
+      (await started(cluster)).stop(owner);
+      cluster.disk(owner).files.set("rule", rule);
+      await started(cluster, [owner]);
+      assert.match(String((await cluster.format("c").start("c")) ?? cluster.disk("c").files.get("rule")), outcome);
+    }
   });
 }
 

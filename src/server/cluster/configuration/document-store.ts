@@ -14,13 +14,14 @@ import {
 } from "../etcd/etcd-keys.ts";
 import type { EtcdUsage } from "../etcd/etcd-space.ts";
 import { roomBytes } from "../log/retention-policy.ts";
-import type { DocumentChange, Entry, Head, NodeReport, Segment } from "./document.ts";
+import type { DocumentChange, Entry, Head, NodeReport, Segment, SettingsReport } from "./document.ts";
 import { mergeEntries } from "./entries.ts";
 
 /** Heads and reports share a prefix, so that one request finds all updates. */
 const indexPrefix = "akasa/config/";
 const headPrefix = Prefix.configHead;
 const reportPrefix = `${indexPrefix}report/`;
+const settingsPrefix = `${indexPrefix}settings/`;
 const rankPrefix = `${indexPrefix}rank/`;
 /** Not a field of the head, because a commit by 0.4.0 would drop it. */
 const importPrefix = `${indexPrefix}import/`;
@@ -74,6 +75,8 @@ export class DocumentStore {
   readonly imports: Map<string, number> = new Map();
   /** By node name. A report outlives its node's lease. */
   readonly reports: Map<string, NodeReport> = new Map();
+  /** By node name. */
+  readonly settings: Map<string, SettingsReport> = new Map();
   /** By node name. A new cluster takes the files of the node with the highest rank. */
   readonly ranks: Map<string, number> = new Map();
   readonly #options: DocumentStoreOptions;
@@ -102,6 +105,8 @@ export class DocumentStore {
       if (key.startsWith(reportPrefix)) this.reports.set(key.slice(reportPrefix.length), valueOf(entry) as NodeReport);
       if (key.startsWith(importPrefix)) this.imports.set(key.slice(importPrefix.length), valueOf(entry) as number);
       if (key.startsWith(rankPrefix)) this.ranks.set(key.slice(rankPrefix.length), valueOf(entry) as number);
+      if (key.startsWith(settingsPrefix))
+        this.settings.set(key.slice(settingsPrefix.length), valueOf(entry) as SettingsReport);
       if (!key.startsWith(headPrefix)) continue;
       this.heads.set(key.slice(headPrefix.length), {
         ...(valueOf(entry) as Head),
@@ -110,8 +115,15 @@ export class DocumentStore {
     }
   }
 
-  async report(node: string, report: NodeReport): Promise<void> {
-    await this.#transact({ success: [putOf(`${reportPrefix}${node}`, report)] });
+  /** Writes only the reports that have changed. */
+  async report(node: string, files: NodeReport, settings?: SettingsReport): Promise<void> {
+    const update = (prefix: string, before: unknown, value: unknown): object[] =>
+      JSON.stringify(value) === JSON.stringify(before) ? [] : [putOf(`${prefix}${node}`, value)];
+    const success = [
+      ...update(reportPrefix, this.reports.get(node), files),
+      ...update(settingsPrefix, this.settings.get(node), settings),
+    ];
+    if (success.length > 0) await this.#transact({ success });
   }
 
   async rank(node: string, rank: number): Promise<void> {

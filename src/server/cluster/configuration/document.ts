@@ -144,6 +144,13 @@ export interface FileReport {
 /** A node's reports by document ID. */
 export type NodeReport = Readonly<Record<string, FileReport>>;
 
+/** A node's report on its configuration file. */
+export interface SettingsReport {
+  /** The version of Akasa. Versions differ in their keys and defaults, so their digests are not comparable. */
+  readonly version: string;
+  readonly digests: Readonly<Record<string, string>>;
+}
+
 /** A node in the node list. */
 export interface Member {
   readonly name: string;

@@ -1,5 +1,5 @@
 import type { ConfigurationDrift } from "../../shard/mod.ts";
-import type { FileReport, Head, NodeReport } from "./document.ts";
+import type { FileReport, Head, NodeReport, SettingsReport } from "./document.ts";
 
 const absent: FileReport = { version: 0, digest: "" };
 
@@ -31,15 +31,27 @@ export function driftIn(
     const settled = files.filter(
       (file) => file.problem === undefined && (file.version >= version || file.digest === ""),
     );
-    const [first = [], second = []] = [...Map.groupBy(settled, ({ digest }) => digest).values()].toSorted(
-      (one, other) => other.length - one.length,
-    );
-    const different = settled
-      .filter((file) => first.length === second.length || !first.includes(file))
-      .map(({ node, digest }) => ({
-        node,
-        reason: digest === "" ? "the file is missing or not configured" : "the file differs from other nodes",
-      }));
+    const different = outliers(settled).map(({ node, digest }) => ({
+      node,
+      reason: digest === "" ? "the file is missing or not configured" : "the file differs from other nodes",
+    }));
     return [...failed, ...different].map(({ node, reason }) => ({ node, document, reason }));
   });
+}
+
+/** Like {@link driftIn}, for the settings by node. A listener is compared among the nodes that have it. */
+export function settingsDriftIn(reports: readonly (readonly [string, SettingsReport])[]): ConfigurationDrift[] {
+  const settings = reports.flatMap(([node, { version, digests }]) =>
+    Object.entries(digests).map(([key, digest]) => ({ node, version, key, digest })),
+  );
+  const groups = [...Map.groupBy(settings, ({ version, key }) => `${version} ${key}`).values()];
+  const reason = "the configuration file differs from other nodes; correct it, and reload or restart the node";
+  return groups.flatMap(outliers).map(({ node, key }) => ({ node, document: `settings/${key}`, reason }));
+}
+
+/** The copies that differ from the most common content, or all copies after a tie. */
+function outliers<Copy extends { readonly digest: string }>(copies: readonly Copy[]): Copy[] {
+  const groups = [...Map.groupBy(copies, ({ digest }) => digest).values()];
+  const [first = [], second = []] = groups.toSorted((one, other) => other.length - one.length);
+  return copies.filter((copy) => first.length === second.length || !first.includes(copy));
 }

@@ -7,11 +7,13 @@ import {
   fileSignature,
   finishInSlices,
   type Logger,
+  packageVersion,
   pause,
   randomToken,
   systemReason,
   unpredictableRandom,
 } from "../../../foundation/base/mod.ts";
+import type { Config } from "../../../foundation/config/mod.ts";
 import type { ConfigurationDrift, FileSwap, NodeStatus } from "../../shard/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
@@ -25,13 +27,17 @@ import {
   type Member,
   type NodeFiles,
   removedContent,
+  type SettingsReport,
 } from "./document.ts";
 import { localDisk, readIfPresent } from "./document-disk.ts";
 import { changesOf, differenceOf } from "./entries.ts";
 import { ReplicatedConfiguration } from "./replicated-configuration.ts";
+import { settingsDigests } from "./shared-settings.ts";
 
 /** The broker's side of the replicated configuration. */
 export interface ConfigurationHost extends NodeFiles {
+  /** The configuration in effect. A reload replaces the object. */
+  readonly config: Config;
   /** Called whenever the node has brought its files up to date before it joins. */
   onSynchronized(): void;
 }
@@ -58,6 +64,7 @@ export class NodeConfiguration {
   readonly #inboxes = new Map<string, RequestInbox>();
   readonly #onSynchronized: () => void;
   #serving: Promise<void> | null = null;
+  #settings: { readonly config: Config; readonly report: SettingsReport } | null = null;
   #closed = false;
 
   constructor(options: NodeConfigurationOptions, host: ConfigurationHost) {
@@ -79,6 +86,7 @@ export class NodeConfiguration {
       finish: finishInSlices,
       usage: () => space.usage(),
       members: () => readMembers(client),
+      settings: () => this.#settingsOf(host.config),
       reload: () => host.reload(),
     });
   }
@@ -146,6 +154,12 @@ export class NodeConfiguration {
     this.#closed = true;
     this.replicated.close();
     for (const inbox of this.#inboxes.values()) await inbox.close();
+  }
+
+  async #settingsOf(config: Config): Promise<SettingsReport> {
+    if (this.#settings?.config !== config)
+      this.#settings = { config, report: { version: packageVersion(), digests: await settingsDigests(config) } };
+    return this.#settings.report;
   }
 
   #find(path: string): DocumentFile | undefined {

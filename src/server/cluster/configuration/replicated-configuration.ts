@@ -3,7 +3,7 @@ import { AkasaError, type Clock, type Logger, pause, type Random, Semaphore } fr
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
-import { abstains, isVouchedFor, votesOn } from "./agreement.ts";
+import { abstains, copiesOf, isVouchedFor } from "./agreement.ts";
 import {
   type DocumentChange,
   type DocumentFile,
@@ -12,11 +12,11 @@ import {
   type Member,
   type NodeFiles,
   type NodeReport,
-  outlastsAbsence,
+  type SettingsReport,
 } from "./document.ts";
 import type { DocumentDisk } from "./document-disk.ts";
 import { CommitUncertain, DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
-import { driftIn } from "./drift.ts";
+import { driftIn, settingsDriftIn } from "./drift.ts";
 import { LocalDocument } from "./local-document.ts";
 
 /** Dependencies of a {@link ReplicatedConfiguration}. */
@@ -26,6 +26,8 @@ export interface ReplicatedConfigurationOptions extends Omit<DocumentStoreOption
   readonly disk: DocumentDisk;
   /** Reads the node list from etcd. */
   readonly members: () => Promise<readonly Member[]>;
+  /** Default: the configuration file is not compared. */
+  readonly settings?: () => Promise<SettingsReport>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -123,8 +125,7 @@ export class ReplicatedConfiguration {
     const founder = members.find(({ isFounder }) => isFounder === true) ?? highest;
     if (founder !== undefined && founder.name !== this.#options.node && !this.#store.reports.has(founder.name))
       return `${founder.name} may have the configuration; start that node, or delete managed/.new and restart to do without it`;
-    const lost = this.#store.reports.get(this.#options.node);
-    const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports, lost));
+    const lacking = required.filter((local) => !local.isHeld && !isVouchedFor(local, reports));
     if (lacking.length === 0) return null;
     const advice = "run akasa cluster import-config on the node that has the correct files, or copy them to this node";
     return `etcd does not hold ${lacking.map(({ file }) => file.id).join(", ")} yet; ${advice}`;
@@ -138,8 +139,8 @@ export class ReplicatedConfiguration {
         throw explained(error);
       });
     const reports = this.#reportsOf(members);
-    const differs = ({ file, report }: LocalDocument): boolean =>
-      votesOn(file, reports).some(({ digest }) => digest !== report.digest);
+    const differs = (local: LocalDocument): boolean =>
+      copiesOf(local, reports).some(({ digest }) => digest !== local.report.digest);
     const managed = this.#listDocuments(reports.flatMap(Object.keys)).filter(({ file }) => file.isManaged === true);
     return managed.filter((local) => (!local.isHeld && !local.isBlank) || local.mayDisagree || differs(local));
   }
@@ -184,8 +185,12 @@ export class ReplicatedConfiguration {
 
   /** The drift among these nodes, from their latest reports. */
   driftAmong(nodes: readonly string[]): readonly ConfigurationDrift[] {
-    const { reports, heads } = this.#store;
-    return driftIn(new Map([...reports].filter(([node]) => nodes.includes(node))), heads);
+    const { reports, heads, settings } = this.#store;
+    const isAmong = ([node]: readonly [string, unknown]): boolean => nodes.includes(node);
+    return [
+      ...driftIn(new Map([...reports].filter(isAmong)), heads),
+      ...settingsDriftIn([...settings].filter(isAmong)),
+    ];
   }
 
   /**
@@ -324,8 +329,7 @@ export class ReplicatedConfiguration {
       ...Array.from(this.#store.heads, ([id, { version }]) => [id, { version: 0, digest: "", failedVersion: version }]),
       ...documents.map((local) => [local.file.id, { ...local.report, ...(isAbstention(local) && { abstains: true }) }]),
     ]) as NodeReport;
-    if (JSON.stringify(report) === JSON.stringify(this.#store.reports.get(node))) return isScan;
-    await this.#store.report(node, report).catch(() => {
+    await this.#store.report(node, report, await this.#options.settings?.()).catch(() => {
       // The next pass retries. A node must be able to start while etcd is full, because it helps to free space.
     });
     return isScan;
@@ -413,11 +417,11 @@ export class ReplicatedConfiguration {
   async #adoptIfAgreed(local: LocalDocument, members: readonly Member[]): Promise<void> {
     const { id, isManaged, lines } = local.file;
     const head = this.#store.heads.get(id);
-    const votes = votesOn(outlastsAbsence(local.file) && !local.isHeld ? { id } : local.file, this.#reportsOf(members));
+    const copies = copiesOf(local, this.#reportsOf(members));
     const { isSaved } = local;
     const agrees = ({ digest, version, isReadOnly }: FileReport): boolean =>
       digest === local.report.digest && (version === (head?.version ?? 0) || isReadOnly === true);
-    const isAgreed = lines?.onlyGrows === true || ((votes.length > 0 || head !== undefined) && votes.every(agrees));
+    const isAgreed = lines?.onlyGrows === true || ((copies.length > 0 || head !== undefined) && copies.every(agrees));
     if (!(isSaved || isAgreed) || !agrees(local.report) || (local.isHeld && !local.mayDisagree)) return;
     try {
       const change = await (isManaged === true ? local.asImport() : head && local.retirement(head));

@@ -3,7 +3,14 @@ import { once } from "node:events";
 import type { RequestListener } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { Socket } from "node:net";
-import { cannotListen, type Clock, errorDetail, type Logger, nodeHttp } from "../../../foundation/base/mod.ts";
+import {
+  cannotListen,
+  type Clock,
+  errorDetail,
+  type Logger,
+  systemCode,
+  nodeHttp,
+} from "../../../foundation/base/mod.ts";
 import { sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type EtcdMember, hasRun, majorityOf, peerUrlOf } from "./etcd-members.ts";
 import { followRenewals, type NodeTls } from "../peer/node-tls.ts";
@@ -15,7 +22,8 @@ export type ProbeResult =
   | { readonly kind: "member"; readonly members: readonly EtcdMember[] }
   /** An empty node that would bootstrap a cluster with the members at these peer URLs. */
   | { readonly kind: "empty"; readonly founders: readonly string[] }
-  | { readonly kind: "silent"; readonly reason: string };
+  /** `isUntrusted`: the peer has responded with a certificate from an unknown CA. */
+  | { readonly kind: "silent"; readonly reason: string; readonly isUntrusted?: true };
 
 /** The next step for a node that has no etcd member yet. */
 export type BootstrapStep =
@@ -76,7 +84,8 @@ export async function probePeer(url: string, options: ProbeOptions): Promise<Pro
     const { status, body } = await readPeer(new URL(membersPath, url), options);
     return answerOf(status, body);
   } catch (error) {
-    return { kind: "silent", reason: errorDetail(error) };
+    const isUntrusted = /^UNABLE_TO_VERIFY|^SELF_SIGNED/.test(systemCode(error) ?? "");
+    return { kind: "silent", reason: errorDetail(error), ...(isUntrusted && { isUntrusted }) };
   }
 }
 

@@ -18,6 +18,9 @@ export const versionsKey = "akasa/versions";
 /** Key of the pending order of `akasa cluster upgrade-etcd`. */
 export const upgradeKey = "akasa/etcd-upgrade";
 
+/** Key of the pending replacement of the cluster CA; see `KeyRound`. */
+export const keyRoundKey = "akasa/key-round";
+
 /** Prefixes of Akasa's other etcd keys. */
 export const Prefix = {
   /** `node/<node>`: a running node, attached to its lease; see `NodeEntry`. */

@@ -22,6 +22,9 @@ export const oldestMinor = 4;
 /** The minor version that Akasa ships. A newer version is used only if it is requested, or if there is no other. */
 export const currentMinor = 7;
 
+/** Where an operator gets etcd. */
+export const installAdvice = "copy etcd from https://github.com/etcd-io/etcd/releases to /usr/local/bin";
+
 /** The minor version of a supported etcd. Null for anything else, such as the 3.0.0 of an undecided cluster. */
 export function minorOf(version: unknown): number | null {
   const minor = typeof version === "string" ? Number(/^3\.(\d+)(?:\.|$)/.exec(version)?.[1]) : 0;
@@ -56,7 +59,7 @@ export async function findEtcdPrograms(): Promise<readonly EtcdProgram[]> {
     }
   }
   if (found.length === 0) {
-    const source = "the akasa-etcd archive of the release; Debian's older etcd-server also works";
+    const source = `${installAdvice}; Debian's older etcd-server also works`;
     const advice = `install etcd 3.${currentMinor} (${source}), or set cluster.etcd to an external cluster`;
     throw new AkasaError("config_invalid", `cluster.etcd: not set, and etcd ${problem}: ${advice}`);
   }

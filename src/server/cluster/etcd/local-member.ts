@@ -58,6 +58,12 @@ export class LocalMember {
     await this.#process?.stop();
   }
 
+  /** Stops at once. A clean shutdown would wait for the streams of etcd's clients, without serving them. */
+  kill(): Promise<void> {
+    this.#process?.kill();
+    return this.stop();
+  }
+
   async #run(plan: () => Promise<MemberSettings>): Promise<void> {
     const { clock, logger } = this.#options;
     const reason = await this.#runOnce(plan).catch(String);

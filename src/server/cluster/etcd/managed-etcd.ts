@@ -1,4 +1,4 @@
-import { AkasaError, pause } from "../../../foundation/base/mod.ts";
+import { AkasaError, pause, Semaphore } from "../../../foundation/base/mod.ts";
 import type { EtcdStatus } from "../../shard/mod.ts";
 import {
   clientUrlsOf,
@@ -18,12 +18,20 @@ import { takeUpgradeOrder } from "./etcd-upgrade.ts";
 import { LocalMember } from "./local-member.ts";
 import { countDamagedCopies, damagedCopiesMax, setDataAside } from "./member-damage.ts";
 import { checkQuorumWithout } from "./member-health.ts";
+import { writeMemberTls } from "./member-tls.ts";
+import type { NodeTls } from "../peer/node-tls.ts";
 import { MemberSurvey } from "./member-survey.ts";
 import type { Obstacle } from "../node/join-status.ts";
 import { type Membership, readClusterState } from "../node/membership.ts";
 import { memberNames } from "../node/witness.ts";
 import { memberOf } from "../../../foundation/config/mod.ts";
-import { enrollLearner, planMemberStartup, type MemberOptions, programForLearner } from "./member-startup.ts";
+import {
+  enrollLearner,
+  planMemberStartup,
+  type MemberOptions,
+  programForLearner,
+  programForRestart,
+} from "./member-startup.ts";
 import { retryUntilAvailable } from "../node/retry.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
 
@@ -72,10 +80,15 @@ export class ManagedEtcd {
   #failedProbes = 0;
   #lastFailure = "";
   #isStopping = false;
+  /** The CAs with which the local member has started. */
+  #trusted: string;
+  /** Keeps the supervision from taking a planned restart for a failure, which would move a floating address. */
+  readonly #turn = new Semaphore(1);
 
   private constructor(options: MemberOptions, settings: MemberSettings | null) {
     this.#options = options;
     this.#survey = new MemberSurvey(options.client);
+    this.#trusted = trustedBy(options.tls);
     this.#run(settings);
   }
 
@@ -148,6 +161,30 @@ export class ManagedEtcd {
     }
   }
 
+  /**
+   * Gives the local member new certificates. Restarts it if the CAs have changed, because etcd reads them only once.
+   * @throws Error if a restart is due while a member is not healthy
+   */
+  useTls(tls: NodeTls): Promise<void> {
+    return this.#turn.run(async () => {
+      const member = this.#member;
+      if (member === null) return;
+      await writeMemberTls(member.settings.folder, tls);
+      if (this.#trusted === trustedBy(tls)) return;
+      const unhealthy = (await this.#refresh()).members.find(({ state }) => state !== "healthy");
+      if (unhealthy !== undefined) throw new Error(`the etcd member ${unhealthy.url} is not healthy`);
+      const program = await programForRestart(this.#options, member.settings.folder);
+      await this.#handOverLeadership(member);
+      await member.kill();
+      this.#trusted = trustedBy(tls);
+      this.#run({ ...member.settings, program, beginning: { kind: "again" } });
+      await this.#awaitFirstRead(
+        this.#listed.find((each) => peerUrlOf(each) === member.settings.peer),
+        this.restarts,
+      );
+    });
+  }
+
   /** Updates the client with the current member list. @throws EtcdUnavailable, EtcdError */
   async follow(): Promise<void> {
     this.#useMembers(await listMembers(this.#options.client));
@@ -210,12 +247,15 @@ export class ManagedEtcd {
   }
 
   /** Gives a starting member some time, so that a healthy node is ready as soon as it listens. */
-  async #awaitFirstRead(own: NumberedMember | undefined): Promise<void> {
+  async #awaitFirstRead(own: NumberedMember | undefined, restarts = 0): Promise<void> {
     const { clock } = this.#options;
     if (own === undefined || this.#member === null) return;
     using survey = new MemberSurvey(this.#options.client);
     const member = { ...own, clientURLs: [this.#member.settings.client] };
-    for (const until = clock.now() + firstReadMilliseconds; this.restarts === 0 && clock.now() < until;) {
+    for (
+      const until = clock.now() + firstReadMilliseconds;
+      this.restarts === restarts && !this.#isStopping && clock.now() < until;
+    ) {
       if ((await survey.probe(member)).state === "healthy") return this.#noteHealthy();
       await pause(clock, pollMilliseconds.short);
     }
@@ -226,10 +266,12 @@ export class ManagedEtcd {
     const { clock, logger } = this.#options;
     while (!this.#isStopping) {
       try {
-        const { restarts } = this;
-        const status = await this.#refresh();
-        // After an exit during the survey, its result is out of date.
-        if (this.#member !== null && restarts === this.restarts) await this.#reconcile(this.#member, status);
+        await this.#turn.run(async () => {
+          const { restarts } = this;
+          const status = await this.#refresh();
+          // After an exit during the survey, its result is out of date.
+          if (this.#member !== null && restarts === this.restarts) await this.#reconcile(this.#member, status);
+        });
       } catch (error) {
         const reason = String(error);
         const level = this.#state === "healthy" || reason === this.#lastFailure ? "debug" : "warn";
@@ -307,7 +349,14 @@ export class ManagedEtcd {
     if (program === undefined) return logger.error("etcd upgrade skipped: the next version is not installed", { from });
     logger.info("upgrading the local etcd member", { from, to: program.version });
     this.#state = "down";
-    // etcd transfers leadership only after its clients have left, but this node keeps its streams open.
+    await this.#handOverLeadership(member);
+    await member.stop();
+    this.#run({ ...member.settings, program, beginning: { kind: "again" } });
+  }
+
+  /** etcd transfers leadership only after its clients have left, but this node keeps its streams open. */
+  async #handOverLeadership(member: LocalMember): Promise<void> {
+    const { client } = this.#options;
     const successor = this.#listed.find((each) => peerUrlOf(each) !== member.settings.peer);
     if (successor !== undefined && (await leaderOf(client).catch(() => null)) === member.settings.client) {
       using own = client.limitedTo([member.settings.client]);
@@ -315,8 +364,6 @@ export class ManagedEtcd {
         // The other members hold an election instead.
       });
     }
-    await member.stop();
-    this.#run({ ...member.settings, program, beginning: { kind: "again" } });
   }
 
   #peersOf(names: readonly string[]): ReadonlySet<string> {
@@ -340,4 +387,9 @@ export class ManagedEtcd {
     };
     this.#member = settings === null ? null : new LocalMember(this.#options, settings, onExit);
   }
+}
+
+/** Identifies a set of CAs, whatever their order. */
+function trustedBy(tls: NodeTls | null): string {
+  return (tls?.ca ?? "").split("-----BEGIN").toSorted().join();
 }

@@ -16,6 +16,7 @@ import { portOf } from "./etcd-members.ts";
 import { memberOf } from "../../../foundation/config/mod.ts";
 import { DiskStore, holdsStore } from "../../../storage/store/mod.ts";
 import { writeMemberTls } from "./member-tls.ts";
+import { changedAddressAdvice } from "../node/changed-address.ts";
 import { addressOf, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
@@ -93,6 +94,10 @@ async function awaitPort(host: string, port: number, { until, clock }: { until: 
       return;
     } catch (error) {
       const { code = "" } = error as NodeJS.ErrnoException;
+      if (code === "EADDRNOTAVAIL") {
+        const what = `cannot listen on ${host}:${port} (etcd port), because this machine does not have that address`;
+        throw new AkasaError("address_not_available", `${what}: ${changedAddressAdvice}`, { cause: error });
+      }
       if (code !== "EADDRINUSE" || clock.now() > until) {
         throw cannotListen(code, `${host}:${port} (etcd port)`, {
           key: "cluster.nodes",

@@ -135,7 +135,10 @@ async function restartMember(
 ): Promise<MemberSettings | null> {
   const { config, name, client } = options;
   const own = memberOf(config.cluster, name);
-  const lists = (await probePeers(options)).flatMap((answer) => (answer.kind === "member" ? [answer.members] : []));
+  const answers = await probePeers(options);
+  if (usesClusterCa(config) && answers.some((answer) => answer.kind === "silent" && answer.isUntrusted === true))
+    options.logger.warn("a peer has another cluster CA; if this machine was removed, join it again with a token");
+  const lists = answers.flatMap((answer) => (answer.kind === "member" ? [answer.members] : []));
   const members = lists.find((list) => list.some(hasRun)) ?? [];
   const isOwn = (member: EtcdMember): boolean => peerUrlOf(member) === own.peer;
   const others = clientUrlsOf(members.filter((member) => !isOwn(member)));

@@ -2,7 +2,14 @@
 // member commits Raft entries that crash the other members at every start.
 import { AkasaError } from "../../../foundation/base/mod.ts";
 import { type ProbeOptions, readPeer } from "./bootstrap.ts";
-import { currentMinor, type EtcdProgram, minorOf, oldestMinor } from "./etcd-programs.ts";
+import {
+  currentMinor,
+  type EtcdProgram,
+  findEtcdPrograms,
+  installAdvice,
+  minorOf,
+  oldestMinor,
+} from "./etcd-programs.ts";
 
 /** What another node's etcd peer URL reports about versions. */
 export type PeerVersion =
@@ -63,7 +70,7 @@ export function programForMember(
   if (wanted > newest) {
     throw refusal(`the local member needs etcd 3.${wanted}, but other members run 3.${Math.min(...servers)}`);
   }
-  const advice = `put etcd 3.${wanted} in the PATH; to change the version, use akasa cluster upgrade-etcd`;
+  const advice = `put etcd 3.${wanted} in the PATH (${installAdvice}); to change the version, use akasa cluster upgrade-etcd`;
   throw refusal(`the cluster uses etcd 3.${wanted}, but this node has only ${namesOf(programs)}: ${advice}`);
 }
 
@@ -82,6 +89,14 @@ export function programForFounder(programs: readonly EtcdProgram[], peers: reado
   if (program !== undefined) return program;
   const advice = "install the same version on all storage nodes";
   throw refusal(`the nodes have no etcd version in common, and this node has ${namesOf(programs)}: ${advice}`);
+}
+
+/**
+ * Checks that this machine can run a member beside the member at a peer URL.
+ * @throws AkasaError `config_invalid` if it has no etcd, or no compatible version
+ */
+export async function checkEtcdForJoin(peer: string, options: ProbeOptions): Promise<void> {
+  programForMember(await findEtcdPrograms(), { server: null, cluster: null }, [await probeVersion(peer, options)]);
 }
 
 function namesOf(programs: readonly EtcdProgram[]): string {

@@ -11,16 +11,20 @@ import {
 import { saveDocuments } from "../configuration/document-store.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { namesOf, newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
+import { namesOf, newLogId, type Recovery, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
 import { homesOf } from "../node/slot-homes.ts";
 import { changeSharedBans } from "../node/cluster-bans.ts";
 import { textKey } from "../etcd/text-key.ts";
-import { bansKey } from "../etcd/etcd-keys.ts";
+import { bansKey, keyRoundKey, transact } from "../etcd/etcd-keys.ts";
+import { KeyFiles } from "../keys/key-files.ts";
+import { newKeyRound } from "../keys/key-round.ts";
+import { withKnownNodes } from "../node/known-nodes.ts";
+import { readLineage, saveLineage } from "../node/recovery-watch.ts";
 import type { MemberOptions } from "../etcd/member-startup.ts";
 import { hasPartialSnapshot } from "./catch-up.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
-import { nodeName } from "../../../foundation/config/mod.ts";
+import { nodeName, usesClusterCa } from "../../../foundation/config/mod.ts";
 import {
   formatFile,
   isDataFolder,
@@ -88,6 +92,7 @@ export async function recoverFromNode(
   const node = await ownName(cluster);
   await checkOwner(path);
   const { position, slots, ...counts } = await readFolder(path, dependencies);
+  if (usesClusterCa(config)) new KeyFiles(config).finishInstall();
   const tls = readClusterTls(cluster);
   const client = etcdClientOf(cluster, dependencies.clock, tls);
   const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };
@@ -116,15 +121,38 @@ export async function recoverFromNode(
   if (report.hasLog) await replayLog(options, position.log);
   const bans = report.hasLog ? ((await textKey(client, bansKey).read()).text ?? "") : "";
   const writeDocuments = report.hasLog ? await saveDocuments(client) : null;
+  const hasKeyRound = report.hasLog && ((await textKey(client, keyRoundKey).read()).text ?? "null") !== "null";
+  const recovery = await nextRecovery(options, state, position.log);
   await etcd?.replaceMember();
+  if (hasKeyRound) await transact(client, [newKeyRound()]);
   await writeDocuments?.();
   if (bans !== "") await changeSharedBans(client, () => bans);
-  await startNewLog(options, state, slots);
+  await startNewLog(options, state, slots, recovery);
   return report;
 }
 
+/** The new recovery is newer than every recovery that this machine knows, including one that has rejected it. */
+async function nextRecovery(options: MemberOptions, state: ClusterState | null, log: bigint): Promise<Recovery> {
+  const { config, name: node, clock } = options;
+  const saved = await readLineage(options);
+  const earlier = [state?.recovery, saved?.recovery, saved?.supersededBy].filter((each) => each !== undefined);
+  const machines = new Set([
+    ...(state === null ? (await withKnownNodes(config)).cluster.nodes.map(nodeName) : namesOf(state.list)),
+    ...(state?.witness === undefined ? [] : [state.witness.name]),
+    ...earlier.flatMap((each) => [each.node, ...each.lost]),
+  ]);
+  machines.delete(node);
+  const replaces = new Set([...earlier.flatMap((each) => each.replaces), `${log}`]);
+  return { replaces: [...replaces], node, time: clock.wallTime(), lost: [...machines] };
+}
+
 /** Makes this node the only node of the cluster. Afterwards it can be started, and other nodes can join. */
-async function startNewLog(options: MemberOptions, state: ClusterState | null, slots: number): Promise<void> {
+async function startNewLog(
+  options: MemberOptions,
+  state: ClusterState | null,
+  slots: number,
+  recovery: Recovery,
+): Promise<void> {
   const { config, client, name: own } = options;
   const log = newLogId();
   const names = state?.list.map(({ name }) => name) ?? config.cluster.nodes.map(nodeName);
@@ -139,8 +167,10 @@ async function startNewLog(options: MemberOptions, state: ClusterState | null, s
     nodes,
     homes,
     singleCopyDefault,
-    removedWitnesses: state?.removedWitnesses,
+    removedWitnesses: [...(state?.removedWitnesses ?? []), ...(state?.witness ? [state.witness.name] : [])],
+    recovery,
   });
+  if (config.cluster.etcd.length === 0) await saveLineage(options, { log: `${log}`, recovery, oldTls: options.tls });
   await using store = await DiskStore.open(config.data_dir);
   // The lost part of the log may have reserved numbers that flows have used.
   await skipFlowNumbers(store.database);

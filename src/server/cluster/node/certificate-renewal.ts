@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { type Clock, errorDetail, type Logger, pause } from "../../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger } from "../../../foundation/base/mod.ts";
 import { writeMemberTls } from "../etcd/member-tls.ts";
 import { checkHandshake, expiryOf, type NodeTls } from "../peer/node-tls.ts";
 
@@ -17,7 +17,6 @@ export interface CertificateRenewalOptions {
   readonly logger: Logger;
 }
 
-const pollMilliseconds = 2000;
 const dayMilliseconds = 86_400_000;
 const warnedDays = 14;
 
@@ -32,11 +31,6 @@ export class CertificateRenewal {
 
   constructor(options: CertificateRenewalOptions) {
     this.#options = options;
-  }
-
-  /** Checks the files periodically. Never rejects. */
-  async run(isOver: () => boolean): Promise<void> {
-    for (; !isOver(); await pause(this.#options.clock, pollMilliseconds)) await this.check();
   }
 
   /** Checks the files once. Never rejects. */

@@ -11,6 +11,7 @@ import {
   parseNodeAddress,
 } from "../../../foundation/config/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
+import { changedAddressAdvice } from "./changed-address.ts";
 import { ensureNodeList, namesOf } from "./node-list.ts";
 import { recordWitness } from "./witness.ts";
 import type { NodeTls } from "../peer/relay.ts";
@@ -69,7 +70,7 @@ export async function ownName(
   const which = name === undefined ? "no entry of cluster.nodes matches" : "several entries of cluster.nodes match";
   throw new AkasaError(
     "config_invalid",
-    `cluster.node: missing, and ${which} this machine; set it to one of the entries`,
+    `cluster.node: missing, and ${which} this machine; set it to one of the entries${name === undefined ? `; ${changedAddressAdvice}` : ""}`,
   );
 }
 

@@ -69,6 +69,8 @@ export class ClusterNode implements ClusterPeers {
   readonly listeners: ThreadListeners = homeSlotListeners(() => this.homeSlots);
   readonly bans: ClusterBans;
   readonly configuration: NodeConfiguration;
+  readonly keys: ConnectedNode["keys"];
+  readonly #recoveries: ConnectedNode["recoveries"];
   /** A preloaded thread that speeds up a failover. */
   readonly #spare = new SpareThread();
   /** Creates the threads of the local shards. */
@@ -106,7 +108,7 @@ export class ClusterNode implements ClusterPeers {
   /** Wakes up the reconcile loop. */
   #reconcileNow: () => void = () => {};
 
-  private constructor({ options, etcd, steps }: ConnectedNode, host: ConfigurationHost) {
+  private constructor({ options, etcd, steps, keys, recoveries }: ConnectedNode, host: ConfigurationHost) {
     const health = new ReplicaHealth(options.config.data_dir, options);
     this.#options = {
       ...options,
@@ -114,10 +116,12 @@ export class ClusterNode implements ClusterPeers {
       onGone: (sign) => this.#lost(health.state === "intact" ? "dead" : "corrupt", sign),
       onEvicted: () => this.#reconcileNow(),
       clients: () => this.#status.clients,
-      isStopping: () => this.#state === "stopped",
+      isStopping: () => this.#state === "stopped" || options.isStopping(),
     };
     this.#steps = steps;
     this.#etcd = etcd;
+    this.keys = keys;
+    this.#recoveries = recoveries;
     this.bans = new ClusterBans(options.client, options.clock);
     this.configuration = new NodeConfiguration(options, host);
     this.#changes = new NodeChanges(this.#options, etcd, () => this.#latest);
@@ -209,6 +213,7 @@ export class ClusterNode implements ClusterPeers {
       ...(spaceProblem === null ? {} : { spaceProblem: spaceMessages[spaceProblem] }),
       allowsSingleCopy: allowsSingleCopy(config.cluster.allow_single_copy, this.#latest ?? {}),
       isAddressUnassigned: this.#latest !== null && isAddressUnassigned(this.#latest),
+      keyReplacement: this.keys?.progress ?? null,
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
     };
@@ -237,6 +242,10 @@ export class ClusterNode implements ClusterPeers {
     this.#on("started");
     this.bans.onChange = (text) => threads.setClusterBans(text);
     this.#reconcileLoop = this.#runReconcileLoop(threads);
+    void this.#recoveries?.rejected.then(({ message: reason }) => {
+      this.#options.logger.error("a newer recovery has replaced this cluster; shutting down", { reason });
+      this.onLeft();
+    });
   }
 
   async nextShard(slot: number): Promise<number> {
@@ -272,8 +281,11 @@ export class ClusterNode implements ClusterPeers {
     return { ...textKey(client, `${keyPrefix}${id}`), peers };
   }
 
-  change(change: ClusterChange): Promise<ClusterAddresses> {
-    return this.#changes.apply(change);
+  async change(change: ClusterChange): Promise<ClusterAddresses> {
+    const addresses = await this.#changes.apply(change);
+    // The next status must show the key replacement that a removal has started.
+    await this.keys?.refresh().catch(() => null);
+    return addresses;
   }
 
   readonly changeDrain: ClusterPeers["changeDrain"] = (change) => keepProcessAlive(() => this.#drain.change(change));
@@ -300,7 +312,10 @@ export class ClusterNode implements ClusterPeers {
     this.#current = null;
     await this.#spare.close();
     const etcd = this.#etcd;
-    if (etcd !== null) await keepProcessAlive(() => (this.#end.cause === "removed" ? etcd.leave() : etcd.stop()));
+    if (this.#end.cause === "removed") await keepProcessAlive(async () => this.#recoveries?.check());
+    // The members of a replaced cluster stay intact, because they may have messages that the recovery lacks.
+    const isRemoved = this.#end.cause === "removed" && !this.#recoveries?.rejection;
+    if (etcd !== null) await keepProcessAlive(() => (isRemoved ? etcd.leave() : etcd.stop()));
     this.#options.client.close();
   }
 

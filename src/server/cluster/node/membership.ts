@@ -91,6 +91,8 @@ export interface ClusterState {
   readonly witness?: NodeList["witness"];
   readonly singleCopyDefault?: NodeList["singleCopyDefault"];
   readonly removedWitnesses?: NodeList["removedWitnesses"];
+  readonly admittedWitness?: NodeList["admittedWitness"];
+  readonly recovery?: NodeList["recovery"];
   readonly restoredOn?: NodeList["restoredOn"];
   /** Running nodes, by node index. */
   readonly nodes: ReadonlyMap<number, Revised<NodeEntry>>;
@@ -384,6 +386,8 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     list: whole.nodes,
     homes: homesOf(whole),
     witness: whole.witness,
+    admittedWitness: whole.admittedWitness,
+    recovery: whole.recovery,
     removedWitnesses: whole.removedWitnesses,
     singleCopyDefault: whole.singleCopyDefault,
     nodes: new Map(nodes.map((entry) => [numberOf(entry, Prefix.node), withRevision(entry) as Revised<NodeEntry>])),

@@ -1,8 +1,15 @@
 import { AkasaError, errorDetail, pause } from "../../../foundation/base/mod.ts";
-import { isLocal, memberPortsProblem, nodeName, parseNodeAddress } from "../../../foundation/config/mod.ts";
+import {
+  isLocal,
+  memberPortsProblem,
+  nodeName,
+  parseNodeAddress,
+  usesClusterCa,
+} from "../../../foundation/config/mod.ts";
 import type { ClusterAddresses, ClusterChange } from "../../shard/mod.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { leaveCheck } from "../etcd/leave-check.ts";
+import { newKeyRound } from "../keys/key-round.ts";
 import { readNodes } from "./cluster-view.ts";
 import { type IncarnationOptions, isLive } from "./incarnation.ts";
 import type { ClusterState } from "./membership.ts";
@@ -73,13 +80,15 @@ export class NodeChanges {
       .filter(({ stores, state }) => stores && state === "running")
       .map((node) => node.name);
     const checkMajority = this.#etcd === null ? null : await leaveCheck(client, config.cluster, name);
-    const list = await removeFromNodeList(client, name, (storing) => {
+    const check = (storing: readonly string[]): void => {
       // Exclude nodes that were just removed but are still running.
       const staying = running.filter((other) => other !== name && storing.includes(other));
       if (staying.length === 0)
         throw new AkasaError("usage", `no other storage node is running to take over from ${name}`);
       checkMajority?.(staying);
-    });
+    };
+    const replacesKeys = this.#etcd !== null && usesClusterCa(config);
+    const list = await removeFromNodeList(client, name, check, replacesKeys ? [newKeyRound()] : []);
     await this.#etcd?.removeLeft().catch(() => {
       // The reconcile loop retries.
     });

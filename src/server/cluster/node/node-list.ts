@@ -26,6 +26,18 @@ export interface ListedNode {
   readonly servesOnly?: boolean;
 }
 
+/** The latest `akasa cluster recover` in the history of a cluster. */
+export interface Recovery {
+  /** The logs of the earlier clusters, oldest first. Their count is the number of the recovery. */
+  readonly replaces: readonly string[];
+  /** The surviving node. */
+  readonly node: string;
+  /** Milliseconds since 1970. */
+  readonly time: number;
+  /** The machines of the earlier clusters that have not run in this cluster yet. */
+  readonly lost: readonly string[];
+}
+
 /** The cluster's identity and its nodes, stored as one etcd value. */
 export interface NodeList {
   /** The log ID, a 64-bit integer. */
@@ -44,6 +56,12 @@ export interface NodeList {
   readonly singleCopyDefault?: boolean | undefined;
   /** Former witnesses, which must not add themselves again. Default: none. */
   readonly removedWitnesses?: readonly string[] | undefined;
+  /** A witness that was admitted, and has not started yet. */
+  readonly admittedWitness?: string | undefined;
+  /** Present if the cluster was created by a recovery. */
+  readonly recovery?: Recovery | undefined;
+  /** Present if a newer recovery has replaced this cluster. All nodes have then been removed. */
+  readonly supersededBy?: Recovery | undefined;
   /** The node that had the data, if the cluster was created by a restore. */
   readonly restoredOn?: string;
 }
@@ -102,23 +120,26 @@ export async function addToNodeList(client: EtcdClient, name: string, stores: nu
 export function admitWitness(client: EtcdClient, name: string): Promise<NodeList> {
   return changeNodeList(client, (before) => {
     const list = known(before);
-    return { list: { ...list, removedWitnesses: list.removedWitnesses?.filter((each) => each !== name) } };
+    const removedWitnesses = list.removedWitnesses?.filter((each) => each !== name);
+    return { list: { ...list, removedWitnesses, admittedWitness: name } };
   });
 }
 
 /**
  * Removes a node from the cluster. If the node is running, it notices the removal and shuts down.
  * @param check throws to veto the removal. It receives the storage nodes, and runs again after a concurrent change.
+ * @param also further operations for the same transaction
  * @throws AkasaError `usage`; EtcdUnavailable, EtcdError
  */
 export function removeFromNodeList(
   client: EtcdClient,
   name: string,
   check: (storing: readonly string[]) => void,
+  also: readonly object[] = [],
 ): Promise<NodeList> {
   return changeNodeList(client, (before) => {
     const { nodes, ...rest } = known(before);
-    if (rest.witness?.name === name) {
+    if ((rest.witness?.name ?? rest.admittedWitness) === name && !namesOf(nodes).includes(name)) {
       check(storageNodeNames(nodes));
       const removedWitnesses = [...(rest.removedWitnesses ?? []), name];
       return {
@@ -127,8 +148,10 @@ export function removeFromNodeList(
           nodes,
           removedWitnesses,
           witness: undefined,
-          singleCopyDefault: rest.singleCopyDefault ?? false,
+          admittedWitness: undefined,
+          singleCopyDefault: rest.singleCopyDefault ?? (rest.witness && false),
         },
+        also,
       };
     }
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
@@ -137,9 +160,14 @@ export function removeFromNodeList(
       throw usage(`${name} is the only storage node: no other node could take over its sessions`);
     }
     check(storageNodeNames(nodes));
-    const list = { ...rest, nodes: nodes.map((node, at) => (at === number ? { ...node, hasLeft: true } : node)) };
+    const admittedWitness = rest.admittedWitness === name ? undefined : rest.admittedWitness;
+    const list = {
+      ...rest,
+      admittedWitness,
+      nodes: nodes.map((node, at) => (at === number ? { ...node, hasLeft: true } : node)),
+    };
     // The node no longer blocks log compaction.
-    return { list, also: [{ request_delete_range: { key: encoded(`${Prefix.position}${number}`) } }] };
+    return { list, also: [...also, { request_delete_range: { key: encoded(`${Prefix.position}${number}`) } }] };
   });
 }
 

@@ -25,6 +25,6 @@ export async function recordWitness(client: EtcdClient, name: string): Promise<v
     if (other !== name || namesOf(list.nodes).includes(name))
       throw new AkasaError("config_invalid", `cluster.witness: first remove ${other} with akasa cluster leave`);
     const singleCopyDefault = list.singleCopyDefault ?? list.witness === undefined;
-    return { list: { ...list, singleCopyDefault, witness: { name, etcdVersions } } };
+    return { list: { ...list, singleCopyDefault, admittedWitness: undefined, witness: { name, etcdVersions } } };
   });
 }

@@ -13,20 +13,25 @@ export interface NodeTls {
   readonly key: string;
 }
 
-/** Makes a TLS server present the current certificate to each new connection. */
+/** Makes a TLS server use the current certificate and CAs for each new connection. */
 export function followRenewals(server: TcpServer, tls: NodeTls | null): void {
   if (tls === null || !(server instanceof Server)) return;
-  let presented = tls.cert;
+  let presented = tls.cert + tls.ca;
   server.prependListener("connection", () => {
-    if (presented !== tls.cert) server.setSecureContext(tls);
-    presented = tls.cert;
+    if (presented !== tls.cert + tls.ca) server.setSecureContext(tls);
+    presented = tls.cert + tls.ca;
   });
 }
 
 /** When the first certificate of the chain expires, in milliseconds since 1970. */
 export function expiryOf({ cert }: NodeTls): number {
-  const chain = cert.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return Math.min(...chain.map((pem) => new X509Certificate(pem).validToDate.getTime()));
+  return Math.min(...certificatesIn(cert).map(({ validToDate }) => validToDate.getTime()));
+}
+
+/** The certificates of a PEM file, in their order. */
+export function certificatesIn(text: string): X509Certificate[] {
+  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+  return blocks.map((pem) => new X509Certificate(pem));
 }
 
 /** Runs a handshake in memory. Rejects if a peer would not accept the certificate from a server or from a client. */

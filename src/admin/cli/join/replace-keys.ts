@@ -1,0 +1,48 @@
+// `akasa cluster replace-keys`, and the wait for a replacement that a removal has started.
+
+import { systemClock } from "../../../foundation/base/mod.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { type ApiOptions, callApi, localBrokerOf } from "../api-connection.ts";
+import { ExitCode } from "../exit-code.ts";
+import { pollDelay } from "../poll-delay.ts";
+import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
+
+type Progress = NonNullable<ApiSchemas["Cluster"]["keyReplacement"]>;
+
+const pollMilliseconds = 500;
+
+/** How long a step may take. The first step fails only for a machine that is down, and later steps restart etcd. */
+const stepMilliseconds = { first: 15_000, later: 60_000 } as const;
+
+/** Describes a replacement that is not complete. */
+export function pendingKeysText({ step, waitsFor }: Progress): string {
+  const advice = "it continues when all machines run Akasa 0.6 or later";
+  return safeText(
+    `the old keys still work: step ${step} of their replacement waits for ${waitsFor.join(", ")}; ${advice}`,
+  );
+}
+
+/** Waits while a replacement makes progress. Returns null when none is pending, and otherwise where it has stalled. */
+export async function awaitKeys(options: ApiOptions): Promise<Progress | null> {
+  for (let seen = "", until = 0; ; await pollDelay(pollMilliseconds)) {
+    // Older versions replace no keys.
+    const status = (await (await callApi(options, "/cluster")).json()) as Partial<ApiSchemas["Cluster"]>;
+    const { keyReplacement: progress = null } = status;
+    if (progress === null) return null;
+    if (seen === "") process.stderr.write("waiting for the cluster to replace its keys\n");
+    if (JSON.stringify(progress) !== seen)
+      until = systemClock.now() + stepMilliseconds[progress.step === 1 ? "first" : "later"];
+    if (systemClock.now() > until) return progress;
+    seen = JSON.stringify(progress);
+  }
+}
+
+/** @throws CommandError if the replacement stalls */
+export async function replaceKeys({ dataDir }: { readonly dataDir?: string }): Promise<void> {
+  const local = { dataDir: localBrokerOf(dataDir).dataDirectory };
+  await callApi(local, "/cluster/keys", { method: "POST", json: {} });
+  const stalled = await awaitKeys(local);
+  if (stalled !== null) throw new CommandError(ExitCode.failure, pendingKeysText(stalled));
+  process.stdout.write("All machines have new keys. Earlier keys and tokens no longer work.\n");
+}
