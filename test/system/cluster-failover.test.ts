@@ -5,9 +5,11 @@ import { run } from "../kit/mod.ts";
 
 const program = fileURLToPath(new URL("failover/main.ts", import.meta.url));
 
-test("clients of a floating address return after a power cut and an isolation, and lose no message", async (t) => {
-  const argv = [program, "--overloaded", "--keep-alive=10", "--steps=power:active,isolation:active"];
-  const { exitCode, output, errors } = await run(process.execPath, argv, { within: 540_000 }).finished;
+const seed = process.env["TEST_SEED"] ?? "1";
+
+test(`a pair with a floating address keeps its clients, messages, rules and flows for a year (seed ${seed})`, async (t) => {
+  const argv = [program, "--overloaded", "--keep-alive=10", `--year=${seed}`];
+  const { exitCode, output, errors } = await run(process.execPath, argv, { within: 590_000 }).finished;
   const reason = /^skipped: (.*)/m.exec(output)?.[1];
   if (reason !== undefined) t.skip(reason);
   else assert.equal(exitCode, 0, `${output}${errors}`);

@@ -62,6 +62,9 @@ export const subscribers: readonly string[] = ["mqttjs-persistent", "paho-persis
 export class Devices {
   /** Messages as `topic payload`. */
   readonly acknowledged: Set<string> = new Set();
+  /** While this is true, the publishers stay connected, but send nothing. */
+  isIdle = false;
+  intervalMilliseconds = 250;
   readonly #received = new Map(subscribers.map((name) => [name, new Set<string>()]));
   readonly #publishers = new Map<string, (payload: string) => void>();
   readonly #newest = new Map<string, number>();
@@ -99,6 +102,12 @@ export class Devices {
       await until(`${name} publishes again`, () => (this.#newest.get(name) ?? 0) > sent);
   }
 
+  /** Resolves when the latest message of each publisher is acknowledged. */
+  async expectAcknowledged(): Promise<void> {
+    for (const name of this.#publishers.keys())
+      await until(`${name} has its acknowledgements`, () => this.acknowledged.has(`t/${name} ${this.#sent}`));
+  }
+
   /** Resolves when each subscriber has the messages. Default: all that have been acknowledged. */
   async expectDelivered(messages: readonly string[] = [...this.acknowledged]): Promise<void> {
     for (const [name, received] of this.#received) {
@@ -110,9 +119,10 @@ export class Devices {
   }
 
   #publishNext(): void {
+    systemClock.after(this.intervalMilliseconds, () => this.#publishNext());
+    if (this.isIdle) return;
     this.#sent++;
     for (const publish of this.#publishers.values()) publish(`${this.#sent}`);
-    systemClock.after(250, () => this.#publishNext());
   }
 
   #onAcknowledged(name: string, payload: string): void {

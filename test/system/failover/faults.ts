@@ -26,14 +26,20 @@ export const faults: Readonly<Record<string, Fault>> = {
       if (machine !== site.witness) machine.startKeepalived();
     };
   },
-  /** The machine is lost with its disk. It is removed from the cluster, and an empty machine joins. */
+  /** The machine is lost with its disk. Its removal ends the access of its keys, and an empty machine joins. */
   loss(machine, site) {
     machine.powerOff();
     return async () => {
-      await site.active.shell(`akasa cluster leave ${machine.address}`);
+      const member = site.active;
+      const keys = "--cert akasa-data/managed/cluster-ca/node.crt --key akasa-data/managed/cluster-ca/node.key";
+      const readEtcd = ({ address }: Machine): Promise<string> =>
+        machine.shell(`curl -sk -m 20 --noproxy '*' ${keys} https://${address}:7884/version || echo rejected`);
       await machine.powerOn();
+      assert.match(await readEtcd(member), /etcdserver/);
+      await member.shell(`akasa cluster leave ${machine.address}`);
+      for (const other of site.machines) if (other !== machine) assert.equal(await readEtcd(other), "rejected");
       await machine.shell("rm -rf akasa.yaml akasa-data akasa-ca.crt");
-      await site.join(machine, site.active, machine === site.witness ? "witness" : "node");
+      await site.join(machine, member, machine === site.witness ? "witness" : "node");
       if (machine !== site.witness) machine.startKeepalived();
     };
   },

@@ -33,6 +33,8 @@ export class Machine {
   readonly folder: string;
   /** True: Akasa starts as a release with new wire and log versions. */
   isUpgraded = false;
+  /** The entry point of the installed release. */
+  main: string = akasaMain;
   /** Every run of Akasa and keepalived. Each appends to a log in the folder when it ends. */
   readonly services: RealClient[] = [];
   readonly #number: number;
@@ -98,7 +100,7 @@ export class Machine {
 
   /** Runs a script in the machine's folder, with the command `akasa`, and returns its output. */
   async shell(script: string): Promise<string> {
-    const command = `akasa() { "${process.execPath}" "${akasaMain}" "$@"; }`;
+    const command = `akasa() { "${process.execPath}" "${this.main}" "$@"; }`;
     const { exitCode, output, errors } = await this.#run(["sh", "-ec", `${command}\n${script}`]).finished;
     assert.equal(exitCode, 0, `${script}\n${output}${errors}`);
     return output.trim();
@@ -109,7 +111,7 @@ export class Machine {
       ? ["env", "TEST_RELEASE=next", process.execPath, "--import", nextRelease]
       : [process.execPath];
     // The pretended release changes a module of the sources.
-    const main = this.isUpgraded ? sourceMain : akasaMain;
+    const main = this.isUpgraded ? sourceMain : this.main;
     return (this.#akasa = this.#service("akasa", [...node, ...nodeOptions, main, "start", "--config", "akasa.yaml"]));
   }
 

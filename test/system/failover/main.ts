@@ -5,13 +5,16 @@ import { once } from "node:events";
 import { existsSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { inspect, parseArgs } from "node:util";
+import { needEtcd } from "../../kit/etcd.ts";
+import { SkipTest } from "../../kit/skip-test.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { connectOnce, Devices, willOf } from "./devices.ts";
-import { faults } from "./faults.ts";
+import { type Fault, faults } from "./faults.ts";
 import { measureFootprint } from "./footprint.ts";
 import { floatingAddress } from "./machine.ts";
 import { oldMessage, Site } from "./site.ts";
 import { until } from "./until.ts";
+import { installOldRelease, Year } from "./year.ts";
 
 const roles = ["witness", "standby", "active"] as const;
 const allSteps = [
@@ -25,6 +28,7 @@ const targetSeconds = 5;
 
 const help = `node test/system/failover/main.ts [options], as root
   --steps LIST     or none; default: ${allSteps.join(",")}
+  --year SEED      instead of the steps: the events of a year, from the last release to a rebuild from a backup
   --keep-alive N   seconds, for mosquitto_sub (default: 60)
   --overloaded     the machine is busy: do not fail on times, or on the wills and address changes that stalls cause
   --footprint MB   first measure the third machine under this load
@@ -36,6 +40,7 @@ const { values: options } = parseArgs({
     steps: { type: "string", default: allSteps.join(",") },
     "keep-alive": { type: "string", default: "60" },
     overloaded: { type: "boolean", default: false },
+    year: { type: "string" },
     footprint: { type: "string" },
     "third-node": { type: "boolean", default: false },
     help: { type: "boolean", default: false },
@@ -78,10 +83,10 @@ async function probe({ login }: Site): Promise<boolean> {
 }
 
 /** Returns the targets that the step has missed. Throws if a message is lost or a client does not return. */
-async function runStep(site: Site, devices: Devices, step: string): Promise<string[]> {
+async function runStep(site: Site, devices: Devices, step: string, given?: Fault): Promise<string[]> {
   const [name = "", wanted] = step.split(":");
   const role = roles.find((each) => each === wanted) ?? assert.fail(`unknown machine in ${step}`);
-  const fault = faults[name] ?? assert.fail(`unknown fault in ${step}`);
+  const fault = given ?? faults[name] ?? assert.fail(`unknown fault in ${step}`);
   const [victim, survivor] = [site[role], role === "active" ? site.standby : site.active];
   await site.makeLeader(victim);
   await until("the address serves", () => probe(site));
@@ -130,7 +135,10 @@ async function runSteps(site: Site): Promise<void> {
   const { wireVersion } = await site.status(site.active);
   print("fault".padEnd(18) + ["address", "serves", "publishers", "subscribers"].map((x) => x.padStart(13)).join(""));
   const missed: string[] = [];
-  for (const step of options.steps.split(",")) missed.push(...(await runStep(site, devices, step)));
+  const take = async (step: string, fault?: Fault): Promise<void> =>
+    void missed.push(...(await runStep(site, devices, step, fault)));
+  if (options.year === undefined) for (const step of options.steps.split(",")) await take(step);
+  else await new Year(site, devices, take).live(Number(options.year));
   if (site.active.isUpgraded && site.standby.isUpgraded)
     await until("the versions are raised", async () => (await site.status(site.active)).wireVersion > wireVersion);
   const acknowledged = [...devices.acknowledged];
@@ -144,6 +152,8 @@ async function main(folder: string): Promise<never> {
   process.setMaxListeners(100);
   const site = new Site(folder);
   const work = async (): Promise<void> => {
+    needEtcd();
+    if (options.year !== undefined) installOldRelease(site);
     await site.build(options["third-node"] ? "node" : "witness");
     if (options.footprint !== undefined) await measureFootprint(site, Number(options.footprint));
     if (options.steps !== "none") await runSteps(site);
@@ -151,8 +161,9 @@ async function main(folder: string): Promise<never> {
   try {
     await Promise.race([work(), new Promise((_, reject) => void process.on("uncaughtException", reject))]);
   } catch (error) {
-    print(`${inspect(error)}\nthe logs are in ${folder}`);
-    process.exitCode = 1;
+    const isSkipped = error instanceof SkipTest;
+    print(isSkipped ? `skipped: ${error.message}` : `${inspect(error)}\nthe logs are in ${folder}`);
+    process.exitCode = isSkipped ? 0 : 1;
   }
   for (const machine of site.machines) machine.powerOff();
   await Promise.all(site.machines.flatMap(({ services }) => services.map(({ finished }) => finished)));

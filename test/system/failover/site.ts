@@ -12,6 +12,7 @@ export const oldMessage = "t/old queued";
 
 interface Status {
   readonly unreadyReason: string | null;
+  readonly drift: readonly object[];
   readonly wireVersion: number;
   readonly etcd: { readonly failuresTolerated: number };
   readonly nodes: readonly { readonly state: string; readonly shards: number }[];
@@ -50,8 +51,13 @@ export class Site {
   async build(third: "witness" | "node"): Promise<void> {
     createSwitch();
     for (const machine of this.machines) await machine.powerOn();
+    await this.#runSingleBroker(this.machines[0]);
+    await this.grow(third);
+  }
+
+  /** Turns the stopped broker on the first machine into a cluster. */
+  async grow(third: "witness" | "node"): Promise<void> {
     const [first, second] = this.machines;
-    await this.#runSingleBroker(first);
     const [init = ""] = quickStartCommands();
     await first.shell(init);
     await first.startAkasa().line(/listening.*http/);
