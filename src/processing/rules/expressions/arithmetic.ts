@@ -40,8 +40,12 @@ export function calculate(left: unknown, sign: Sign, right: unknown): unknown {
   if (isNumeric(left) && isNumeric(right)) result = calculateNumbers(left, sign, right);
   else if (sign === "+") result = joined(left, right) ?? calculateTime(left, sign, right);
   else result = sign === "-" ? calculateTime(left, sign, right) : null;
-  if (result === null) throw noSuchOperator(`${kindOf(left)} ${sign} ${kindOf(right)}`);
-  return result;
+  if (result !== null) return result;
+  const hint =
+    Array.isArray(left) && (Array.isArray(right) || isNumeric(right))
+      ? "; for lists, use add(), sub(), mul() or div()"
+      : "";
+  throw noSuchOperator(`${kindOf(left)} ${sign} ${kindOf(right)}${hint}`);
 }
 
 /** Null if only one operand is a `uint`. */

@@ -26,6 +26,16 @@ describe("an expression", () => {
     ["payload.count / 2", 1.5],
     ["payload.count % 2 == 1", true],
     ["7 / 2", 3],
+    [
+      "div(sub([[3, 20], [5, 40]], [1, 10]), [2, 10])",
+      [
+        [1, 1],
+        [2, 3],
+      ],
+    ],
+    ["mean(pow(sub([payload.list], [[1, 2, 6]]), 2)) == 3", true],
+    ["add(mul(2, [1, payload.none, payload.?missing]), 1)", [3, null, null]],
+    ["flatten([[1], [[2, 3]]]) + [pow(2, 2)]", [1, 2, 3, 4]],
     ["payload.celsius > 20 && levels[1] != 'test'", true],
     ["payload.?missing.orValue(7)", 7],
     ["has(payload.missing)", false],
@@ -145,4 +155,13 @@ describe("an expression", () => {
     assert.deepEqual(payload("b'hot'"), new Uint8Array(Buffer.from("hot")));
     assert.equal(payload("{'a': 1, 'b': payload.none}"), '{"a":1,"b":null}');
   });
+});
+
+it("list arithmetic fails for other shapes and types, and is limited by the step budget", () => {
+  assert.throws(() => valueOf("sub([[1], [2], [3]], payload.list)"), /have 1 and 3 elements.*flatten/);
+  assert.throws(() => valueOf("mean([1, payload.none])"), /expected a number, got null/);
+  assert.throws(() => valueOf("payload.list * 2 != 0"), /for lists, use add/);
+  const long = namesOf(Array.from({ length: 5000 }, () => 0));
+  assert.throws(() => valueOf("mean(payload.map(x, payload))", long), /more than \d+ steps/);
+  assert.throws(() => valueOf("size(add(payload.map(x, payload), 1))", long), /more than \d+ steps/);
 });

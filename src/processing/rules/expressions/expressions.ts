@@ -8,6 +8,7 @@ import { Evaluator } from "./evaluator.ts";
 import { type CelError, ExpressionErrorFormatter } from "./expression-error.ts";
 import { checkShape } from "./expression-shape.ts";
 import { FunctionTable } from "./function-table.ts";
+import { listFunctions } from "./list-functions.ts";
 import { checkIntegers } from "./literals.ts";
 import type { Evaluate } from "./logic.ts";
 import { type MessageNames, namesOfMessage } from "./message-names.ts";
@@ -78,6 +79,7 @@ export class Expressions {
     for (const group of [conversions, containerFunctions, numberFunctions, stringFunctions, timeFunctions()]) {
       functions.registerFunctions(group);
     }
+    functions.registerFunctions(listFunctions(this.#budget));
     addByteFunctions(functions, limit);
     this.#timeCalls = new TimeCalls(functions);
     const matches = (text: string, pattern: string): boolean => this.#patterns.matches(text, pattern, this.#budget);
