@@ -2,7 +2,7 @@
 // same thread even after an installation, so flows must not import a package before it is there.
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { isBuiltin } from "node:module";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { SetupError } from "./setup-error.ts";
 
 /** Packages that this thread has found missing. Like the cache of Node.js, this state belongs to the thread. */
@@ -41,18 +41,33 @@ export function missingPackageText(name: string): string {
 }
 
 /**
+ * The error text for a package that Akasa itself imports. Its command works from any directory.
+ * @param from a directory inside Akasa's package
+ */
+export function missingLibraryText(name: string, from: string = import.meta.dirname): string {
+  const modules = ancestorsOf(from).findLast((ancestor) => basename(ancestor) === "node_modules");
+  if (modules === undefined) return missingPackageText(name);
+  const project = dirname(modules);
+  if (manifestOf(project) !== null) return `${missingPackageText(name)} in ${project}`;
+  // Global packages are in PREFIX/lib, or on Windows in PREFIX, which has no manifest.
+  const prefix = basename(project) === "lib" ? dirname(project) : project;
+  const quoted = /^[\w./:\\-]+$/.test(prefix) ? prefix : `'${prefix}'`;
+  return `the package ${name} is missing: install it with "npm install --global --prefix ${quoted} ${name}"`;
+}
+
+/**
  * Loads a client library that users install only if they need it.
  * @throws SetupError with installation instructions if it is missing
  */
 export async function optionalLibrary<Library>(name: string, load: () => Promise<Library>): Promise<Library> {
-  if (missingPackage(name, import.meta.dirname) !== null) throw new SetupError(missingPackageText(name));
+  if (missingPackage(name, import.meta.dirname) !== null) throw new SetupError(missingLibraryText(name));
   try {
     return await load();
   } catch (error) {
     const isMissing = error instanceof Error && "code" in error && String(error.code).endsWith("MODULE_NOT_FOUND");
     if (!isMissing) throw error;
     // Node.js has now cached the failure.
-    throw new SetupError(`${missingPackageText(name)}, then restart the broker`, { cause: error });
+    throw new SetupError(`${missingLibraryText(name)}, then restart the broker`, { cause: error });
   }
 }
 

@@ -1,7 +1,7 @@
 /** Connections to other servers, shared by flows and authenticators: TLS options, secret references and SQL logins. */
 export { type DatabaseLogin, databaseLogin, databaseProblem, type DatabaseSettings } from "./database-login.ts";
 export { databasePassword, type DatabaseType } from "./database-url.ts";
-export { missingPackage, missingPackageText, optionalLibrary } from "./installed-packages.ts";
+export { missingLibraryText, missingPackage, missingPackageText, optionalLibrary } from "./installed-packages.ts";
 /** @internal Left out of the published declarations, because its types need the optional `mysql2` package. */
 export { connectMysql, type MysqlConnection, type MysqlSettings } from "./mysql-connection.ts";
 export { mysqlSetupErrorOr } from "./mysql-errors.ts";

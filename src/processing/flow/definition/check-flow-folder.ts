@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { missingPackage, missingPackageText } from "../../../foundation/outbound/mod.ts";
+import { missingLibraryText, missingPackage, missingPackageText } from "../../../foundation/outbound/mod.ts";
 import { missingRuntime } from "../../rules/mod.ts";
 import type { SinkType } from "../sinks/mod.ts";
 import { protoProblemOf } from "../steps/decode-step.ts";
@@ -52,5 +52,5 @@ function missingDependenciesOf({ connection, source, steps }: FlowDefinition, di
 function missingLibraryOf({ name, system }: ConnectionDefinition): readonly string[] {
   const library = libraries[system];
   if (library === undefined || missingPackage(library, import.meta.dirname) === null) return [];
-  return [`connection ${name}: ${missingPackageText(library)}`];
+  return [`connection ${name}: ${missingLibraryText(library)}`];
 }
