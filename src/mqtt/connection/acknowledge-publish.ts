@@ -39,11 +39,16 @@ export function publishAndAcknowledge(
   publication: Publication,
   topic: Topic,
 ): PublishOutcome {
-  connection.context.publisher = connection;
+  const { context, clientId } = connection;
+  const { broadcasts } = context.dependencies.dispatcher;
+  const earlier = broadcasts.count === 0 ? null : broadcasts.messageOf(clientId);
+  context.publisher = connection;
   try {
     return dispatch(connection, session, origin, publication, topic);
   } finally {
-    connection.context.publisher = null;
+    context.publisher = null;
+    const started = broadcasts.count === 0 ? null : broadcasts.messageOf(clientId);
+    if (started !== null && started !== earlier) context.broadcasters.set(started, connection);
   }
 }
 

@@ -40,8 +40,10 @@ export function clientStatusOf(context: ConnectionContext, clientId: string): Cl
 }
 
 /** Returns the sender of a message that is being delivered. A lookup by identifier could find a later client. */
-export function publisherOf({ publisher }: ConnectionContext, publisherId: string): Client | null {
-  return publisher?.clientId === publisherId ? new ConnectedClient(publisher) : null;
+export function publisherOf(context: ConnectionContext, message: { readonly publisherId: string }): Client | null {
+  const isBroadcast = context.dependencies.dispatcher.broadcasts.messageOf(message.publisherId) === message;
+  const publisher = isBroadcast ? context.broadcasters.get(message) : context.publisher;
+  return publisher?.clientId === message.publisherId ? new ConnectedClient(publisher) : null;
 }
 
 /** Subscribes on behalf of a client. Returns null if the client is not connected. */

@@ -102,6 +102,8 @@ export class ConnectionContext {
   passage: Passage | null = null;
   /** The connection whose PUBLISH is being delivered right now. */
   publisher: Connection | null = null;
+  /** The senders of the messages that are delivered over several turns, by message. */
+  readonly broadcasters: WeakMap<object, Connection> = new WeakMap();
   readonly publishWriter: PublishWriter;
   readonly namespaces: Namespaces;
   readonly retainedAuthors: RetainedAuthors = new RetainedAuthors();

@@ -38,7 +38,7 @@ export interface PublishReport {
   readonly outcome: "matched" | "unmatched" | "refused";
   /**
    * Present if subscribers have lost this message, or an older message in its place, because their queues are full: the
-   * number of lost copies. Covers only the shard that publishes; the `dropped` event covers all shards.
+   * number of lost copies. Losses on other shards and nodes count only with `createBroker`, perhaps in a later report.
    */
   readonly dropped?: number;
   /** Present if a rule has refused or dropped the message; see `hook.check_server_messages`. */

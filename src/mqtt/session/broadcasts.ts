@@ -61,6 +61,12 @@ export class Broadcasts {
     return null;
   }
 
+  /** The message of the publisher's broadcast, as subscribers receive it. Null without a broadcast. */
+  messageOf(publisherId: string): Publication | null {
+    for (const { publication } of this.#running) if (publication.publisherId === publisherId) return publication;
+    return null;
+  }
+
   /** Completes the broadcasts that a new message must not overtake. */
   finishBefore({ publisherId }: Publication, topic: Topic): void {
     // The broker's statistics have the same empty publisher as messages from the API.

@@ -25,6 +25,9 @@ export function dropMessage(
   countDropped(statistics, reason, tenant, 1);
   if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
   if (clientId !== null) hooks.dropLog.note(dropReasonNames[reason] as string, clientId, publication.topic.name);
+  if (publication.publisherId === "" && clientId !== null && !isIntendedDrop(dropReasonNames[reason])) {
+    statistics.serverLosses.note(publication.topic.name);
+  }
   const { logger, dropped } = hooks;
   if (logger.debugEnabled !== false) {
     logger.debug("message dropped", { reason: dropReasonNames[reason], clientId, topic: publication.topic.name });

@@ -1,5 +1,6 @@
 import { MemoryLedger } from "../../foundation/base/mod.ts";
 import { RecentDrops } from "./recent-drops.ts";
+import { ServerLosses } from "./server-losses.ts";
 import { Tenants } from "./tenants.ts";
 
 /** Why a message did not reach a subscriber. The labels of the metric `akasa_messages_dropped_total`. */
@@ -167,6 +168,7 @@ export class Statistics {
   /** Details of individual drops. Private, so that copies of the counters omit them. */
   readonly #recentDrops = new RecentDrops<DropReason>();
   readonly #recentRefusals = new RecentDrops<string>();
+  readonly #serverLosses = new ServerLosses();
   readonly #tenants = new Tenants();
   readonly #memory: MemoryLedger;
 
@@ -182,6 +184,10 @@ export class Statistics {
   /** Usage and counters by tenant. */
   get tenants(): Tenants {
     return this.#tenants;
+  }
+
+  get serverLosses(): ServerLosses {
+    return this.#serverLosses;
   }
 
   /** Recent drops, by subscriber. */

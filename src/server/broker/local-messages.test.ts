@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { temporaryFolder } from "../../../test/kit/mod.ts";
 import { startEmbedded } from "../../../test/kit/embedded-under-test.ts";
 
 const smallQueues = { max_in_mem_pending_messages: 400 };
@@ -25,11 +26,15 @@ it("a subscription sees the publisher of a live message, but no later client for
   ]);
 });
 
-for (const shards of [1, 2]) {
-  it(`a loop of awaited publish calls does not overrun a subscriber with ${shards} shard(s)`, async () => {
+for (const [shards, filter] of [
+  [1, "+"],
+  [2, "+"],
+  [1, "$share/g/+"],
+] as const) {
+  it(`a loop of awaited publish calls does not overrun a subscriber of ${filter} with ${shards} shard(s)`, async () => {
     await using site = await startEmbedded({}, { ...smallQueues, shards });
     const reader = await site.connect({ properties: { receiveMaximum: 8 } });
-    await reader.client.subscribeAsync("+", { qos: 1 });
+    await reader.client.subscribeAsync(filter, { qos: 1 });
     const sent = Array.from({ length: 1000 }, (_, index) => String(index));
     for (const topic of sent) assert.deepEqual(await site.broker.publish({ topic, qos: 1 }), { outcome: "matched" });
     assert.deepEqual(
@@ -59,4 +64,15 @@ it("a publisher gets PINGRESP while its message waits for a hook", async () => {
   const acknowledged = client.publishAsync("a", "", { qos: 1 });
   client.sendPing();
   await assert.doesNotReject(acknowledged);
+});
+
+it("a subscription sees the publisher of a message that is delivered over several turns", async () => {
+  await using site = await startEmbedded({}, { durability: "local", data_dir: temporaryFolder("broadcast") });
+  const [subscribers, seen, done] = [17_000, [] as unknown[], Promise.withResolvers<void>()];
+  for (let count = 0; count < subscribers; count++) {
+    await site.broker.subscribe("a", ({ client }) => seen.push(client?.id) === subscribers && done.resolve());
+  }
+  const { client } = await site.connect({ clientId: "c", clean: false, protocolVersion: 4 });
+  await Promise.all([client.publishAsync("a", "", { qos: 1 }), done.promise]);
+  assert.deepEqual([...new Set(seen)], ["c"]);
 });

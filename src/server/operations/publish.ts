@@ -74,12 +74,15 @@ function publishChecked(shard: OperationShard, message: OutgoingMessage): Promis
       broadcasts.awaited = publication.qos === 1 && !isSystem ? publication : null;
       const lostBefore = lostMessages(shard);
       const outcome = dispatcher.publish(publication, mustPace ? router.topics.findName(topic.name) : topic);
-      const dropped = lostMessages(shard) - lostBefore;
+      let dropped = lostMessages(shard) - lostBefore;
       broadcasts.awaited = null;
       const crossing = message.paced === true ? crossingOf(shard, publication, outcome) : null;
       const delivered = broadcasts.count === 0 || isSystem ? null : broadcasts.pendingOf(publication.publisherId);
       if (delivered !== null && journal.log !== null) {
+        const { serverLosses } = shard.context.statistics;
+        serverLosses.take(topic.name);
         await delivered;
+        dropped += serverLosses.take(topic.name);
         journal.log.ticket = journal.pending;
       }
       if (journal.ticket > journal.committed) await shard.safe();

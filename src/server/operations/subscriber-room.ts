@@ -3,43 +3,91 @@
 import { nextTurn, pause, systemClock } from "../../foundation/base/mod.ts";
 import type { OutgoingMessage } from "../../mqtt/hooks/mod.ts";
 import { Session } from "../../mqtt/session/mod.ts";
-import type { OperationShard } from "./operation.ts";
+import type { Operation, OperationShard } from "./operation.ts";
 import { routedTopicOf } from "./tenants.ts";
 
 /** The topics of recent messages. */
 export interface RoomArgs {
   readonly topics: readonly Pick<OutgoingMessage, "topic" | "tenant">[];
+  /** The indexes of shards that are not asked. */
+  readonly skipped: readonly number[];
+}
+
+/** The state of the topics' subscribers. */
+export interface Room {
+  /** The copies that were lost since the last request. */
+  readonly dropped: number;
+  /** True if a connected subscriber has not made room in time. */
+  readonly isStalled: boolean;
+}
+
+/** Covers the shards other than the publishing shard, whose losses `publish` reports itself. */
+export interface RoomReport extends Room {
+  /** The indexes of the shards that have not responded. */
+  readonly silent: readonly number[];
 }
 
 /** A subscriber that needs longer to make room no longer slows the publisher, and with it the other subscribers. */
 const waitMillisecondsMax = 2000;
 const pollMilliseconds = 2;
 
-/** A cache of the subscribers that have exceeded that time, and have not caught up since. */
+/** A cache of the queues that have exceeded that time, and have not caught up since. */
 const stalled = new WeakSet<Session>();
 
-/** Resolves when no connected subscriber of the topics on this shard has a queue that is more than half full. */
-export async function awaitRoom({ context }: OperationShard, { topics }: RoomArgs): Promise<null> {
+/** Waits until no connected subscriber or shared group of the topics has a queue that is more than half full. */
+export const awaitRoom: Operation<RoomArgs, Room, RoomReport> = {
+  otherwise: { dropped: 0, isStalled: false, silent: [] },
+  answerMilliseconds: waitMillisecondsMax + 1000,
+  run: awaitRoomHere,
+  async spread(shards, args) {
+    const others = Array.from({ length: shards.count }, (_, index) => index).filter(
+      (index) => index !== shards.own && !args.skipped.includes(index),
+    );
+    const [, rooms] = await Promise.all([
+      shards.here(args),
+      Promise.all(others.map((index) => shards.at(index, args))),
+    ]);
+    return {
+      dropped: rooms.reduce((sum, room) => sum + (room?.dropped ?? 0), 0),
+      isStalled: rooms.some((room) => room?.isStalled === true),
+      silent: others.filter((_, at) => rooms[at] === undefined),
+    };
+  },
+};
+
+async function awaitRoomHere({ context }: OperationShard, { topics }: RoomArgs): Promise<Room> {
   // A loop of awaited calls never returns to the event loop, so no acknowledgement would be read.
   await nextTurn();
-  const { router } = context.dependencies;
-  const lagging = new Set<Session>();
-  for (const name of new Set(topics.map(routedTopicOf))) {
-    for (const { subscriber } of router.route(router.topics.findName(name)).direct) {
-      if (!(subscriber instanceof Session)) continue;
-      if (!isLagging(subscriber)) stalled.delete(subscriber);
-      else if (!stalled.has(subscriber)) lagging.add(subscriber);
+  const { router, sessions } = context.dependencies;
+  const names = [...new Set(topics.map(routedTopicOf))];
+  /** Each lagging queue, with a test for whether a client reads it. */
+  const lagging = new Map<Session, () => boolean>();
+  const note = (queue: Session, isRead: () => boolean): void => {
+    if (isHalfFull(queue) && isRead()) lagging.set(queue, isRead);
+    else stalled.delete(queue);
+  };
+  for (const name of names) {
+    const { direct, shared, remote } = router.route(router.topics.findName(name));
+    for (const { subscriber } of direct) if (subscriber instanceof Session) note(subscriber, () => subscriber.online);
+    for (const group of [...shared, ...(remote?.groups ?? [])]) {
+      const backlog = sessions.groups.backlogs.get(group);
+      for (const queue of backlog?.queues ?? []) note(queue, () => backlog?.hasOnline === true);
     }
   }
   // Clients read in real time, even if a test controls the broker's clock.
   const deadline = systemClock.now() + waitMillisecondsMax;
-  for (const session of lagging) {
-    while (isLagging(session) && systemClock.now() < deadline) await pause(systemClock, pollMilliseconds);
-    if (isLagging(session)) stalled.add(session);
+  for (const [queue, isRead] of lagging) {
+    while (!stalled.has(queue) && isHalfFull(queue) && isRead()) {
+      if (systemClock.now() < deadline) await pause(systemClock, pollMilliseconds);
+      else stalled.add(queue);
+    }
   }
-  return null;
+  return {
+    dropped: names.reduce((sum, name) => sum + context.statistics.serverLosses.take(name), 0),
+    isStalled: [...lagging.keys()].some((queue) => stalled.has(queue)),
+  };
 }
 
-function isLagging({ online, queued, queuedMessagesMax, queuedBytes, queueLimits }: Session): boolean {
-  return online && (queued > queuedMessagesMax / 2 || queuedBytes > queueLimits.queuedBytesMax / 2);
+function isHalfFull({ queued, queuedMessagesMax, queuedBytes, queueLimits }: Session): boolean {
+  return queued > queuedMessagesMax / 2 || queuedBytes > queueLimits.queuedBytesMax / 2;
 }

@@ -173,7 +173,7 @@ import {
   type SubscribersArgs,
   type SubscriptionReport,
 } from "./subscriptions.ts";
-import { awaitRoom, type RoomArgs } from "./subscriber-room.ts";
+import { awaitRoom, type Room, type RoomArgs, type RoomReport } from "./subscriber-room.ts";
 import { publish, refused } from "./publish.ts";
 import type { DecodeArgs, DecodedPayload, EncodedMessage } from "./decode-payload.ts";
 import {
@@ -309,7 +309,7 @@ export interface Operations extends TenantOperations {
   /** Publishes a message from the server. */
   readonly publish: Single<OutgoingMessage, PublishReport>;
   /** Waits briefly until the connected subscribers of these topics have room in their queues. */
-  readonly awaitRoom: Operation<RoomArgs, null, null>;
+  readonly awaitRoom: Operation<RoomArgs, Room, RoomReport>;
   /** Returns the status of all rules (`akasa:rule`). */
   readonly rules: Operation<null, readonly RuleReport[], readonly RuleReport[]>;
   /** Replaces a rule's file. Returns an error message, "" on success, or null if the rule does not exist. */
@@ -541,7 +541,7 @@ const operations: Operations = {
   talkers: onAllShards(noTalkers, readTalkers, joinTalkers),
   spans: onAllShards(noSpans, readSpans, joinSpans),
   publish: onAnyShard(refused, publish),
-  awaitRoom: onAllShards(null, awaitRoom, () => null),
+  awaitRoom,
   rules: onAllShards([], readRules, joinRules),
   changeRule: onAnyShard(null, changeRule),
   planRuleChange: onAnyShard(null, planRuleChange),

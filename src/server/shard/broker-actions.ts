@@ -115,7 +115,7 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     const onFailure = (error: unknown): void => hooks.warn(`subscription to ${filter}`, "broker.subscribe", error);
     const subscriber = new LocalSubscriber({
       receive: guardCallback(receive, onFailure),
-      publisherOf: ({ publisherId }) => publisherOf(this.#shard.context, publisherId),
+      publisherOf: (publication) => publisherOf(this.#shard.context, publication),
       atTurnEnd,
       settings,
       statistics,

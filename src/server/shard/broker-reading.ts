@@ -44,6 +44,7 @@ export type BrokerStatistics = Readonly<
     | "pendingConnectBytesOfAll"
     | "droppedOfAll"
     | "recentDrops"
+    | "serverLosses"
     | "memory"
     | "recentRefusals"
     | "tenants"

@@ -1,7 +1,7 @@
 // Calls that are written for aedes, and that plain JavaScript would accept without any effect.
 
 import type { Logger } from "../../foundation/base/mod.ts";
-import { hookPointNames, observingPoints } from "../../mqtt/hooks/mod.ts";
+import { hookPointNames, observingPoints, type ReadonlyMessage } from "../../mqtt/hooks/mod.ts";
 
 const events: ReadonlyMap<string, string> = new Map([
   ["client", "afterConnect"],
@@ -66,6 +66,18 @@ export class PortingHints {
   checkCallback(method: "publish" | "subscribe" | "stop", extra: readonly unknown[]): void {
     if (!extra.some((argument) => typeof argument === "function")) return;
     this.#warn(`broker.${method} calls no completion callback; use await broker.${method}(...)`);
+  }
+
+  /** With several shards, a null `client` must not be mistaken for a message from the server. */
+  checkClient(message: ReadonlyMessage): ReadonlyMessage {
+    if (message.client !== null || message.publisherId === "") return message;
+    const get = (): null => {
+      this.#warn(
+        'message.client is null for a publisher on another shard or node; use message.publisherId or broker.on("afterPublish")',
+      );
+      return null;
+    };
+    return Object.defineProperty(message, "client", { get });
   }
 
   #warn(message: string): void {

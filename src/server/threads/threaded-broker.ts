@@ -159,7 +159,11 @@ export class ThreadedBroker extends StartedBroker implements Broker {
     this.hints.checkCallback("subscribe", [options]);
     // Validated here, so that the caller gets the error.
     subscriptionTargets(filter, options?.tenant);
-    return this.#audience.subscribe({ filter, receive, options });
+    return this.#audience.subscribe({
+      filter,
+      receive: (message) => receive(this.hints.checkClient(message)),
+      options,
+    });
   };
 
   async mayPublish(clientId: string, topic: string, tenant?: TenantChoice): Promise<boolean> {
