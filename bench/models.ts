@@ -1,6 +1,6 @@
 // Compares three ONNX models as a rule, as a flow step and in a JavaScript flow module.
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -10,16 +10,21 @@ import { connectAsync, type MqttClient } from "mqtt";
 import { freePort, stopChild, untilReady } from "./broker-process.ts";
 import { Bystander, latencyLine } from "./bystander/bystander.ts";
 
-const usage = `node bench/models.ts [--messages 50000] [--only REGEX]
+const usage = `node bench/models.ts [--messages 50000] [--rate N] [--copies N] [--only REGEX] [--main FILE]
 
   Sends samples from 20 publishers through each model and setup, as fast as the results arrive. Prints the broker's CPU
   time per message, and the ping latency of a client that does not use the model. Linux only.
+  --rate limits the messages per second after the warm-up. --copies adds idle rules until that many models are loaded,
+  each from its own file. --main selects the program of another version.
 `;
 
 const { values: options } = parseArgs({
   options: {
     help: { type: "boolean" },
     messages: { type: "string", default: "50000" },
+    rate: { type: "string", default: "Infinity" },
+    copies: { type: "string", default: "1" },
+    main: { type: "string", default: join(import.meta.dirname, "../src/admin/cli/main.ts") },
     only: { type: "string", default: "" },
   },
 });
@@ -28,6 +33,7 @@ const fixtures = join(root, "test/fixtures/models");
 const firstLine = (file: string): Record<string, unknown> =>
   JSON.parse(readFileSync(file, "utf8").split("\n")[0] ?? "") as Record<string, unknown>;
 const inFlightMax = 2000;
+const pacedSeconds = 8;
 
 const models = [
   {
@@ -56,15 +62,20 @@ function setupsOf(model: string): Record<string, { readonly rule?: object; reado
 }
 
 /** Publishes one round of messages, waits for all results, and returns their number. */
-async function load(subscriber: MqttClient, publishers: readonly MqttClient[], payload: string): Promise<number> {
-  const total = Number(options.messages);
+async function load(
+  subscriber: MqttClient,
+  publishers: readonly MqttClient[],
+  payload: string,
+  rate = Infinity,
+): Promise<number> {
+  const total = Math.min(Number(options.messages), rate * pacedSeconds);
   const counts = { sent: 0, received: 0 };
   subscriber.removeAllListeners("message").on("message", () => counts.received++);
   const begin = performance.now();
   const elapsed = (): number => (performance.now() - begin) / 1000;
   while (counts.received < total) {
     if (elapsed() > 300) throw new Error(`${counts.sent - counts.received} results are missing`);
-    const due = Math.min(total, counts.received + inFlightMax);
+    const due = Math.min(total, counts.received + inFlightMax, rate * elapsed());
     for (; counts.sent < due; counts.sent++) {
       const index = counts.sent % publishers.length;
       publishers[index]?.publish(`in/${index}`, payload);
@@ -94,9 +105,14 @@ async function measure(
   await load(subscriber, publishers, payload);
   await bystander.latencies();
   const before = cpuTimeOf(broker);
-  const count = await load(subscriber, publishers, payload);
+  const count = await load(subscriber, publishers, payload, Number(options.rate));
   const microseconds = ((cpuTimeOf(broker) - before) / count).toFixed(1);
-  process.stdout.write(latencyLine(`${name}: ${microseconds} µs`.padEnd(52), await bystander.latencies()));
+  const megabytes = Math.round(
+    Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${broker.pid}/status`, "utf8"))?.[1]) / 1024,
+  );
+  process.stdout.write(
+    latencyLine(`${name}: ${microseconds} µs, ${megabytes} MB`.padEnd(60), await bystander.latencies()),
+  );
   await Promise.all([bystander.stop(), ...[subscriber, ...publishers].map((client) => client.endAsync())]);
 }
 
@@ -108,11 +124,16 @@ for (const { name: model, file, samples } of options.help === true ? [] : models
     const [cwd, port] = [mkdtempSync(join(tmpdir(), "akasa-bench-")), await freePort()];
     const write = (path: string, values: object): void => writeFileSync(join(cwd, path), JSON.stringify(values));
     const hooks = rule === undefined ? [] : [{ module: "akasa:rule", options: rule }];
+    while (rule !== undefined && hooks.length < Number(options.copies)) {
+      const copy = join(cwd, `${hooks.length}.onnx`);
+      copyFileSync(models[hooks.length % models.length]?.file ?? "", copy);
+      hooks.push({ module: "akasa:rule", options: { ...rule, filter: "idle", model: copy } });
+    }
     write("akasa.yaml", { listeners: { mqtt: { addr: `127.0.0.1:${port}` } }, hooks, flows_dir: "flows" });
     mkdirSync(join(cwd, "flows"));
     const batch = { messages: 256, milliseconds: 5 };
     if (steps !== undefined) write("flows/model.yaml", { from: ["in/+"], steps, batch, to: { topic: "'out'" } });
-    const args = [join(root, "src/admin/cli/main.ts"), "start", "--config", "akasa.yaml"];
+    const args = [options.main, "start", "--config", "akasa.yaml"];
     const broker = spawn(process.execPath, args, { cwd, stdio: ["ignore", "ignore", "inherit"] });
     try {
       await untilReady(broker, port, name);

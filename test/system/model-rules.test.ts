@@ -1,70 +1,20 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { promisify } from "node:util";
 
-import type { ApiSchemas } from "../../src/admin/http/mod.ts";
 import { type Clock, createBroker, rule, systemClock } from "../../src/mod.ts";
-import { silentLogger } from "../../src/foundation/base/mod.ts";
-import { akasaMain } from "../kit/akasa-main.ts";
-import { startTestApi } from "../kit/api-under-test.ts";
+import { previousOf, silentLogger } from "../../src/foundation/base/mod.ts";
+import { akasa, fileOf, fixtures, start } from "./model-broker.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { temporaryFolder } from "../kit/mod.ts";
 import { pollInterval } from "../kit/poll-interval.ts";
-
-const fixtures = join(import.meta.dirname, "../fixtures/models");
-const fileOf = (model: string): string => join(fixtures, `${model}.onnx`);
-
-async function akasa(args: readonly string[], env: object = {}): Promise<string> {
-  const options = { cwd: fixtures, env: { ...process.env, ...env } };
-  return (await promisify(execFile)(process.execPath, [akasaMain, ...args], options)).stdout;
-}
-
-/** A broker with a rule for each model, which applies to the topic of the model's name. */
-async function start(models: Readonly<Record<string, object>>, settings: object = {}) {
-  const rules_dir = temporaryFolder("model-rules");
-  for (const [name, options] of Object.entries(models)) {
-    copyFileSync(fileOf(name), join(rules_dir, `${name}.model`));
-    if ("shadow" in options) copyFileSync(fileOf(name), join(rules_dir, `${name}.shadow`));
-    const values = { filter: name, model: `${name}.model`, input: "payload", select: "output", ...options };
-    writeFileSync(join(rules_dir, `${name}.yaml`), JSON.stringify(values));
-  }
-  const api = await startTestApi({ rules_dir, sys_interval_seconds: 0, ...settings });
-  const connect = (): Promise<RawClient> => RawClient.connected(api.admin, 5);
-  const [publisher, subscriber] = [await connect(), await connect()];
-  await subscriber.subscribe("+");
-  const headers = { authorization: `Bearer ${api.keys.admin}` };
-  const next = async (): Promise<unknown> => JSON.parse(String((await subscriber.receive()).payload));
-  const broker = {
-    rules_dir,
-    publisher,
-    connect,
-    next,
-    cli: (line: string) => akasa([...line.split(" "), "--url", api.admin.url], { AKASA_API_KEY: api.keys.admin }),
-    async report(name: string): Promise<ApiSchemas["Rule"] | undefined> {
-      const response = await fetch(`${api.admin.url}/api/v1/rules`, { headers });
-      return ((await response.json()) as { items: ApiSchemas["Rule"][] }).items.find((item) => item.name === name);
-    },
-    /** Publishes a burst, and returns the first `count` deliveries. */
-    async burst(topic: string, payloads: readonly unknown[], count = payloads.length): Promise<unknown[]> {
-      for (const payload of payloads) publisher.publish(topic, JSON.stringify(payload));
-      const results: unknown[] = [];
-      while (results.length < count) results.push(await next());
-      return results;
-    },
-    [Symbol.asyncDispose]: () => api[Symbol.asyncDispose](),
-  };
-  for (const name of Object.keys(models)) while (!(await broker.report(name))?.model) await pollInterval();
-  return broker;
-}
 
 function leavesOf(value: unknown): unknown[] {
   return typeof value === "object" && value !== null ? Object.values(value).flatMap(leavesOf) : [value];
 }
 
-// While one model is loaded, V8 shares the compiled runtime with the threads of all other tests.
+// While one model is loaded, all tests share its runtime.
 const lasting = await start({ "any-length": {} });
 after(() => lasting[Symbol.asyncDispose]());
 
@@ -74,6 +24,9 @@ for (const [name, options] of Object.entries({
   "keras-convolution": {},
   "keras-lstm": {},
   "sklearn-forest": { select: "outputs" },
+  "sklearn-kernel": { select: "outputs.scores" },
+  "sklearn-imputer": {},
+  "sklearn-isolation": { select: "outputs.scores" },
   "torch-embedding": twoInputs,
 })) {
   it(`${name} returns its framework's results in batches, between bad messages`, async () => {
@@ -119,7 +72,7 @@ it("one command creates a rule that filters messages, and a rejected rule leaves
   const create = "rules create worn --filter in --model double.onnx --input payload.samples --set wear=output[1]";
   await assert.rejects(broker.cli(`${create} --drop-unless output>5`), /output is a list.*The model is x float32/);
   assert.deepEqual(readdirSync(broker.rules_dir), []);
-  assert.match(await broker.cli(`${create} --drop-unless output[0]>=5`), /y float32\[\?, 2\] \(batched\)/);
+  assert.match(await broker.printed(`${create} --drop-unless output[0]>=5`), /y float32\[\?, 2\] \(batched\)/);
   const results = await broker.burst("in", [{ samples: [2, 1] }, { samples: [3, 4] }], 1);
   assert.deepEqual(results, [{ samples: [3, 4], wear: 8 }]);
 });
@@ -136,6 +89,8 @@ it("a wrong shape, type, name or operator is reported when the rule is created",
     ["sklearn-forest", { drop_unless: "output == 1" }, /output is of type string/],
     ["sklearn-zipmap", { select: "outputs.output_probability" }, /"zipmap": False/],
     ["unknown-operator", {}, /an operator that onnxruntime-web lacks.*Wavelet/],
+    ["future-ir", {}, /IR version 99 is too new.*m\.ir_version = \d+/],
+    ["future-opset", {}, /Export it with opset \d+ of ai\.onnx/],
     ["external-data", {}, /a model cannot read files/],
   ] as const) {
     await assert.rejects(rule({ model: fileOf(model), input: "payload", ...options }), problem);
@@ -180,13 +135,28 @@ it("on_error: pass excuses a failed change, but no failure of the model before i
   assert.deepEqual(await broker.next(), [10]);
 });
 
-it("a model that hangs or exhausts its memory fails one message, and does not delay another rule", async () => {
-  await using broker = await start({ loop: { timeout_milliseconds: 1500 }, allocate: { memory_mb: 64 } });
+it("a model that hangs or exhausts its memory fails one message, and costs other rules none", async () => {
+  await using broker = await start({
+    loop: { timeout_milliseconds: 1500 },
+    allocate: { memory_mb: 64 },
+    double: { timeout_milliseconds: 900 },
+  });
   const culprit = await broker.connect();
   // The restarted thread must not read the file again.
   writeFileSync(join(broker.rules_dir, "loop.model"), "damaged");
   const hanging = culprit.publishAcked("loop", "1000000000000");
   assert.deepEqual(await Promise.race([hanging, broker.burst("allocate", [[10]])]), [0]);
+  // This neighbor shares the runtime, and waits for longer than its own time limit.
+  assert.deepEqual(
+    await broker.burst("double", [
+      [1, 2],
+      [3, 4],
+    ]),
+    [
+      [2, 4],
+      [6, 8],
+    ],
+  );
   assert.equal((await hanging).reasonCode, 0x83);
   assert.match((await broker.report("loop"))?.problem ?? "", /time limit.*timeout_milliseconds/);
   assert.equal((await culprit.publishAcked("allocate", "[50000000]")).reasonCode, 0x83);
@@ -252,14 +222,106 @@ it("a flow step passes the outputs to later steps, skips a bad message, and take
   await using broker = await start({}, { flows_dir });
   assert.deepEqual(await broker.burst("in/1", [[[1, 1]], [[1]], [[3, 4]]], 1), [[6, 8]]);
   await assert.rejects(broker.cli("flows upload score torch-embedding.onnx --step 1"), /for each input/);
+  await assert.rejects(broker.cli("flows upload score three-inputs.onnx"), /no longer fits/);
   await broker.cli("flows upload score square.onnx --step 1");
   while (String(await broker.burst("in/1", [[[3, 4]]])) !== "9,16") await pollInterval();
 });
 
+const scoring = "rules create worn --filter in --model double.onnx --input payload.x --set y=output[0]";
+
+it("a new rule that only adds a score passes and counts a 3.1.1 reading that it cannot score", async () => {
+  await using broker = await start({});
+  await broker.cli(scoring);
+  await using device = await MqttJs.connected(broker.api.admin, 4);
+  for (const x of [[1], [1, 2]]) await device.client.publishAsync("in", JSON.stringify({ x }), { qos: 1 });
+  assert.deepEqual([await broker.next(), await broker.next()], [{ x: [1] }, { x: [1, 2], y: 2 }]);
+  assert.equal((await broker.report("worn"))?.failed, 1);
+});
+
+it("a guard, a rule with --on-error refuse and an existing rule refuse what they cannot score", async () => {
+  await using broker = await start({ double: { select: undefined, set: { y: "output[0]" } } });
+  await broker.cli(`rules update double ${join(broker.rules_dir, "double.yaml")}`);
+  assert.equal((await broker.publisher.publishAcked("double", "{}")).reasonCode, 0x83);
+  for (const flag of ["--on-error refuse", "--refuse-unless output[0]>0"]) {
+    await broker.cli(`${scoring} ${flag}`);
+    assert.equal((await broker.publisher.publishAcked("in", "{}")).reasonCode, 0x83);
+    await broker.cli("rules remove worn");
+  }
+});
+
+it("a model that no longer fits is refused as an upload, a promotion, a rollback and a copied file", async () => {
+  await using broker = await start({ double: {} });
+  const [file, misfit] = [join(broker.rules_dir, "double.model"), /no longer fits.*expects x float32\[\?, 3\]/];
+  await assert.rejects(broker.cli("rules upload double three-inputs.onnx"), misfit);
+  await assert.rejects(broker.cli("rules upload double any-length.onnx"), /would read number instead of number\[\]/);
+  await broker.cli("rules upload double three-inputs.onnx --shadow");
+  await assert.rejects(broker.cli("rules promote double"), misfit);
+  copyFileSync(fileOf("three-inputs"), previousOf(file));
+  await assert.rejects(broker.cli("rules rollback double"), misfit);
+  copyFileSync(fileOf("three-inputs"), file);
+  await broker.api.admin.broker.reload();
+  await Promise.allSettled([broker.api.admin.broker.reloadHooks()]);
+  assert.deepEqual(await broker.burst("double", [[1, 2]]), [[2, 4]]);
+});
+
+it("a rule from the command takes a shadow, and a rejected shadow leaves no file", async () => {
+  await using broker = await start({});
+  await broker.cli(scoring);
+  await assert.rejects(broker.cli("rules upload worn torch-embedding.onnx --shadow"), /for each input/);
+  assert.deepEqual(readdirSync(broker.rules_dir), ["worn.model", "worn.yaml"]);
+  for (const [command, y] of [
+    ["upload worn square.onnx --shadow", 6],
+    ["promote worn", 9],
+    ["rollback worn", 6],
+  ] as const) {
+    await broker.cli(`rules ${command}`);
+    assert.deepEqual(await broker.burst("in", [{ x: [3, 3] }]), [{ x: [3, 3], y }]);
+  }
+});
+
+it("a result of NaN passes no guard, however the guard is written", async () => {
+  const refusing = { select: undefined, reason_code: 0x99, on_error: "pass" };
+  const root = { ...refusing, refuse_unless: "!(output[0] > 5)" };
+  await using broker = await start({ root, label: { ...refusing, refuse_unless: "output < 2" } });
+  for (const [topic, payload, code] of [
+    ["root", "[-1,1]", 0x99],
+    ["root", "[NaN,1]", 0x99],
+    ["label", "[null,1]", 0x99],
+    ["root", "[4,1]", 0],
+    ["label", "[4,1]", 0],
+  ] as const) {
+    assert.equal((await broker.publisher.publishAcked(topic, payload)).reasonCode, code, `${topic} ${payload}`);
+  }
+});
+
+it("a forest without an imputer gives no arbitrary result for a missing value", async () => {
+  await using broker = await start({ "sklearn-isolation": {} });
+  assert.equal((await broker.publisher.publishAcked("sklearn-isolation", "[null,1,1]")).reasonCode, 0x83);
+});
+
+it("an input without a shape takes any rank, unlike a scalar", async () => {
+  await using broker = await start({ "any-rank": {}, loop: {} });
+  assert.deepEqual(await broker.burst("any-rank", [1, [1, 2], [[[1], [2]]]]), [2, [2, 4], [[[2], [4]]]]);
+  assert.equal((await broker.publisher.publishAcked("loop", "[1,2]")).reasonCode, 0x83);
+});
+
+it("small models and their uploads start no further thread", async (t) => {
+  await using broker = await start({});
+  await lasting.burst("any-length", [[1]]);
+  const onWorker = t.mock.fn();
+  process.on("worker", onWorker);
+  t.after(() => void process.off("worker", onWorker));
+  await broker.cli(scoring);
+  await broker.cli("rules upload worn square.onnx");
+  assert.equal(onWorker.mock.callCount(), 0);
+});
+
 /** Starts a broker whose wait for its model is over immediately. */
-async function startImpatiently(model: string) {
+async function startImpatiently(model: string, more: object = {}) {
   const clock: Clock = { ...systemClock, after: (delay, run) => systemClock.after(delay === 3000 ? 0 : delay, run) };
-  const hooks = [{ module: "akasa:rule", options: { filter: "scored", model, input: "payload", select: "output" } }];
+  const hooks = [
+    { module: "akasa:rule", options: { filter: "scored", model, input: "payload", select: "output", ...more } },
+  ];
   const broker = createBroker({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, hooks }, { clock, logger: silentLogger });
   await broker.start();
   return Object.assign(broker, { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 });
@@ -288,4 +350,12 @@ it("a model that fails after the start refuses its messages until a reload finds
   copyFileSync(fileOf("double"), model);
   await broker.reload();
   await device.client.publishAsync("scored", "[1,1]", { qos: 1 });
+});
+
+it("a rule with on_error: pass delivers its messages although its model has failed after the start", async () => {
+  await using broker = await startImpatiently(fileOf("external-data"), { on_error: "pass" });
+  await using device = await MqttJs.connected(broker, 4);
+  await device.client.subscribeAsync("scored");
+  device.client.publish("scored", "[1,1]");
+  assert.equal((await device.receive(1))[0]?.text, "[1,1]");
 });

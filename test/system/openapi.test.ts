@@ -125,6 +125,8 @@ const impossible = [
   "PUT /anonymous-access",
   // This needs a valid hash; fleet-commands.test.ts covers it.
   "POST /user-imports",
+  // This needs an ONNX file; flow-windows.test.ts covers it.
+  "PUT /flows/{flow}/files/{option}",
   // These need the If-Match header; access-routes.test.ts covers them.
   "PUT /access",
   "PUT /access/rules/{line}",

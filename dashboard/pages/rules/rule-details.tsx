@@ -86,9 +86,10 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
         <>
           <h3>{labels.shadow}</h3>
           <Differences of={comparison} />
-          {uploadField(labels.tryModule, "?shadow=true", labels.uploaded)}
         </>
       )}
+      {(comparison !== null || (module !== null && rule.isRemovable)) &&
+        uploadField(labels.tryModule, "?shadow=true", labels.uploaded)}
     </DetailPane>
   );
 }

@@ -178,7 +178,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addRequestRoute(api, broker);
       addFlowRoutes(api, broker);
       await api.register((part) => addRuleRoutes(part, broker, control));
-      await api.register((part) => addFlowFileRoutes(part, broker));
+      await api.register((part) => addFlowFileRoutes(part, broker, control));
       addConnectionRoutes(api, broker);
       api.addSchema(waitingMessage);
       addOneRetainedRoutes(api, broker);

@@ -36,7 +36,7 @@ export function modelFileProblem(content: Uint8Array, file: string): string | nu
     case "torch":
       return 'is a ZIP archive. Export a PyTorch model with: torch.onnx.export(model, (example,), "model.onnx", dynamic_shapes=[{0: "batch"}], external_data=False)';
     case "pickle":
-      return 'is a Python pickle. Export a scikit-learn model with: onnx.save(skl2onnx.to_onnx(model, example.astype("float32")), "model.onnx")';
+      return 'is a Python pickle. Export a scikit-learn model with: onnx.save(skl2onnx.to_onnx(model, example.astype("float32"), target_opset={"": 17, "ai.onnx.ml": 3}), "model.onnx")';
     case null:
       return "is not an ONNX model";
   }

@@ -10,6 +10,10 @@ const envelopePublisher = "$dead/";
 const publisherProperty = "akasa-publisher";
 const retryProperty = "akasa-retry";
 
+/** The windows of a retry point precede these two properties, in base64 and in pieces that fit into a property. */
+const windowsProperty = "akasa-windows";
+const windowsPiece = /.{1,60000}/g;
+
 /** Where a retry of a dead letter continues. */
 export interface RetryPoint {
   /** The id that the message had when it was rejected. */
@@ -20,6 +24,8 @@ export interface RetryPoint {
   readonly time?: string;
   /** The `for_each` parts that were rejected. Absent: the whole message. */
   readonly parts?: readonly PartAddress[];
+  /** The windows that the message has completed, in JSON, by step and part. A retry uses them instead of entering. */
+  readonly windows?: Readonly<Record<string, string>> | undefined;
 }
 
 /** Identifies one `for_each` part of a message. */
@@ -55,9 +61,11 @@ export function publicationFrom(origin: Publication, message: PlainMessage): Pub
 /** Puts a message into an envelope. */
 export function wrap(publication: Publication, retry: RetryPoint): Publication {
   const own = propertiesOf(publication).userProperties ?? [];
+  const pieces = retry.windows && Buffer.from(JSON.stringify(retry.windows)).toString("base64").match(windowsPiece);
   const added = [
+    ...(pieces ?? []).map((piece) => [windowsProperty, piece] as const),
     [publisherProperty, publication.publisherId],
-    [retryProperty, formatRetryPoint(retry)],
+    [retryProperty, formatRetryPoint(retry) + (pieces ? ` +${pieces.length}` : "")],
   ] as const;
   return withUserProperties(publication, [...own, ...added], envelopePublisher);
 }
@@ -71,10 +79,14 @@ export function unwrap(
   const [publisher, point] = all.slice(-2);
   const retry = parseRetryPoint(point?.[1] ?? "");
   if (publisher?.[0] !== publisherProperty || point?.[0] !== retryProperty || retry === null) return null;
-  const publication = withUserProperties(envelope, all.slice(0, -2), publisher[1]);
+  const end = -2 - Number(/ \+(\d+)$/.exec(point[1])?.[1] ?? 0);
+  const pieces = all.slice(end, -2).map(([, piece]) => piece);
+  const publication = withUserProperties(envelope, all.slice(0, end), publisher[1]);
   // Unlike a dead letter, a message that was moved from another queue still expires.
   publication.messageExpiryInterval = envelope.messageExpiryInterval;
-  return { publication, retry };
+  if (pieces.length === 0) return { publication, retry };
+  const windows = JSON.parse(Buffer.from(pieces.join(""), "base64").toString()) as RetryPoint["windows"];
+  return { publication, retry: { ...retry, windows } };
 }
 
 /** `ID/MODULES`, optionally followed by `@TIME`, and by ` PATH=ID` for each part. */

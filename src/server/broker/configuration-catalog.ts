@@ -114,6 +114,10 @@ export class ConfigurationCatalog implements DocumentCatalog {
     if (named !== null && option !== undefined) return directoryModule(named, option);
     const directory = this.#directory;
     if (directory === null) return null;
+    const owner = pathIn(flowModulePrefix, directory, id.lastIndexOf("."));
+    if (owner !== null && (option === "model" || option === "shadow")) {
+      return { ...binaryFile(id, modulePathOf(owner, option), "model"), isRemovable: true };
+    }
     const connection = pathIn("connections/", join(directory, "connections"));
     if (connection !== null) return this.#connectionFile(id, connection, directory);
     const flow = pathIn(flowPrefix, directory);
@@ -149,8 +153,9 @@ export class ConfigurationCatalog implements DocumentCatalog {
       if (signature === this.#flows.signature) return this.#flows.files;
       const files = flowDocumentsIn(directory).map(({ kind, name, path }): DocumentFile => {
         if (kind === "flow") return flowFile(`${flowPrefix}${name}`, path);
-        if (kind === "module" || kind === "model")
-          return binaryFile(`${flowModulePrefix}${name}`, path, kind === "model" ? kind : "wasm");
+        const id = `${flowModulePrefix}${name}`;
+        if (kind === "module") return binaryFile(id, path, "wasm");
+        if (kind === "model") return this.#definitionFile(id) ?? binaryFile(id, path, kind);
         return this.#connectionFile(`connections/${name}`, path, directory);
       });
       this.#flows = { signature, files };

@@ -9,6 +9,7 @@ import { ExitCode } from "../exit-code.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
+import { addFlowFlags, uploadFlowFiles } from "./flow-create.ts";
 import { addRuleFlags, printModel, uploadRuleFiles } from "./rule-create.ts";
 
 type Noun = "flow" | "connection" | "rule";
@@ -27,14 +28,16 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
     if (json !== true) process.stdout.write(`${safeText(name)} ${done}\n`);
   };
   const create = command("create", `Create a ${noun} from a YAML file. An existing ${noun} is never replaced.`)
-    .argument(noun === "rule" ? "[file]" : "<file>", "the definition")
+    .argument(noun === "connection" ? "<file>" : "[file]", "the definition")
     .action(async (name: string, file: string | undefined, options: ApiOptions) => {
-      const text = noun === "rule" ? await uploadRuleFiles(name, file, options) : readWholeText(file ?? "");
+      const upload = noun === "rule" ? uploadRuleFiles : uploadFlowFiles;
+      const text = noun === "connection" ? readWholeText(file ?? "") : await upload(name, file, options);
       await callApi(options, `/${noun}s`, { method: "POST", json: { name, text } });
       report(name, "created", options);
       if (noun === "rule") await printModel(name, text, options);
     });
   if (noun === "rule") addRuleFlags(create);
+  if (noun === "flow") addFlowFlags(create);
   const definitionOf = async (name: string, options: ApiOptions): Promise<ApiSchemas["Definition"]> =>
     (await (await callApi(options, pathOf(name))).json()) as ApiSchemas["Definition"];
   const masked = noun === "connection" ? " Secrets are shown as asterisks." : "";

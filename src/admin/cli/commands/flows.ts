@@ -43,6 +43,8 @@ Examples:
   akasa flows                                  list the flows of a running broker, with state and backlog
   akasa flows preview readings.yaml            run a flow on live messages, without writing
   akasa flows create readings readings.yaml    add the flow to the running broker
+  akasa flows create mean --from "pumps/+" --window 10 --select "mean=mean(window)" --topic "'means/' + topic"
+                                               publish the moving average of each topic
   akasa flows pause readings                   stop writing; messages are queued
   akasa flows dead-letters readings --retry    retry the messages that the sink rejected
   akasa flows skip readings                    give up on the message that blocks the flow
@@ -72,10 +74,10 @@ export function addFlows(program: Command): void {
       .argument("<flow>", "name of the flow");
     addApiOptions(command).action((flow: string, options: ApiOptions) => pauseOrResume(flow, action, options));
   }
-  const step = new Option("--step <number>", "index of the wasm step, starting at 0").argParser(Number);
+  const step = new Option("--step <number>", "index of the wasm or model step, starting at 0").argParser(Number);
   const upload = flows
     .command("upload")
-    .description("Replace the file of a flow, or the module of one of its steps.")
+    .description("Replace the file of a flow, or the module or model of one of its steps.")
     .argument("<flow>", "name of the flow")
     .argument("<file>", "the new version")
     .addOption(step)

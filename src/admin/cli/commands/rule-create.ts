@@ -91,7 +91,7 @@ export function binaryOptionOf(file: string): "wasm" | "model" | null {
 }
 
 /** Checks the format here, so that a conversion command has the local path. */
-function readModelBody(file: string): ReturnType<typeof readBody> {
+export function readModelBody(file: string): ReturnType<typeof readBody> {
   const body = statSync(file, { throwIfNoEntry: false })?.isDirectory() === true ? null : readBody(file);
   const problem = body === null ? savedModelProblem(file) : modelFileProblem(body.content, file);
   if (body !== null && problem === null) return body;

@@ -1,5 +1,5 @@
 // The flags that define a rule without a YAML file, for `akasa rules create` and `akasa rules test`.
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { AkasaError } from "../../../foundation/base/mod.ts";
 
@@ -12,6 +12,7 @@ export interface OptionFlags {
   readonly select?: readonly string[];
   readonly set?: readonly string[];
   readonly topic?: string;
+  readonly onError?: string;
 }
 
 /** Collects the values of a repeatable flag. */
@@ -28,7 +29,13 @@ export function addOptionFlags(command: Command): Command {
     .option("--drop-unless <condition>", 'drop other messages, such as "output[0] > 0.8"')
     .option("--select <expression>", "the new payload; for a JSON object, repeat KEY=EXPRESSION", repeated)
     .option("--set <key=expression>", "a key to add to the payload; repeatable", repeated)
-    .option("--topic <expression>", "the new topic");
+    .option("--topic <expression>", "the new topic")
+    .addOption(
+      new Option(
+        "--on-error <action>",
+        "if the rule fails (default: refuse, or pass for a new rule that only adds a model's result)",
+      ).choices(["refuse", "drop", "pass"]),
+    );
 }
 
 /** The rule options that the flags set. @throws AkasaError `usage` */
@@ -41,12 +48,13 @@ export function optionsOf(flags: OptionFlags): Record<string, unknown> {
     select: expressionsOf("select", flags.select),
     set: expressionsOf("set", flags.set),
     topic: flags.topic,
+    on_error: flags.onError,
   };
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
 }
 
 /** CEL has no `=` operator, so a name before a single `=` cannot be the start of an expression. */
-function expressionsOf(flag: string, values: readonly string[] | undefined): unknown {
+export function expressionsOf(flag: string, values: readonly string[] | undefined): unknown {
   if (values === undefined) return values;
   const named = new Map<string, string>();
   for (const value of values) {

@@ -71,19 +71,19 @@ export async function swapFile(
 }
 
 /**
- * Writes or deletes a module or data file in `rules_dir` that no rule uses. Returns the nodes that lack the change.
+ * Writes or deletes a module, model or data file that no rule or flow uses. Returns the nodes that lack the change.
  * @throws Problem if the file is read-only, or another request has changed it
  */
 export async function swapModuleFile(
   { clusterFiles = null }: Broker,
-  path: string,
+  { noun, path }: { readonly noun: "rule" | "flow"; readonly path: string },
   content: Uint8Array | null,
 ): Promise<readonly string[]> {
   if (content === null && !existsSync(path)) return [];
   checkWritable(path);
   if (clusterFiles !== null) {
     const before = existsSync(path) ? await readFile(path) : null;
-    const unapplied = await clusterFiles.swap({ document: `rule-modules/${basename(path)}`, path, before, content });
+    const unapplied = await clusterFiles.swap({ document: `${noun}-modules/${basename(path)}`, path, before, content });
     if (unapplied === null) throw new Problem("changed", `another request has changed ${basename(path)}`);
     return unapplied;
   }

@@ -1,7 +1,15 @@
 // What flows, connections and rules each need in order to be created, changed and deleted through the API.
 import { basename, dirname, join, parse, resolve } from "node:path";
 import { AkasaError } from "../../../foundation/base/mod.ts";
-import { type Config, moduleOptions, modulePathOf, readYaml } from "../../../foundation/config/mod.ts";
+import {
+  type Config,
+  isMapping,
+  type ModuleOption,
+  moduleOptions,
+  modulePathOf,
+  patchYaml,
+  readYaml,
+} from "../../../foundation/config/mod.ts";
 import type * as FlowLayer from "../../../processing/flow/mod.ts";
 import { configOf, type ConfiguredFiles, missingSetting, notConfigured } from "../files/configured-files.ts";
 import { type FieldProblem, Problem } from "../problem.ts";
@@ -24,6 +32,18 @@ export interface DefinitionKind {
   afterRejection?(file: DefinitionFile): Promise<void>;
   /** Deletes the files that belonged to a deleted definition. */
   afterRemoval?(file: DefinitionFile): Promise<void>;
+}
+
+/** A kind of definition that has binary files, which the API stores beside it as `NAME.OPTION`. */
+export interface ModuleOwnerKind extends DefinitionKind {
+  readonly noun: "flow" | "rule";
+  readonly options: readonly ModuleOption[];
+  /** False if the API must not add files for this definition. */
+  ownsFiles(file: DefinitionFile): boolean;
+  /** True if this or another definition now names the option's file. */
+  isInUse(file: DefinitionFile, option: ModuleOption): Promise<boolean>;
+  /** Returns the values with a shadow, or null if they have a shadow or nothing to compare it with. */
+  withShadow(values: Values, shadow: string, step: number | null): Values | null;
 }
 
 type Dependencies = Pick<ConfiguredFiles, "broker" | "control">;
@@ -57,16 +77,38 @@ function fileIn(prefix: string, directory: string, name: string): DefinitionFile
 const showAll: DefinitionKind["show"] = ({ text }) => Promise.resolve({ text, values: readYaml(text).values });
 
 /** Flows in `flows_dir`. The queue of a deleted flow stays as an orphaned queue. */
-export function flowKind(dependencies: Dependencies): DefinitionKind {
+export function flowKind(dependencies: Dependencies): ModuleOwnerKind {
+  const options = ["model", "shadow"] as const;
+  const isInUse: ModuleOwnerKind["isInUse"] = async (file, option) =>
+    (await flowLayer())
+      .flowDocumentsIn(dirname(file.path))
+      .some(({ path }) => path === modulePathOf(file.path, option));
   return {
     noun: "flow",
+    options,
+    ownsFiles: () => true,
+    isInUse,
+    withShadow(values, shadow, step) {
+      const steps = [values["steps"]].flat().filter(isMapping);
+      const [chosen, other] = steps.filter((each, index) => "model" in each && index === (step ?? index));
+      if (chosen === undefined || other !== undefined || "shadow" in chosen) return null;
+      return { ...values, steps: steps.with(steps.indexOf(chosen), { ...chosen, shadow }) };
+    },
     fileOf: async (name) => fileIn("flows", policyOf(dependencies).directory, name),
     show: showAll,
     async plan(name, text) {
-      (await flowLayer()).planFlow(policyOf(dependencies).directory, name, text);
+      const [{ planFlow, checkModels }, { directory }] = [await flowLayer(), policyOf(dependencies)];
+      await checkModels(planFlow(directory, name, text), directory);
       return text;
     },
     checkRemoval: () => Promise.resolve(),
+    async afterRemoval(file) {
+      for (const option of options) {
+        const path = modulePathOf(file.path, option);
+        if (!file.text.includes(basename(path)) || (await isInUse(file, option))) continue;
+        await swapModuleFile(dependencies.broker, { noun: "flow", path }, null);
+      }
+    },
   };
 }
 
@@ -102,10 +144,21 @@ export function connectionKind(dependencies: Dependencies): DefinitionKind {
 }
 
 /** Rules in `rules_dir`, and the expression files of the rules in `hooks`, which can only be changed. */
-export function ruleKind(dependencies: Dependencies): DefinitionKind {
+export function ruleKind(dependencies: Dependencies): ModuleOwnerKind {
   const { broker } = dependencies;
   return {
     noun: "rule",
+    options: moduleOptions,
+    ownsFiles: ({ path }) => dependencies.control !== null && isInRulesDirectory(configOf(dependencies), path),
+    async isInUse({ document, path }, option) {
+      // A rule under `hooks` may keep its files in this directory too.
+      const isConfigured = configOf(dependencies).hooks.some(({ options, from }) =>
+        moduleOptions.some((key) => resolve(from, String(options[key])) === modulePathOf(path, option)),
+      );
+      return isConfigured || option in readYaml(readDefinitionFile(document, path).text).values;
+    },
+    withShadow: (values, shadow) =>
+      ("wasm" in values || "model" in values) && !("shadow" in values) ? { ...values, shadow } : null,
     async fileOf(name) {
       const running = (await broker.call("rules", null)).find((rule) => rule.name === name);
       if (running?.file?.isText === true) {
@@ -120,10 +173,11 @@ export function ruleKind(dependencies: Dependencies): DefinitionKind {
       return fileIn("rules-dir", resolve(directory), name);
     },
     show: showAll,
-    async plan(_name, text, { path }) {
+    async plan(_name, text, file) {
+      const { path } = file;
       const draft = await broker.call("previewRule", { file: path, text, messages: [], loadsModule: true });
       if (draft === null) throw new Problem("not-running", "the rule could not be validated");
-      if (draft.problem === "") return text;
+      if (draft.problem === "") return withFailureDefault(text, file);
       throw new AkasaError("config_invalid", withFileName(draft.problem, path));
     },
     async checkRemoval(name, { path }) {
@@ -133,9 +187,21 @@ export function ruleKind(dependencies: Dependencies): DefinitionKind {
     async afterRemoval({ path, text }) {
       const { values } = readYaml(text);
       for (const option of moduleOptions)
-        if (option in values) await swapModuleFile(broker, modulePathOf(path, option), null);
+        if (option in values) await swapModuleFile(broker, { noun: "rule", path: modulePathOf(path, option) }, null);
     },
   };
+}
+
+/**
+ * A new rule that only adds a model's result must not cost a message, and an update that omits `on_error` keeps that.
+ * The option is written into the file, because rules without it keep refusing.
+ */
+function withFailureDefault(text: string, before: DefinitionFile): string {
+  const { values } = readYaml(text);
+  const onlyAdds =
+    "model" in values && !["refuse_unless", "drop_unless", "select", "topic", "on_error"].some((key) => key in values);
+  const mayPass = before.content === null || readYaml(before.text).values["on_error"] === "pass";
+  return onlyAdds && mayPass ? patchYaml(text, { ...values, on_error: "pass" }) : text;
 }
 
 /** Replaces a path in an error message with its last part. */

@@ -20,13 +20,13 @@ import {
   ruleKind,
 } from "../definitions/definition-kinds.ts";
 import { ruleSchema } from "../definitions/rule-schema.ts";
-import { RuleUploads } from "../definitions/rule-uploads.ts";
+import { ModuleUploads } from "../definitions/module-uploads.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { configOf, type ConfiguredFiles, missingSetting } from "../files/configured-files.ts";
 import { takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { addPreviewRoutes } from "./preview-routes.ts";
-import { addRuleModuleRoutes } from "./rule-module-routes.ts";
+import { addModuleFileRoute } from "./module-file-routes.ts";
 
 const Definition = Type.Object(
   {
@@ -79,12 +79,18 @@ export function addDefinitionRoutes(api: FastifyInstance, files: ConfiguredFiles
       };
     },
   );
-  const uploads = new RuleUploads(files.broker);
-  const rules: DefinitionKind = { ...ruleKind(files), afterRejection: (file) => uploads.discard(file) };
-  for (const kind of [flowKind(files), connectionKind(files), rules]) addKindRoutes(api, files, kind);
+  const [flows, rules] = [
+    new ModuleUploads(files.broker, flowKind(files)),
+    new ModuleUploads(files.broker, ruleKind(files)),
+  ];
+  const kindOf = (uploads: ModuleUploads): DefinitionKind => ({
+    ...uploads.kind,
+    afterRejection: (file) => uploads.discard(file),
+  });
+  for (const kind of [kindOf(flows), connectionKind(files), kindOf(rules)]) addKindRoutes(api, files, kind);
   void api.register(async (scope) => {
     takeFiles(scope);
-    addRuleModuleRoutes(scope, files, uploads);
+    for (const uploads of [flows, rules]) addModuleFileRoute(scope, uploads);
   });
   addPreviewRoutes(api, files);
 }

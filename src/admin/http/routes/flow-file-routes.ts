@@ -3,6 +3,9 @@ import { type Static, type TSchema, Type } from "typebox";
 import { parseJson } from "../../../foundation/base/mod.ts";
 import type { Broker, FlowChange } from "../../../server/broker/mod.ts";
 import type { TriedMessage } from "../../../processing/flow/mod.ts";
+import type { ConfigControl } from "../config-control.ts";
+import { addShadow } from "../definitions/add-shadow.ts";
+import { flowKind } from "../definitions/definition-kinds.ts";
 import { tagOf } from "../definitions/definition-file.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
@@ -16,7 +19,7 @@ const stepQuery = Type.Object(
     step: Type.Optional(
       Type.Integer({
         minimum: 0,
-        description: "Index of a wasm step, to select its module. Default: the flow's definition file.",
+        description: "Index of a wasm or model step. Default: the flow's definition file, or its only model.",
       }),
     ),
   },
@@ -114,10 +117,19 @@ function addDefinitionRoutes(api: FastifyInstance, broker: Broker): void {
 }
 
 /** Registers the routes that read, test, replace and roll back a flow's files. */
-export async function addFlowFileRoutes(api: FastifyInstance, broker: Broker): Promise<void> {
+export async function addFlowFileRoutes(
+  api: FastifyInstance,
+  broker: Broker,
+  control: ConfigControl | null,
+): Promise<void> {
   takeFiles(api);
   addDefinitionRoutes(api, broker);
   const change = async (flow: string, wanted: FlowChange, reply: FastifyReply): Promise<void> => {
+    const added =
+      wanted.action === "shadow"
+        ? await addShadow(broker, flowKind({ broker, control }), { ...wanted, name: flow })
+        : null;
+    if (added !== null) return reportUnapplied(reply, added);
     const args = { flow, change: wanted };
     const { problem, unapplied } = (await broker.clusterFiles?.changeFlow(args)) ?? {
       problem: await broker.call("changeFlow", args),
@@ -135,7 +147,7 @@ export async function addFlowFileRoutes(api: FastifyInstance, broker: Broker): P
       schema: {
         summary: "Replace a flow's definition or a step's module",
         description:
-          "The body is the flow's YAML or a WebAssembly module, and is validated first. The YAML may only reference " +
+          "The body is the flow's YAML, a module or a model, and is validated first. The YAML may only reference " +
           "modules that the flow already uses.",
         params: flowParameter,
         querystring: fileQuery,

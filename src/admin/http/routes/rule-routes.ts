@@ -5,7 +5,8 @@ import type { Broker } from "../../../server/broker/mod.ts";
 import type { RuleChange, RuleOutput } from "../../../mqtt/hooks/mod.ts";
 import type { TriedRule } from "../../../server/operations/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
-import { isInRulesDirectory, localRulePath, withFileName } from "../definitions/definition-kinds.ts";
+import { addShadow } from "../definitions/add-shadow.ts";
+import { isInRulesDirectory, localRulePath, ruleKind, withFileName } from "../definitions/definition-kinds.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem, wrongField } from "../problem.ts";
@@ -78,7 +79,7 @@ const hiddenProblem = "the rule failed on a message; the error text needs the op
 const ruleParameter = Type.Object({ rule: Type.String({ description: "Name of the rule." }) });
 const fileQuery = Type.Object(
   {
-    shadow: Type.Optional(Type.Boolean({ description: "Replace the rule's shadow module." })),
+    shadow: Type.Optional(Type.Boolean({ description: "Add or replace the rule's shadow module." })),
     data: Type.Optional(Type.Boolean({ description: "Replace the data file of the rule's module." })),
   },
   { additionalProperties: false },
@@ -125,6 +126,11 @@ export async function addRuleRoutes(
     },
   );
   const change = async (rule: string, wanted: RuleChange, reply: FastifyReply): Promise<void> => {
+    const added =
+      wanted.action === "shadow"
+        ? await addShadow(broker, ruleKind({ broker, control }), { ...wanted, name: rule })
+        : null;
+    if (added !== null) return reportUnapplied(reply, added);
     const args = { rule, change: wanted };
     const { problem, unapplied } = (await broker.clusterFiles?.changeRule(args)) ?? {
       problem: await broker.call("changeRule", args),

@@ -14,6 +14,17 @@ export interface ConnectionDefinition {
 
 export type { ExpressionText };
 
+/** The options of a `window` step. */
+export interface WindowDefinition {
+  readonly length: number;
+  readonly key?: ExpressionText;
+  readonly value?: ExpressionText;
+  readonly stride?: number;
+  readonly id?: ExpressionText;
+  readonly max_bytes?: number;
+  readonly max_idle_seconds?: number;
+}
+
 /** A processing step. Exactly one of the keys that determine its kind, such as `where`, is set. */
 export interface StepDefinition {
   /** The payload format, or a list of formats. */
@@ -32,6 +43,8 @@ export interface StepDefinition {
   readonly as?: string;
   /** Sets `at` to a time from the message. */
   readonly time?: TimeOptions & { readonly from?: ExpressionText };
+  /** Collects the last readings of each key. */
+  readonly window?: WindowDefinition;
   /** Path of a WebAssembly module. */
   readonly wasm?: string;
   /** Path of an ONNX model. */
@@ -48,7 +61,7 @@ export interface StepDefinition {
   readonly options?: Settings;
   /** True: the module gets several messages per call. False: always one. Only for modules and models. */
   readonly batched?: boolean;
-  /** A shadow version of the module, which runs on the same messages. Only with `wasm` and `module`. */
+  /** A shadow version of the module, which runs on the same messages. Only for modules and models. */
   readonly shadow?: string;
 }
 

@@ -45,7 +45,10 @@ export function foreignFlowProblem(content: Uint8Array, current: Uint8Array | nu
   const added =
     next.scripts.find((file) => !known.scripts.includes(file)) ??
     next.wasm.find((file) => !known.wasm.includes(file) && !isInside(file, ".wasm")) ??
-    next.models.find((file) => !known.models.includes(file) && !isInside(file, ".onnx"));
+    next.models.find(
+      (file) =>
+        !known.models.includes(file) && ![".onnx", ".model", ".shadow"].some((extension) => isInside(file, extension)),
+    );
   if (added === undefined) return null;
   return `${added} is not a module that this flow already uses on this node; copy the flow and the module to this node`;
 }

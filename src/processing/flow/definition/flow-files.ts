@@ -18,6 +18,7 @@ import type {
   StepDefinition,
 } from "./flow-definition.ts";
 import { flowSchema } from "./flow-keys.ts";
+import { hasQueue } from "./has-queue.ts";
 import { resolveHiddenNames } from "../steps/flow-names.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
 import { isSourceType } from "../sources/source-types.ts";
@@ -182,9 +183,11 @@ function readFlow(file: string | FileDraft, connections: Connections): FlowDefin
   const target = resolveHiddenNames(readTarget(file, connection.system, given), given, rest.steps);
   const conflict = targetProblem(connection.system, target);
   if (conflict !== null) throw invalid(`to.${conflict}`);
-  const hasModule = rest.steps.some(({ module, wasm, model }) => (module ?? wasm ?? model) !== undefined);
+  const hasModule = rest.steps.some(
+    ({ module, wasm, model, window }) => (module ?? wasm ?? model ?? window) !== undefined,
+  );
   if (hasModule && overlapOf(connection.system, target) !== null) {
-    throw invalid("to.in_flight: expected 1 in a flow with a module, which processes one batch at a time");
+    throw invalid("to.in_flight: expected 1 in a flow with a module or window, which processes one batch at a time");
   }
   try {
     // Compiled only for validation; the flow thread compiles the steps again.
@@ -196,7 +199,7 @@ function readFlow(file: string | FileDraft, connections: Connections): FlowDefin
   const { topics = [], qos = 1 } = source ?? {};
   // Absent instead of null, because stored pauses have a digest of the definition that earlier releases computed.
   const limit = max_values === null ? {} : { max_values };
-  return {
+  const flow = {
     ...rest,
     ...limit,
     name,
@@ -204,6 +207,9 @@ function readFlow(file: string | FileDraft, connections: Connections): FlowDefin
     connection,
     target,
   };
+  const window = flow.steps.findIndex((step) => step.window !== undefined);
+  if (window < 0 || hasQueue(flow)) return flow;
+  throw invalid(`steps.${window}.window: needs a flow with a queue; add a second flow with \`from\` for the window`);
 }
 
 function sourceProblem(from: readonly string[], source: SourceKeys | null): string | null {
@@ -231,7 +237,8 @@ export const stepKinds = {
   for_each: ["as"],
   wasm: ["fuel", "memory_mb", "batched", "shadow"],
   module: ["options", "batched", "shadow"],
-  model: ["input", "memory_mb", "timeout_milliseconds", "batched"],
+  model: ["input", "memory_mb", "timeout_milliseconds", "batched", "shadow"],
+  window: [],
 } as const;
 
 function stepsProblem(steps: readonly StepDefinition[]): string | null {
@@ -244,6 +251,8 @@ function stepsProblem(steps: readonly StepDefinition[]): string | null {
     const allowed: readonly string[] = stepKinds[kind as keyof typeof stepKinds];
     const unexpected = keys.find((key) => key !== kind && !allowed.includes(key));
     if (unexpected !== undefined) return `steps.${index}: ${unexpected} cannot be combined with ${kind}`;
+    if (step.window !== undefined && !Object.hasOwn(step.window, "length"))
+      return `steps.${index}.window: requires length`;
   }
   return null;
 }

@@ -74,6 +74,31 @@ export const flowSchema: KeySchema = section("A flow.", {
           },
           additionalProperties: false,
         },
+        window: {
+          type: "object",
+          description: "Collects the last readings of each key. Later steps read them as window, oldest first.",
+          properties: {
+            length: { ...positiveInteger, maximum: 10_000, description: "Number of readings in a window." },
+            key: { ...expressionKey, description: "The device to which a reading belongs. Default: topic." },
+            value: { ...expressionKey, description: "The reading. Default: payload." },
+            stride: { ...positiveInteger, description: "Readings between two results. Default: 1." },
+            id: {
+              ...expressionKey,
+              description: "Identifies a reading, so that it enters once if its device sends it twice.",
+            },
+            max_bytes: {
+              ...positiveInteger,
+              minimum: 10_000,
+              maximum: 2_000_000_000,
+              description: "Memory for all windows of the step. Default: 200,000,000.",
+            },
+            max_idle_seconds: {
+              ...positiveInteger,
+              description: "A window starts again after this time without a reading. Default: 7 days.",
+            },
+          },
+          additionalProperties: false,
+        },
         wasm: { type: "string", description: "Path of a WebAssembly module." },
         fuel: {
           ...positiveInteger,
@@ -112,7 +137,7 @@ export const flowSchema: KeySchema = section("A flow.", {
         },
         shadow: {
           type: "string",
-          description: "A shadow version of the module. It gets the same messages, and its results are only compared.",
+          description: "A shadow module or model. It gets the same messages, and its results are only compared.",
         },
       },
       additionalProperties: false,

@@ -145,17 +145,27 @@ function refusal(problems: readonly string[]): AkasaError {
 /**
  * Rejects modules and `.proto` files that the flow does not already use. JavaScript modules are not sandboxed, so only
  * local files may add them. A WebAssembly file can be uploaded remotely, so it must not become a `module`, which runs
- * without limits.
+ * without limits. A model is sandboxed, so a flow may add the two files that the API stores under its name.
  */
-export function checkModules({ steps }: FlowDefinition, before: FlowDefinition | null, directory: string): void {
+export function checkModules({ name, steps }: FlowDefinition, before: FlowDefinition | null, directory: string): void {
+  const models = new Set([
+    ...["model", "shadow"].flatMap((option) => [`${name}.${option}`, `./${name}.${option}`]),
+    ...(before?.steps.flatMap(({ model, shadow }) => (model === undefined ? [] : [model, shadow])) ?? []),
+  ]);
   const guests = new Set(before?.steps.flatMap(({ wasm, shadow }) => (wasm === undefined ? [] : [wasm, shadow])));
   const modules = new Set(
     before?.steps.flatMap(({ module, shadow }) => (module === undefined ? [] : [module, shadow])),
   );
   const protoFiles = new Set(before?.steps.flatMap(({ decode }) => protoFilesOf(decode)));
   for (const [index, { decode, wasm, module, model, shadow }] of steps.entries()) {
-    if (model !== undefined && before?.steps.some((step) => step.model === model) !== true) {
-      throw new AkasaError("config_invalid", `steps.${index}: ${model} is not a model that this flow already uses`);
+    if (model !== undefined) {
+      const added = [model, shadow].find((path) => path !== undefined && !models.has(path));
+      if (added === undefined) continue;
+      const remedy = `name it ${name}.model, and upload it with \`akasa flows create --model\``;
+      throw new AkasaError(
+        "config_invalid",
+        `steps.${index}: ${added} is not a model that this flow already uses; ${remedy}`,
+      );
     }
     // Errors quote the file, so an upload must not choose it.
     for (const path of protoFilesOf(decode).filter((one) => !protoFiles.has(one))) {

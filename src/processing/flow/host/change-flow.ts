@@ -1,16 +1,14 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename } from "node:path";
 import {
   type CheckedFile,
   checkOnly,
-  contentBefore,
-  contentOf,
   type FileWriter,
   replaceChecked,
   AkasaError,
 } from "../../../foundation/base/mod.ts";
-import { LiveGuest, type LiveGuestOptions } from "../../rules/mod.ts";
-import type { FlowDefinition, StepDefinition } from "../definition/flow-definition.ts";
+import { changeVersion, LiveGuest, LiveModel, type ReplaceableFile, type VersionedFiles } from "../../rules/mod.ts";
+import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { isFlowName, pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
 import { checkModules } from "../editing/remote-policy.ts";
 import { expressionsOf } from "../sinks/mod.ts";
@@ -19,7 +17,7 @@ import { guestOptions } from "../steps/wasm-step.ts";
 
 /** An update to a flow's files. */
 export type FlowChange = {
-  /** Zero-based index of the `wasm` or `model` step whose file changes. Null for the flow file itself. */
+  /** Zero-based index of the `wasm` or `model` step whose file changes. Null: the flow file, or its only model. */
   readonly step: number | null;
 } & (
   | { readonly action: "replace"; readonly content: Uint8Array }
@@ -48,27 +46,39 @@ export async function changeFlow(
   change: FlowChange,
   write: FileWriter = replaceChecked,
 ): Promise<CheckedFile> {
-  const { step } = change;
-  if (step !== null && definition?.steps[step]?.model !== undefined) {
-    if (change.action === "shadow" || change.action === "promote") {
-      throw new AkasaError("usage", `steps.${step} of ${name} has no \`shadow\` module`);
-    }
-    const { steps, connection, target } = definition;
-    const file = resolve(directory, definition.steps[step].model);
-    const model = new FlowSteps(steps, expressionsOf(connection.system, target)).modelAt(step);
-    const content = change.action === "replace" ? change.content : await contentBefore(file);
-    return write(file, content, async (candidate) => model?.check(candidate));
-  }
-  if (step !== null)
-    return changeModule(definition?.steps[step], `steps.${step} of ${name}`, { directory, write }, change);
-  if (change.action === "shadow" || change.action === "promote") {
+  const flow = { directory, name, definition };
+  if (change.step !== null) return changeVersion(filesOfStep(flow, change.step), change, write);
+  const check = async (candidate: string): Promise<void> => {
+    const draft = { ...readFlowFile(candidate, directory), name };
+    checkModules(draft, definition, directory);
+    await checkModels(draft, directory);
+  };
+  const file = { path: pathOfFlow(directory, name), check };
+  const [only, second] = definition?.steps.flatMap(({ model }, index) => (model === undefined ? [] : [index])) ?? [];
+  const model = only === undefined || second !== undefined ? null : filesOfStep(flow, only);
+  if (model === null && (change.action === "shadow" || change.action === "promote")) {
     throw new AkasaError("usage", `specify a step of ${name}: only modules have shadow versions`);
   }
-  const path = pathOfFlow(directory, name);
-  const content = change.action === "replace" ? change.content : await contentBefore(path);
-  return write(path, content, async (candidate) =>
-    checkModules(readFlowFile(candidate, directory), definition, directory),
-  );
+  // Without a step, a rollback leaves a model alone that an operator has put into the flow.
+  const isExcluded = change.action === "back" && basename(model?.module?.path ?? "") !== `${name}.model`;
+  return changeVersion({ ...(!isExcluded && model), owner: `the flow ${name}`, definition: file }, change, write);
+}
+
+/** Loads the models of a draft. @throws AkasaError `config_invalid` if a model does not fit the steps */
+export async function checkModels(draft: FlowDefinition, directory: string): Promise<void> {
+  for (const [index, { model }] of draft.steps.entries()) {
+    if (model === undefined) continue;
+    const { module, shadow } = filesOfStep({ directory, name: draft.name, definition: draft }, index);
+    for (const file of [module, shadow]) {
+      // An operator may supply a local file later, while the flow queues its messages.
+      if (!file || !(existsSync(file.path) || basename(file.path) === `${draft.name}.model`)) continue;
+      await file.check(file.path).catch((error: unknown) => {
+        if (!(error instanceof AkasaError)) throw error;
+        const problem = error.message.replaceAll(file.path, () => basename(file.path));
+        throw new AkasaError("config_invalid", `steps.${index}.model: ${problem}`, { cause: error });
+      });
+    }
+  }
 }
 
 /**
@@ -87,23 +97,24 @@ export function checkFlowChange(directory: string, name: string, change: FlowCha
   return changeFlow({ directory, name, definition }, change, checkOnly);
 }
 
-/** Replaces a file of a `wasm` step. `name` identifies the step in error messages. */
-async function changeModule(
-  step: StepDefinition | undefined,
-  name: string,
-  { directory, write }: { readonly directory: string; readonly write: FileWriter },
-  change: FlowChange,
-): Promise<CheckedFile> {
-  const { wasm, shadow, fuel, memory_mb } = step ?? {};
-  if (wasm === undefined) throw new AkasaError("usage", `${name} is not a WebAssembly module`);
-  const live = guestOptions({ wasm, fuel, memory_mb }, directory);
-  const shadowOptions = shadow === undefined ? null : guestOptions({ wasm: shadow, fuel, memory_mb }, directory);
-  const replace = (options: LiveGuestOptions, content: Uint8Array): Promise<CheckedFile> =>
-    write(options.file, content, (candidate) => LiveGuest.open({ ...options, file: candidate }));
-  if (change.action === "replace") return replace(live, change.content);
-  if (change.action === "back") return replace(live, await contentBefore(live.file));
-  if (shadowOptions === null) throw new AkasaError("usage", `${name} has no \`shadow\` module`);
-  return change.action === "shadow"
-    ? replace(shadowOptions, change.content)
-    : replace(live, await contentOf(shadowOptions.file));
+/** @throws AkasaError if the step is neither a WebAssembly module nor a model */
+function filesOfStep({ directory, name, definition }: ChangedFlow, index: number): VersionedFiles {
+  const owner = `steps.${index} of ${name}`;
+  const { wasm, shadow, fuel, memory_mb } = definition?.steps[index] ?? {};
+  if (wasm !== undefined) {
+    const moduleOf = (path: string): ReplaceableFile => {
+      const options = guestOptions({ wasm: path, fuel, memory_mb }, directory);
+      return { path: options.file, check: (file) => LiveGuest.open({ ...options, file }) };
+    };
+    return { owner, module: moduleOf(wasm), shadow: shadow === undefined ? null : moduleOf(shadow) };
+  }
+  const step =
+    definition &&
+    new FlowSteps(definition.steps, expressionsOf(definition.connection.system, definition.target)).modelAt(index);
+  if (step === null) throw new AkasaError("usage", `${owner} is not a WebAssembly module or a model`);
+  const modelOf = (key: "model" | "shadow"): ReplaceableFile => {
+    const options = step.optionsOf(key, directory);
+    return { path: options.file, check: (file) => LiveModel.checkUpdate(options, step.expressions, file) };
+  };
+  return { owner, module: modelOf("model"), shadow: shadow === undefined ? null : modelOf("shadow") };
 }

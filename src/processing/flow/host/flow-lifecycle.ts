@@ -18,6 +18,7 @@ import type { InactiveQueues } from "./inactive-queues.ts";
 import { IncomingFlow } from "./incoming-flow.ts";
 import { publishOutput } from "./publish-output.ts";
 import { birthsClientIdOf } from "./stored-births.ts";
+import { windowsClientIdOf } from "./stored-windows.ts";
 
 /** Dependencies of a {@link FlowLifecycle}. */
 export interface FlowLifecycleDependencies extends FlowsDependencies {
@@ -113,14 +114,16 @@ export class FlowLifecycle {
     const skip = (request: number): void => this.#thread.post({ kind: "skip", flow: number, request });
     const sendHeld = (request: HeldRequest): void => this.#thread.post({ kind: "held", flow: number, request });
     const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
-    const births = {
+    const stored = {
       retained: this.#dependencies.storage,
+      hasWindows: this.#dependencies.sessions.has(windowsClientIdOf(name)),
+      sendWindows: (records: readonly string[]) => this.#thread.post({ kind: "windows", flow: number, records }),
       hasBirths: this.#dependencies.sessions.has(birthsClientIdOf(name)),
       sendBirths: (records: readonly BirthRecord[]) => this.#thread.post({ kind: "births", flow: number, records }),
     };
     const flow = isIncoming
       ? new IncomingFlow(definition, { send, control, clock, logger })
-      : new Flow(definition, { ...births, ...services, send, sendHeld, tryNow, skip, tap });
+      : new Flow(definition, { ...stored, ...services, send, sendHeld, tryNow, skip, tap });
     const open = { number, flow, text: JSON.stringify(definition), shadows: new Map() };
     this.#flows.update(name, { phase: { kind: "running", open } });
     const isSuspended = suspended?.text === JSON.stringify(definition);

@@ -24,6 +24,7 @@ import { RecentMessages } from "./recent-messages.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
 import type { RetainedAccess } from "./retained-births.ts";
 import { StoredBirths } from "./stored-births.ts";
+import { StoredWindows, type WindowDependencies } from "./stored-windows.ts";
 import { StreamSources } from "./stream-sources.ts";
 import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
@@ -95,7 +96,7 @@ export interface FlowTap {
 }
 
 /** Dependencies of a {@link Flow}. */
-export interface FlowDependencies {
+export interface FlowDependencies extends WindowDependencies {
   readonly openClient: (options: LocalClientOptions) => LocalClient;
   /** Transfers a batch to the flow thread. */
   readonly send: (bytes: Uint8Array<ArrayBuffer>) => void;
@@ -161,6 +162,7 @@ export class Flow implements WaitingFlow {
   readonly #client: LocalClient;
   readonly #deadLetters: DeadLetters;
   readonly #births: StoredBirths | null;
+  readonly #windows: StoredWindows | null;
   /** Null if `from` cannot name a stream. */
   readonly #sources: StreamSources | null;
   #isLoadingBirths = false;
@@ -228,6 +230,7 @@ export class Flow implements WaitingFlow {
       receive: (publication, number) => this.#receive(publication, number),
     });
     this.#births = this.#openBirths();
+    this.#windows = StoredWindows.open(definition, dependencies, () => this.#advance());
     this.#sources = this.#subscribe();
   }
 
@@ -320,6 +323,7 @@ export class Flow implements WaitingFlow {
     if (dead.length > 0) this.#moveToDeadLetters(dead, deadSummary, (index) => this.#queuedAt(index));
     this.#requeue(deferred, result.deferredSummary ?? "");
     if (result.births !== undefined) this.#births?.store(result.births);
+    if (result.windows !== undefined) this.#windows?.store(result.windows);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
     // queues.
     this.#acknowledge(
@@ -530,6 +534,7 @@ export class Flow implements WaitingFlow {
     this.held.close();
     this.#deadLetters.close();
     this.#births?.close();
+    this.#windows?.close();
     this.#sources?.close();
     this.#client.close();
   }
@@ -576,7 +581,8 @@ export class Flow implements WaitingFlow {
 
   /** Sends batches that are full or due to the flow thread, while it has capacity. */
   #advance(): void {
-    while (!this.#isPaused && !this.#isLoadingBirths && !this.held.isFull && this.#sent <= this.#writesMax) {
+    if (this.#isLoadingBirths || this.#windows?.isLoading === true) return;
+    while (!this.#isPaused && !this.held.isFull && this.#sent <= this.#writesMax) {
       // A suspect is alone in the flow thread, so that a crash cannot be the fault of its neighbors.
       if (this.#sent > 0 && (this.#treatment !== "normal" || (this.#ready[0]?.treatment ?? "normal") !== "normal"))
         return;

@@ -15,7 +15,8 @@ import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "..
 import { decodesSparkplug, deletedTenantMarker } from "../steps/decode-step.ts";
 import { type FlowTrialMessage, publicationOf, type TriedMessage } from "../steps/flow-trial.ts";
 import { IncomingFlow, later, type SentMessage, type SentReport } from "./incoming-flow.ts";
-import { appendRecord, birthsClientIdOf } from "./stored-births.ts";
+import { appendRecord } from "./stored-births.ts";
+import { stateClientIdsOf } from "./stored-windows.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
 import { readDraft } from "./read-draft.ts";
@@ -212,13 +213,13 @@ export class Flows {
     }
   }
 
-  /** Removes the Sparkplug births and the samples of a deleted tenant. */
+  /** Removes the Sparkplug births, the windows and the samples of a deleted tenant. */
   forgetTenant(tenant: string): void {
     const { sessions, clock } = this.#dependencies;
     for (const [clientId, queue] of sessions) {
       const name = clientId.replace("$flow/", "");
       this.get(name)?.forgetSamples();
-      if (!sessions.has(birthsClientIdOf(name)) || this.#ownerOf(name).kind === "none") continue;
+      if (!stateClientIdsOf(name).some((id) => sessions.has(id)) || this.#ownerOf(name).kind === "none") continue;
       appendRecord(queue, deletedTenantMarker(tenant), clock.now());
     }
   }
@@ -291,7 +292,7 @@ export class Flows {
     await changeFlow({ directory: this.#directory, name, definition }, change);
     this.reload();
     const number = this.#flows.running(name)?.number;
-    if (change.step !== null && number !== undefined) this.#lifecycle.post({ kind: "reload", flow: number });
+    if (number !== undefined) this.#lifecycle.post({ kind: "reload", flow: number });
     return true;
   }
 

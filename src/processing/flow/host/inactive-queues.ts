@@ -6,7 +6,7 @@ import { queueDefaults } from "../definition/flow-keys.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { type FlowState, type FlowStatus, isAlmostFull } from "./flow.ts";
 import { type MoveNames, moveOf, QueueMove, type QueueMoveDependencies } from "./queue-move.ts";
-import { birthsClientIdOf } from "./stored-births.ts";
+import { stateClientIdsOf, windowsClientIdOf } from "./stored-windows.ts";
 
 /** What the flow files say about a name. `active`: a flow reads the queue, or is restarting and will read it. */
 export type QueueOwner =
@@ -119,7 +119,7 @@ export class InactiveQueues {
     const { sessions, logger } = this.#dependencies;
     this.release(name);
     logger.warn("orphaned flow queue deleted", { flow: name, ...this.countsOf(name) });
-    const clientIds = [`$flow/${name}`, `$dead/${name}`, birthsClientIdOf(name)];
+    const clientIds = [`$flow/${name}`, `$dead/${name}`, ...stateClientIdsOf(name)];
     const found = clientIds.flatMap((clientId) => sessions.get(clientId) ?? []);
     const clients = found.map((session) => this.#open(session));
     for (const client of clients) client.deleteSession();
@@ -236,6 +236,9 @@ export class InactiveQueues {
       client.subscribe([]);
       client.close();
     }
+    const windows = sessions.get(windowsClientIdOf(name));
+    // Only queued readings can continue the windows without a gap.
+    if (windows?.online === false && (session?.load ?? 0) === 0) this.#open(windows).deleteSession();
     if (inactive.isLogged) return;
     inactive.isLogged = true;
     const counts = this.countsOf(name);

@@ -15,7 +15,7 @@ import { mayHaveCursor } from "../definition/stream-address.ts";
 import { unwrap, wrap } from "../retry-envelope.ts";
 import { birthsPublisher } from "../steps/decode-step.ts";
 import { syntheticSubscription } from "./dead-letters.ts";
-import { birthsClientIdOf } from "./stored-births.ts";
+import { stateClientIdsOf } from "./stored-windows.ts";
 
 /** The names of the flows in a move. */
 export interface MoveNames {
@@ -98,7 +98,7 @@ export class QueueMove {
         handOverSubscriptions(target, transfer);
         letters.deleteSession();
         source.deleteSession();
-        if (sessions.has(birthsClientIdOf(from))) this.#open(birthsClientIdOf(from)).deleteSession();
+        for (const clientId of stateClientIdsOf(from)) if (sessions.has(clientId)) this.#open(clientId).deleteSession();
       });
       if (!hasMerged) return false;
     }

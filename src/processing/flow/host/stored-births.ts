@@ -158,16 +158,16 @@ export class StoredBirths {
   }
 }
 
-/** Appends a marker to a flow's queue, or a record to its births. @param now monotonic milliseconds */
+/** Appends a marker to a flow's queue, or a record to its state. @param now monotonic milliseconds */
 export function appendRecord(
   session: LocalSession,
-  content: readonly (string | null)[],
+  content: string | readonly (string | null)[],
   now: number,
   topic = "births",
 ): void {
   const publication = new Publication({
     topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) },
-    payload: Buffer.from(JSON.stringify(content)),
+    payload: Buffer.from(typeof content === "string" ? content : JSON.stringify(content)),
     properties: Buffer.alloc(0),
     qos: 1,
     retain: false,

@@ -7,7 +7,7 @@ import type { SecretSources } from "../../../foundation/outbound/mod.ts";
 import { ownersOf } from "../host/bridge-owners.ts";
 import { hasQueue } from "../definition/has-queue.ts";
 import { topicFilterOf } from "../definition/stream-address.ts";
-import { birthsClientIdOf } from "../host/stored-births.ts";
+import { stateClientIdsOf } from "../host/stored-windows.ts";
 import { pauseClientIdOf } from "./stored-pauses.ts";
 
 /** Flows that run on the same node. */
@@ -76,7 +76,7 @@ export function writesFiles({ connection }: FlowDefinition): boolean {
 /** The client identifiers of all in-process sessions that a flow may have. */
 export function sessionsOfFlow(flow: FlowDefinition): readonly string[] {
   const { name, source } = flow;
-  const queues = hasQueue(flow) ? [`$flow/${name}`, `$dead/${name}`, birthsClientIdOf(name)] : [];
+  const queues = hasQueue(flow) ? [`$flow/${name}`, `$dead/${name}`, ...stateClientIdsOf(name)] : [];
   const ownRecord = source?.connection?.system === "mqtt" ? `${source.connection.name}/${name}` : undefined;
   const record = bridgeOf(flow)?.name ?? ownRecord;
   return [...queues, ...(record === undefined ? [] : [`$bridge/${record}`]), pauseClientIdOf(name)];

@@ -65,6 +65,13 @@ export function deletedTenantMarker(tenant: string): readonly string[] {
   return [deletedTenant, tenant];
 }
 
+/** Returns the tenant of a {@link deletedTenantMarker}, or null for any other message. */
+export function deletedTenantOf(publication: BatchMessage["publication"]): string | null {
+  if (publication.publisherId !== birthsPublisher) return null;
+  const [kind, tenant = null] = JSON.parse(publication.payload.toString()) as readonly string[];
+  return kind === deletedTenant ? tenant : null;
+}
+
 /** What a `decode` step needs in a running flow. A dry run has only some messages, and publishes none. */
 export interface LiveDecoding {
   /** The flow's `from`, or the topics of its source. */

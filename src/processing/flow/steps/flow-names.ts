@@ -12,7 +12,8 @@ export function unavailableNames({ hasSource }: { readonly hasSource: boolean })
 
 /** All variables that the steps of a valid flow define. */
 export function namesDefinedBy(steps: readonly StepDefinition[]): string[] {
-  return steps.flatMap(({ select, for_each, as, model }) => {
+  return steps.flatMap(({ select, for_each, as, model, window }) => {
+    if (window !== undefined) return ["window"];
     if (for_each !== undefined) return new ElementNames(as).all;
     return model === undefined ? Object.keys(select ?? {}) : outputVariables;
   });

@@ -1,4 +1,11 @@
-import { assert, defaultValuesMax, errorDetail, nextTurn, withSummary } from "../../../foundation/base/mod.ts";
+import {
+  assert,
+  defaultValuesMax,
+  errorDetail,
+  nextTurn,
+  silentLogger,
+  withSummary,
+} from "../../../foundation/base/mod.ts";
 import {
   bytesPerValue,
   type Expression,
@@ -27,6 +34,8 @@ import { problemsOf, type StepFailure } from "./module-results.ts";
 import type { ModuleDependencies } from "./step-module.ts";
 import { StepMessage, StepRow } from "./step-message.ts";
 import { isMissingKey, problemIn, type Unparsable } from "./unparsable.ts";
+import { WindowStep } from "./window-step.ts";
+import { type WindowChanges, WindowTable } from "./window-table.ts";
 
 type Fields = readonly (readonly [name: string, value: Expression])[];
 
@@ -37,6 +46,7 @@ type Step = { readonly place: string } & (
   | { readonly kind: "select"; readonly fields: Fields }
   | { readonly kind: "time"; readonly from: Expression; readonly reader: TimeReader }
   | { readonly kind: "for_each"; readonly list: Expression; readonly names: ElementNames; readonly partsMax: number }
+  | { readonly kind: "window"; readonly window: WindowStep }
   | { readonly kind: "model"; readonly model: ModelStep }
   // `position` counts the modules of the flow, starting at 1.
   | { readonly kind: "module"; readonly module: ModuleHost; readonly position: number }
@@ -118,6 +128,7 @@ export class FlowSteps {
   readonly #values: Fields;
   readonly #onStep: StepsOptions["onStep"];
   readonly #limit: ValueLimit;
+  readonly #windows: WindowTable;
 
   /**
    * @param values the sink's expressions, by name
@@ -134,6 +145,7 @@ export class FlowSteps {
     const unavailable = unavailableNames(origin);
     const limit = new ValueLimit(options?.valuesMax);
     this.#limit = limit;
+    this.#windows = new WindowTable(options?.dependencies.logger ?? silentLogger);
     let expressions = new Expressions({ unavailable, limit });
     /** The step whose outputs are variables. */
     let model: ModelStep | null = null;
@@ -190,10 +202,17 @@ export class FlowSteps {
         define(...names, "at");
         return { place, kind: "time", from, reader };
       }
+      if (step.window !== undefined) {
+        const place = `steps.${index}.window`;
+        const window = new WindowStep(step.window, this.#windows, (key, text) => compile(`${place}.${key}`, text));
+        define(...names, "window");
+        return { place, kind: "window", window };
+      }
       if (step.model !== undefined) {
         const [place, { input = "" }] = [`steps.${index}.input`, step];
         const compiled = typeof input === "object" ? compileAll(place, input) : compile(place, input);
-        model = new ModelStep(step, compiled, options?.dependencies ?? null);
+        const windowLength = steps.slice(0, index).findLast(({ where }) => where === undefined)?.window?.length;
+        model = new ModelStep(step, { input: compiled, windowLength }, dependenciesOf(options, index));
         define(...names, ...outputVariables);
         return { place: `steps.${index}.model`, kind: "model", model };
       }
@@ -227,6 +246,7 @@ export class FlowSteps {
     // Only opening can throw. The caller then repeats the run, so no module may have seen the batch by then.
     for (const step of this.#steps) if (step.kind === "decode") step.decode.open(this.#limit);
     for (const module of this.#withFiles()) await module.open();
+    for (const step of this.#steps) if (step.kind === "window") step.window.beginBatch(batch);
     // A marker is not a message, even if the flow no longer has the Sparkplug step that reads it from the batch.
     const messages = batch
       .map((message, place) => stepMessageOf(message, place, this.#limit))
@@ -256,6 +276,7 @@ export class FlowSteps {
       if (step.kind === "where") messages = mapSlice((one) => (isTrue(step, one, unparsable, fail) ? one : null));
       else if (step.kind === "select") messages = mapSlice((one) => selected(step.fields, one, fail));
       else if (step.kind === "time") messages = mapSlice((one) => timed(step, one, fail));
+      else if (step.kind === "window") messages = mapSlice((one) => step.window.run(one, fail));
       else if (step.kind === "model") messages = await step.model.run(this.#sliceOf(given, index, run), fail);
       else if (step.kind === "decode") {
         // Births must be applied in order, so the step does not see the messages that an earlier step has deferred.
@@ -339,20 +360,33 @@ export class FlowSteps {
     return null;
   }
 
+  /** Call before the first batch. */
+  restoreWindows(records: readonly string[]): void {
+    this.#windows.restore(records);
+  }
+
+  /** Call at the end of each batch. Returns null if no window has changed. */
+  takeWindowChanges(): WindowChanges | null {
+    for (const step of this.#steps) if (step.kind === "window") step.window.advanceTo(Infinity);
+    return this.#windows.takeChanges();
+  }
+
   /** True if there is a module or a similar step, in which case {@link run} may be slow or fail. */
   get hasModules(): boolean {
     return (
-      this.#withFiles().length > 0 || this.#steps.some((step) => step.kind === "decode" && step.decode.runsInOrder)
+      this.#withFiles().length > 0 ||
+      this.#windows.hasSteps ||
+      this.#steps.some((step) => step.kind === "decode" && step.decode.runsInOrder)
     );
   }
 
   /**
    * The form in which a flow keeps a held topic in memory. The parts from `for_each` may not fit, so such steps run
    * again on the `messages`, which a module's state forbids. After a restart, held Sparkplug B data would be decoded
-   * with later births.
+   * with later births, and a held reading would enter its window again.
    */
   get holding(): "rows" | "messages" | "never" {
-    if (this.sparkplug !== null) return "never";
+    if (this.sparkplug !== null || this.#windows.hasSteps) return "never";
     if (this.#steps.every(({ kind }) => kind !== "for_each")) return "rows";
     return this.#modules().length === 0 ? "messages" : "never";
   }
@@ -411,11 +445,11 @@ function dependenciesOf(options: StepsOptions | null, step: number): ModuleDepen
 function stepMessageOf({ number, publication, retry }: BatchMessage, place: number, limit: ValueLimit): StepMessage {
   const id = retry?.id ?? number;
   if (retry === undefined) return new StepMessage({ place, number, limit }, id, publication);
-  const { modules, parts } = retry;
+  const { modules, parts, windows } = retry;
   const time = retry.time === undefined ? undefined : new TimeReader({}).read(retry.time, 0);
   const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time } };
   return new StepMessage(
-    { place, number, limit, time, ...checkpoint, ...(parts && { retried: parts }) },
+    { place, number, limit, time, windows, ...checkpoint, ...(parts && { retried: parts }) },
     id,
     publication,
   );

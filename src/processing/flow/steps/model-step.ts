@@ -3,14 +3,17 @@ import { resolve } from "node:path";
 import { assert } from "../../../foundation/base/mod.ts";
 import {
   type Expression,
-  infer,
-  type InputExpressions,
   LiveModel,
   modelDefaults,
+  type ModelExpressions,
+  type ModelOptions,
+  NaNResult,
+  StepScorer,
   UnreadablePayload,
 } from "../../rules/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
 import type { StepFailure } from "./module-results.ts";
+import { ShadowModel } from "./shadow-model.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
 import { isMissingKey, problemIn } from "./unparsable.ts";
@@ -19,82 +22,91 @@ import { isMissingKey, problemIn } from "./unparsable.ts";
 export class ModelStep {
   /** The later expressions of the flow that can read the outputs, with their places. */
   readonly readers: [place: string, Expression][] = [];
+  readonly expressions: ModelExpressions;
   readonly #definition: StepDefinition;
-  readonly #input: InputExpressions;
   readonly #dependencies: ModuleDependencies | null;
-  #opening: Promise<LiveModel> | null = null;
-  #model: LiveModel | null = null;
+  readonly #shadow: ShadowModel | null = null;
+  #opening: Promise<StepScorer> | null = null;
+  #scorer: StepScorer | null = null;
   #isClosed = false;
   #completedCalls = 0;
 
-  constructor(definition: StepDefinition, input: InputExpressions, dependencies: ModuleDependencies | null) {
+  constructor(
+    definition: StepDefinition,
+    input: Omit<ModelExpressions, "readers">,
+    dependencies: ModuleDependencies | null,
+  ) {
+    this.expressions = { ...input, readers: this.readers };
     this.#definition = definition;
-    this.#input = input;
     this.#dependencies = dependencies;
+    if (definition.shadow === undefined || dependencies?.onShadow === undefined) return;
+    this.#shadow = new ShadowModel({
+      open: () => this.#start("shadow"),
+      clock: dependencies.clock,
+      onStats: dependencies.onShadow,
+    });
   }
 
   get completedCalls(): number {
     return this.#completedCalls;
   }
 
-  /** Validates a model file for this step, without starting it. @throws AkasaError */
-  check(file: string): Promise<LiveModel> {
+  /** The options of the active model or of its shadow. */
+  optionsOf(key: "model" | "shadow", directory: string): ModelOptions {
     const {
       memory_mb: memoryMegabytes = modelDefaults.memoryMegabytes,
       timeout_milliseconds: timeoutMilliseconds = modelDefaults.timeoutMilliseconds,
       batched: mayBatch = true,
     } = this.#definition;
-    const options = { file, memoryMegabytes, timeoutMilliseconds, mayBatch, rule: null };
-    return LiveModel.open(options, { input: this.#input, readers: this.readers });
+    const file = resolve(directory, this.#definition[key] ?? "");
+    return { file, memoryMegabytes, timeoutMilliseconds, mayBatch, rule: null, isShadow: key === "shadow" };
   }
 
   /** Loads the model if necessary. Concurrent callers share one load. @throws AkasaError */
   async open(): Promise<void> {
-    this.#model ??= await (this.#opening ??= this.#start().finally(() => (this.#opening = null)));
-    if (this.#isClosed) this.#model.close();
+    this.#scorer ??= await (this.#opening ??= this.#start("model").finally(() => (this.#opening = null)));
   }
 
-  async #start(): Promise<LiveModel> {
+  async #start(key: "model" | "shadow"): Promise<StepScorer> {
     const dependencies = this.#dependencies;
     assert(dependencies !== null, "steps compiled for validation cannot run");
-    const model = await this.check(resolve(dependencies.directory, this.#definition.model ?? ""));
+    const model = await LiveModel.open(this.optionsOf(key, dependencies.directory), this.expressions);
     await model.watch(dependencies).catch((error: unknown) => {
       model.close();
       throw error;
     });
-    return model;
+    if (this.#isClosed) model.close();
+    return new StepScorer(model);
   }
 
   /** Returns the messages with the outputs of the model, in order. */
-  async run(messages: Iterable<StepMessage>, fail: (failure: StepFailure) => void): Promise<StepMessage[]> {
-    const model = this.#model;
-    assert(model !== null, "the model must be opened before it runs");
-    const runOne = async (message: StepMessage): Promise<StepMessage | StepFailure> => {
-      try {
-        return message.withVariables(await infer(model, this.#input, message.names));
-      } catch (error) {
-        const lacksField = isMissingKey(error) || error instanceof UnreadablePayload;
-        return { message, reason: `model: ${problemIn(error)}`, lacksField };
-      } finally {
-        this.#completedCalls++;
-      }
-    };
+  async run(slice: Iterable<StepMessage>, fail: (failure: StepFailure) => void): Promise<StepMessage[]> {
+    assert(this.#scorer !== null, "the model must be opened before it runs");
+    const scored = await this.#scorer.run(slice, () => this.#completedCalls++);
+    this.#shadow?.offer(scored);
     const passed: StepMessage[] = [];
-    for (const result of await Promise.all(Array.from(messages, runOne))) {
-      if ("reason" in result) fail(result);
-      else passed.push(result);
+    for (const { message, score } of scored) {
+      if (score instanceof Error)
+        fail({ message, reason: `model: ${problemIn(score)}`, lacksField: lacksField(score) });
+      else passed.push(message.withVariables(score));
     }
     return passed;
   }
 
-  /** Checks the file for changes immediately. Returns why the step keeps its previous model, or null. */
+  /** Checks the files for changes immediately. Returns why the step keeps its previous model, or null. */
   async reload(): Promise<string | null> {
-    await this.#model?.reload();
-    return this.#model?.problem ?? null;
+    this.#shadow?.reload();
+    await this.#scorer?.model.reload();
+    return this.#scorer?.model.problem ?? null;
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#model?.close();
+    this.#scorer?.model.close();
+    this.#shadow?.close();
   }
+}
+
+function lacksField(error: Error): boolean {
+  return isMissingKey(error) || error instanceof UnreadablePayload || error instanceof NaNResult;
 }

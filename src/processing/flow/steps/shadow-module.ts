@@ -232,7 +232,8 @@ function propertyBytesOf({ bytes, propertiesStart, propertiesEnd }: StepMessage[
   return bytes.subarray(propertiesStart, propertiesEnd);
 }
 
-function shownOf({ publication: { topic, payload } }: StepMessage): {
+/** The input message, as a difference shows it. */
+export function shownOf({ publication: { topic, payload } }: StepMessage): {
   readonly topic: string;
   readonly payload: string;
 } {

@@ -26,7 +26,7 @@ import {
 import { Publication, type PublicationTopic } from "../../../storage/store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import type { Row } from "../driver.ts";
-import type { PartAddress } from "../retry-envelope.ts";
+import type { PartAddress, RetryPoint } from "../retry-envelope.ts";
 import { originOf } from "./derived-ids.ts";
 
 type Values = Readonly<Record<string, unknown>>;
@@ -121,7 +121,13 @@ class ElementMessage extends PublicationNames {
 /** Adds variables. A built-in name that one of them hides stays available with an underscore. */
 function withVariables(names: MessageNames, variables: Values): MessageNames {
   const prototype = Object.getPrototypeOf(names) as object;
-  for (const [name, value] of Object.entries(variables)) {
+  for (const name in variables) {
+    const value = variables[name];
+    // An assignment is several times as fast as a definition, but cannot hide a getter.
+    if (!(name in names)) {
+      (names as unknown as Record<string, unknown>)[variableOf(name)] = value;
+      continue;
+    }
     Object.defineProperty(names, variableOf(name), { value, enumerable: true, configurable: true });
     const alias = aliasOf(name);
     if (alias === null || Object.hasOwn(variables, alias)) continue;
@@ -211,6 +217,8 @@ export interface StepSource {
   readonly time?: Date | undefined;
   /** For a retried dead letter: the only parts that the remaining `for_each` steps may produce. */
   readonly retried?: readonly PartAddress[];
+  /** The windows that the message has completed since the last module. See `RetryPoint`. */
+  readonly windows?: RetryPoint["windows"];
 }
 
 /** The changes of the steps since the last module. */
@@ -251,8 +259,7 @@ export class StepMessage {
   readonly source: StepSource;
   /** Unique even among messages derived from the same input. */
   readonly id: number | bigint;
-  /** The variables for expressions. */
-  readonly names: MessageNames;
+  #names: MessageNames | null = null;
   /** The message without the changes of `scope`. */
   readonly #publication: Publication;
   readonly #scope: StepScope | null;
@@ -265,6 +272,14 @@ export class StepMessage {
     this.id = id;
     this.#publication = publication;
     this.#scope = scope;
+  }
+
+  /** The variables for expressions, created lazily. */
+  get names(): MessageNames {
+    if (this.#names !== null) return this.#names;
+    const { id, source } = this;
+    const publication = this.#publication;
+    const scope = this.#scope;
     const userName = publication.userName ?? unknownUserName;
     const origin: NamesOrigin = {
       at: publication.receivedAt,
@@ -274,10 +289,15 @@ export class StepMessage {
       limit: source.limit,
       readsSwitches: true,
     };
-    this.names =
+    this.#names =
       scope === null
         ? new MessageNames(new PublicationNames(publication), origin)
         : namesIn(scope, publication, origin);
+    return this.#names;
+  }
+
+  get tenant(): string | undefined {
+    return tenantOf(this.#publication.topic.name);
   }
 
   /** The message after the steps so far, created lazily. */
@@ -318,9 +338,14 @@ export class StepMessage {
   }
 
   /** The same message with further variables, which last until the next `select`. */
-  withVariables(added: Values): StepMessage {
-    const scope = { body: null, kept: null, ...this.#scope, variables: { ...this.#scope?.variables, ...added } };
-    return new StepMessage(this.source, this.id, this.#publication, scope);
+  withVariables(added: Values, source: StepSource = this.source): StepMessage {
+    const before = this.#scope;
+    const variables = before === null ? added : { ...before.variables, ...added };
+    return new StepMessage(source, this.id, this.#publication, {
+      body: before?.body ?? null,
+      variables,
+      kept: before?.kept ?? null,
+    });
   }
 
   /** The same message with another value of `at`. */

@@ -59,7 +59,7 @@ export function deadMessageOf(
   const reason = redact(rejections.at(-1)?.reason ?? "");
   const dead = { index, reason, ...(rejections.every(({ lacksField }) => lacksField) && { lacksField: true }) };
   const isWhole = ({ message: { source } }: Rejection): boolean =>
-    source.checkpoint === undefined && source.path === undefined;
+    source.checkpoint === undefined && source.path === undefined && source.windows === undefined;
   if (rejections.every(isWhole)) return dead;
   const parts: DeadPart[] = [];
   for (const [checkpoint, group] of Map.groupBy(rejections, ({ message }) => message.source.checkpoint)) {
@@ -71,7 +71,9 @@ export function deadMessageOf(
     for (let start = 0; start < group.length; start += size) {
       const some = group.slice(start, start + size);
       const addresses = some.flatMap(({ message }) => addressesOf(message));
-      const retry = { id, modules, ...time, ...(addresses.length > 0 && { parts: addresses }) };
+      const completed = some.flatMap(({ message }) => Object.entries(message.source.windows ?? {}));
+      const windows = completed.length > 0 && { windows: Object.fromEntries(completed) };
+      const retry = { id, modules, ...time, ...windows, ...(addresses.length > 0 && { parts: addresses }) };
       parts.push({ ...content, retry, reason: redact(reasonOf(some)) });
     }
   }

@@ -19,6 +19,7 @@ import { isUnreachable, problemOf } from "../../sink/mod.ts";
 import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
+import type { WindowChanges } from "../steps/window-table.ts";
 import type { BeginWork } from "./batch-mark.ts";
 import { BlockingRows, type SkipOutcome, type WritePhase } from "./blocking-rows.ts";
 import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
@@ -43,6 +44,8 @@ export interface BatchResult extends Partial<UnparsableCount> {
   readonly deadSummary?: string;
   /** Changes of the Sparkplug births, which must be stored when the batch is acknowledged. */
   readonly births?: readonly BirthRecord[];
+  /** Like `births`, for the windows. */
+  readonly windows?: WindowChanges;
   /** Present if no message counts as written, but the sink has stored parts of some. */
   readonly isPartlyWritten?: true;
 }
@@ -278,7 +281,9 @@ export class FlowWriter {
     for (const index of [...unwritten, ...expired]) unparsable.delete(index);
     for (const index of [...unwritten, ...expired, ...unparsable]) written.delete(index);
     const births = this.#options.steps.sparkplug?.births?.takeChanges() ?? [];
+    const windows = this.#options.steps.takeWindowChanges();
     const result: BatchResult = {
+      ...(windows !== null && { windows }),
       ...(births.length > 0 && { births }),
       written: written.size,
       filtered: messages.length - written.size - expired.size - unwritten.size - unparsable.size,

@@ -84,6 +84,9 @@ export function runFlowThread(
       case "births":
         thread.restoreBirths(message.flow, message.records);
         return;
+      case "windows":
+        thread.restoreWindows(message.flow, message.records);
+        return;
       case "tryNow":
         thread.tryNow(message.flow);
         return;
@@ -232,6 +235,10 @@ class FlowThread {
 
   restoreBirths(flow: number, records: readonly BirthRecord[]): void {
     this.#flows.get(flow)?.steps.sparkplug?.restoreBirths(records);
+  }
+
+  restoreWindows(flow: number, records: readonly string[]): void {
+    this.#flows.get(flow)?.steps.restoreWindows(records);
   }
 
   tryNow(flow: number): void {

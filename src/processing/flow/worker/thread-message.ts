@@ -35,6 +35,8 @@ export type ToFlowThread =
   | { readonly kind: "batch"; readonly flow: number; readonly bytes: Uint8Array }
   /** The stored Sparkplug births of the flow, before its first batch. */
   | { readonly kind: "births"; readonly flow: number; readonly records: readonly BirthRecord[] }
+  /** The stored log of the flow's windows, before its first batch. */
+  | { readonly kind: "windows"; readonly flow: number; readonly records: readonly string[] }
   | { readonly kind: "tryNow"; readonly flow: number }
   | { readonly kind: "skip"; readonly flow: number; readonly request: number }
   | { readonly kind: "held"; readonly flow: number; readonly request: HeldRequest }

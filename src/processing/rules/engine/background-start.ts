@@ -73,7 +73,7 @@ export class BackgroundStart {
     }
     this.#state = "failed";
     FaultLogger.report(logger, this, [{ kind: "ruleFailing", subject: `${rule}: its model cannot be loaded` }]);
-    logger.error("model failed to load; refusing the messages of its rule, retrying in 30 s", { rule, problem });
+    logger.error("model failed to load; retrying in 30 s", { rule, problem });
     this.#timer = clock.after(retryMilliseconds, () => this.retry());
   }
 }

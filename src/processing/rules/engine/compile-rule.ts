@@ -261,7 +261,8 @@ function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
 
 function shadowOf({ shadow }: RuleOptions, guest: GuestGateOptions | null, from: string): GuestGateOptions | null {
   if (shadow === undefined || guest === null) return null;
-  if (typeof shadow === "string" && shadow !== "") return { ...guest, file: resolve(from, shadow) };
+  const model = guest.model && { model: { ...guest.model, isShadow: true } };
+  if (typeof shadow === "string" && shadow !== "") return { ...guest, ...model, file: resolve(from, shadow) };
   throw new OptionError("shadow", "shadow: expected the path of a module");
 }
 

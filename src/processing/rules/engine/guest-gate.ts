@@ -117,6 +117,17 @@ export class GuestGate {
     return new GuestGate(options, await LiveGuest.open({ ...source, limits, output, isOnClientPath: true }));
   }
 
+  /** Validates `candidate` as the next version of the module or model. @throws AkasaError */
+  static async checkUpdate(
+    options: GuestGateOptions,
+    expressions: ModelExpressions | null,
+    candidate: string,
+  ): Promise<void> {
+    const { file, memoryMegabytes, model } = options;
+    if (model === undefined || expressions === null) await GuestGate.open({ ...options, file: candidate });
+    else await LiveModel.checkUpdate({ ...model, file, memoryMegabytes }, expressions, candidate);
+  }
+
   /** SHA-256 of the active version. */
   get digest(): string {
     return this.#guest.digest;

@@ -299,7 +299,8 @@ export class RuleHooks implements CountingHooks {
 
   async #afterLoad(background: BackgroundStart, message: Message, broker: HookBroker): Promise<Verdict> {
     await background.attempt;
-    return background.isLoaded ? this.beforePublish(message, broker) : unavailable;
+    if (background.isLoaded) return this.beforePublish(message, broker);
+    return this.#rule.onError === "pass" && !this.#rule.hasGuard ? this.#skip() : unavailable;
   }
 
   async #notedLater(message: Message, verdict: Promise<Verdict>): Promise<Verdict> {

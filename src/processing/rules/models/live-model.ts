@@ -1,23 +1,24 @@
-// A model file that runs in a thread. Each version has its own thread, so a new version loads while the active version
-// handles messages, and ending the old thread frees all of its memory.
-import { AkasaError, WatchedFile, type WatchedFileDependencies } from "../../../foundation/base/mod.ts";
-import { minimalEnv } from "../../../foundation/async/mod.ts";
-import type { RuleOptions } from "../../../mqtt/hooks/mod.ts";
-import type { ThreadMessage } from "../thread/batch.ts";
-import { type OutcomeListener, RuleThread } from "../thread/rule-thread.ts";
+// A model file whose changes are applied between two batches.
+import {
+  AkasaError,
+  assert,
+  type Logger,
+  systemClock,
+  WatchedFile,
+  type WatchedFileDependencies,
+} from "../../../foundation/base/mod.ts";
+import type { BatchResponse, Packed, ThreadMessage } from "../thread/batch.ts";
+import { BatchQueue, type OutcomeListener } from "../thread/batch-queue.ts";
+import { GuestTrap } from "../wasm/guest.ts";
 import { mismatchOf, type ModelExpressions } from "./model-expressions.ts";
-import { type ModelVersion, readModel } from "./read-model.ts";
+import type { RuleSource } from "./model-requests.ts";
+import { ModelRuntime } from "./model-runtime.ts";
+import { updateProblemOf } from "./model-update.ts";
+import { ModelVersion } from "./model-version.ts";
 import type { Signature } from "./signature.ts";
 
 /** The default limits of a model, in a rule and in a flow. */
 export const modelDefaults = { memoryMegabytes: 512, timeoutMilliseconds: 5000 } as const;
-
-/** The source of a rule, which the model's thread compiles again. */
-export interface RuleSource {
-  readonly options: RuleOptions;
-  /** Base directory for file paths. */
-  readonly from: string;
-}
 
 /** A model's file and limits. */
 export interface ModelOptions {
@@ -26,40 +27,54 @@ export interface ModelOptions {
   readonly timeoutMilliseconds: number;
   /** False: one message per call, even if the rows are independent. */
   readonly mayBatch: boolean;
-  /** Null if the caller evaluates the expressions, and exchanges serialized tensors with the thread. */
+  /** Null for a flow step, which evaluates its own expressions. */
   readonly rule: RuleSource | null;
+  /** A shadow affects no message, so it need not fit its previous version. */
+  readonly isShadow?: boolean;
 }
 
-/** The `workerData` of a model's thread. */
-export interface ModelThreadData extends Pick<ModelOptions, "rule"> {
-  readonly version: ModelVersion;
-  readonly isBatched: boolean;
-  readonly logsTensors: boolean;
-}
+/** A validated version stays loaded for this long, because it is usually started next. */
+const validatedMilliseconds = 10_000;
 
-const program = new URL(`./model-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+/** The started models of this thread. A file must fit them even if a reload opens it for a new rule object. */
+const started = new Set<LiveModel>();
 
-/** The active version of a model file. It has the same methods as {@link RuleThread}. */
+/** The active version of a model file. It has the same methods as a `RuleThread`. */
 export class LiveModel {
-  /** If set before the start, a rule logs the inputs and outputs of each message. Only for `akasa rules test`. */
+  /** If set, a rule logs the inputs and outputs of each message. Only for `akasa rules test`. */
   logsTensors = false;
-  readonly #options: ModelOptions;
-  readonly #expressions: ModelExpressions;
+  readonly options: ModelOptions;
+  readonly expressions: ModelExpressions;
+  readonly #queue = new BatchQueue((batch) => this.#runBatch(batch));
+  readonly #rule: string;
   #version: ModelVersion;
-  #thread: RuleThread;
+  #logger: Logger | null = null;
   #watched: WatchedFile<void> | null = null;
   #isClosed = false;
 
   private constructor(options: ModelOptions, expressions: ModelExpressions, version: ModelVersion) {
-    this.#options = options;
-    this.#expressions = expressions;
+    this.options = options;
+    this.expressions = expressions;
+    this.#rule = JSON.stringify(options.rule);
     this.#version = version;
-    this.#thread = this.#threadFor(version);
   }
 
   /** Validates the model without starting it. @throws AkasaError if it is invalid, or does not fit the expressions */
   static async open(options: ModelOptions, expressions: ModelExpressions): Promise<LiveModel> {
-    return new LiveModel(options, expressions, await readFitting(options, expressions));
+    return new LiveModel(options, expressions, await readFitting(options, expressions, options.file));
+  }
+
+  /** Validates `candidate` as the next version of the file. @throws AkasaError */
+  static async checkUpdate(options: ModelOptions, expressions: ModelExpressions, candidate: string): Promise<void> {
+    const { signature } = await readFitting(options, expressions, candidate);
+    if (options.isShadow === true || usersOf(options).length > 0) return;
+    // The model runs in another thread or on another node. Any model may replace an invalid file.
+    const current = await LiveModel.open(options, expressions).catch(() => null);
+    refuse(current && updateProblemOf(current, { signature, expressions }));
+  }
+
+  get version(): ModelVersion {
+    return this.#version;
   }
 
   get digest(): string {
@@ -67,7 +82,7 @@ export class LiveModel {
   }
 
   get messageMilliseconds(): number {
-    return this.#thread.messageMilliseconds;
+    return this.#queue.messageMilliseconds;
   }
 
   get dataDigest(): string {
@@ -80,7 +95,7 @@ export class LiveModel {
 
   /** True if waiting messages share a call of the model. */
   get isBatched(): boolean {
-    return this.#options.mayBatch && this.#version.hasIndependentRows;
+    return this.options.mayBatch && this.#version.rows === "independent";
   }
 
   get isClosed(): boolean {
@@ -92,82 +107,89 @@ export class LiveModel {
     return this.#watched?.problem ?? null;
   }
 
-  /** Starts the thread, and watches the file. @throws AkasaError if the thread fails to start */
+  /** Keeps the model loaded, and watches its file. @throws AkasaError if the file has become invalid */
   async watch(services: WatchedFileDependencies): Promise<void> {
-    await this.#thread.watch(services);
+    this.#logger = services.logger;
+    this.#version.hold(this);
+    started.add(this);
     const options = {
-      path: this.#options.file,
+      path: this.options.file,
       name: "model",
-      read: () => this.#activate(services),
+      read: () => this.#activate(),
       fields: () => ({ sha256: this.digest, batched: this.isBatched }),
       stays: "the previous version",
     };
     this.#watched = await WatchedFile.open(options, services);
-    if (this.#isClosed) this.#watched.close();
+    if (this.#isClosed) this.close();
   }
 
   async reload(): Promise<void> {
     await this.#watched?.reload();
   }
 
-  ready(): Promise<void> {
-    return this.#thread.ready();
+  async ready(): Promise<void> {
+    await this.handOver();
   }
 
   run(message: ThreadMessage, listener: OutcomeListener): void {
-    this.#thread.run(message, listener);
+    assert(this.options.rule !== null, "only a rule sends whole messages to the thread");
+    this.#queue.run(message, listener);
   }
 
   /** A model has no state, but a successor that waits for the state keeps the order of the outcomes. */
   handOver(): Promise<Uint8Array | null> {
-    return this.#thread.handOver();
+    return this.#queue.enqueue(async () => null);
   }
 
   takeOver(state: Uint8Array | null | Promise<Uint8Array | null>): void {
-    this.#thread.takeOver(state);
+    void this.#queue.enqueue(async () => state);
   }
 
+  /** Frees the model after its waiting messages. */
   close(): void {
     this.#isClosed = true;
+    started.delete(this);
     this.#watched?.close();
-    this.#thread.close();
+    void this.#queue.enqueue(async () => {
+      using _ = this.#version.hold();
+      this.#version.release(this);
+      await ModelRuntime.call(this.#version.resident, { kind: "forgetRule", rule: this.#rule });
+    });
   }
 
-  async #activate(services: WatchedFileDependencies): Promise<void> {
-    const version = await readFitting(this.#options, this.#expressions);
-    if (version.digest === this.digest) return;
-    const next = this.#threadFor(version);
-    await next.watch(services);
-    if (this.#isClosed) return next.close();
-    next.takeOver(this.#thread.handOver());
-    this.#thread.close();
-    [this.#version, this.#thread] = [version, next];
+  async #activate(): Promise<void> {
+    const version = await readFitting(this.options, this.expressions, this.options.file);
+    if (version.digest === this.digest || this.#isClosed) return;
+    version.hold(this);
+    this.#version.release(this);
+    this.#version = version;
   }
 
-  #threadFor(version: ModelVersion): RuleThread {
-    const { file, timeoutMilliseconds, mayBatch, rule } = this.#options;
-    const isBatched = mayBatch && version.hasIndependentRows;
-    const workerOptions = (): { workerData: ModelThreadData; env: NodeJS.ProcessEnv } => ({
-      workerData: { version, rule, isBatched, logsTensors: this.logsTensors },
-      env: minimalEnv(),
-    });
-    return new RuleThread({
-      program,
-      file,
-      digest: version.digest,
-      dataDigest: "",
-      workerOptions,
-      timeoutMilliseconds,
-    });
+  async #runBatch(batch: Packed): Promise<BatchResponse | GuestTrap> {
+    const { resident, rows } = this.#version;
+    using _ = this.#version.hold();
+    const request = { kind: "rule", rule: this.#rule, rows, logsTensors: this.logsTensors, batch } as const;
+    const response = await ModelRuntime.call(resident, request, this.options.timeoutMilliseconds);
+    if (response instanceof GuestTrap) return response;
+    for (const tensors of response.tensors) this.#logger?.debug("model has run", { tensors });
+    return response;
   }
 }
 
-async function readFitting(
-  { file, memoryMegabytes }: ModelOptions,
-  expressions: ModelExpressions,
-): Promise<ModelVersion> {
-  const version = await readModel(file, memoryMegabytes);
-  const mismatch = mismatchOf(expressions, version.signature);
-  if (mismatch !== null) throw new AkasaError("file_malformed", mismatch);
+function usersOf({ file }: ModelOptions): readonly LiveModel[] {
+  return [...started].filter(({ options }) => options.file === file && options.isShadow !== true);
+}
+
+function refuse(problem: string | null): void {
+  if (problem !== null) throw new AkasaError("file_malformed", problem);
+}
+
+async function readFitting(options: ModelOptions, expressions: ModelExpressions, path: string): Promise<ModelVersion> {
+  const version = await ModelVersion.read(path, options);
+  const timer = systemClock.after(validatedMilliseconds, () => version.release(timer));
+  version.hold(timer);
+  const { signature } = version;
+  refuse(mismatchOf(expressions, signature));
+  for (const user of usersOf(options)) refuse(updateProblemOf(user, { signature, expressions }));
   return version;
 }

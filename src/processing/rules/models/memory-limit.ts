@@ -6,15 +6,16 @@ import { type WasmMemory, WebAssembly } from "../wasm/web-assembly.ts";
 export interface MemoryLimit {
   /** True once a memory has been created with the limit. */
   isApplied: boolean;
-  /** True if the latest attempt to grow has failed. */
-  isExceeded: boolean;
+  readonly megabytes: number;
+  /** The number of failed attempts to grow. */
+  refusals: number;
 }
 
 const pagesPerMegabyte = 16;
 
 /** Limits each WebAssembly memory that this thread creates from now on. Other threads are not affected. */
 export function limitMemory(megabytes: number): MemoryLimit {
-  const limit = { isApplied: false, isExceeded: false };
+  const limit = { isApplied: false, megabytes, refusals: 0 };
   const api = WebAssembly as unknown as { Memory: new (descriptor: object) => WasmMemory };
   api.Memory = class extends api.Memory {
     constructor(descriptor: { readonly maximum?: number }) {
@@ -23,10 +24,12 @@ export function limitMemory(megabytes: number): MemoryLimit {
     }
 
     override grow(pages: number): number {
-      limit.isExceeded = true;
-      const before = super.grow(pages);
-      limit.isExceeded = false;
-      return before;
+      try {
+        return super.grow(pages);
+      } catch (error) {
+        limit.refusals++;
+        throw error;
+      }
     }
   };
   return limit;

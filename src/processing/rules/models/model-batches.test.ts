@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { systemClock } from "../../../foundation/base/mod.ts";
 import type { ThreadMessage } from "../thread/batch.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import { ModelBatches, type PrepareJob } from "./model-batches.ts";
@@ -20,13 +19,12 @@ async function run(topics: string, { isBatched = true, millisecondsPerRow = 0 } 
       return rows.map(() => []);
     },
   };
-  const prepare: PrepareJob = ({ topic }) => ({
+  const prepare: PrepareJob<ThreadMessage, "dropped"> = ({ topic }) => ({
     input: [{ values: [topic], dims: [topic.length], isRow: true }],
     finish: () => "dropped",
   });
   const messages = topics.split(" ").map((topic) => ({ topic }) as ThreadMessage);
   const outcomes = await new ModelBatches(session, prepare, { isBatched }).run(messages, {
-    ...systemClock,
     now: () => now,
   });
   return { calls, failed: messages.filter((_, at) => outcomes[at] instanceof GuestTrap).map(({ topic }) => topic) };

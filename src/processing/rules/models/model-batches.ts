@@ -1,49 +1,56 @@
-// Decides which messages share a call of a model, in the model's thread.
+// Decides which messages share a call of a model.
 import type { Clock } from "../../../foundation/base/mod.ts";
-import type { Outcome, ThreadMessage } from "../thread/batch.ts";
 import { GuestTrap } from "../wasm/guest.ts";
-import type { ModelOutput, ModelSession } from "./model-session.ts";
+import type { ModelOutput } from "./model-call.ts";
+import type { ModelSession } from "./model-session.ts";
 import { rowsMax } from "./row-independence.ts";
 import type { ModelInput } from "./tensors.ts";
 
 /** A message that needs the model. */
-export interface ModelJob {
+export interface ModelJob<Outcome> {
   readonly input: ModelInput;
   readonly finish: (output: ModelOutput) => Outcome;
 }
 
 /** Returns the job for a message, or the outcome of a message that does not reach the model. */
-export type PrepareJob = (message: ThreadMessage) => ModelJob | { readonly outcome: Outcome };
+export type PrepareJob<Message, Outcome> = (message: Message) => ModelJob<Outcome> | { readonly outcome: Outcome };
 
 /** The thread responds about this often, so the time limit applies to one slow message and not to its neighbors. */
 const sliceMilliseconds = 20;
 
 /** Runs messages through a model. */
-export class ModelBatches {
+export class ModelBatches<Message, Outcome> {
   readonly #session: Pick<ModelSession, "run">;
-  readonly #prepare: PrepareJob;
+  readonly #prepare: PrepareJob<Message, Outcome>;
   readonly #rowsMax: number;
   /** The rows that fit into a time slice, at the speed of the latest call. */
   #rows = 1;
 
-  constructor(session: Pick<ModelSession, "run">, prepare: PrepareJob, { isBatched }: { readonly isBatched: boolean }) {
+  constructor(
+    session: Pick<ModelSession, "run">,
+    prepare: PrepareJob<Message, Outcome>,
+    { isBatched }: { readonly isBatched: boolean },
+  ) {
     this.#session = session;
     this.#prepare = prepare;
     this.#rowsMax = isBatched ? rowsMax : 1;
   }
 
   /** Returns the outcomes of as many messages as fit into a time slice, and at least one. */
-  async run(messages: readonly ThreadMessage[], clock: Clock): Promise<Outcome[]> {
-    const outcomes: Outcome[] = [];
+  async run(messages: readonly Message[], clock: Pick<Clock, "now">): Promise<(Outcome | GuestTrap)[]> {
+    const outcomes: (Outcome | GuestTrap)[] = [];
     const end = clock.now() + sliceMilliseconds;
     do {
       const begin = clock.now();
       const part = messages.slice(outcomes.length, outcomes.length + this.#rows);
-      const groups: PlacedJob[][] = [];
+      const groups: PlacedJob<Outcome>[][] = [];
       for (const message of part) {
         const job = this.#prepare(message);
-        const place = outcomes.push("outcome" in job ? job.outcome : null) - 1;
-        if ("outcome" in job) continue;
+        const place = outcomes.length++;
+        if ("outcome" in job) {
+          outcomes[place] = job.outcome;
+          continue;
+        }
         const group = groups.find(([first]) => canShareCall(job.input, first?.job.input ?? []));
         if (group === undefined) groups.push([{ job, place }]);
         else group.push({ job, place });
@@ -55,7 +62,7 @@ export class ModelBatches {
     return outcomes;
   }
 
-  async #call(group: readonly PlacedJob[], outcomes: Outcome[]): Promise<void> {
+  async #call(group: readonly PlacedJob<Outcome>[], outcomes: (Outcome | GuestTrap)[]): Promise<void> {
     try {
       const outputs = await this.#session.run(group.map(({ job }) => job.input));
       for (const [index, { job, place }] of group.entries()) outcomes[place] = job.finish(outputs[index] ?? []);
@@ -70,8 +77,8 @@ export class ModelBatches {
   }
 }
 
-interface PlacedJob {
-  readonly job: ModelJob;
+interface PlacedJob<Outcome> {
+  readonly job: ModelJob<Outcome>;
   /** The index of the message. */
   readonly place: number;
 }

@@ -1,6 +1,7 @@
 // The expressions around a model: those that give its inputs, and those that read its outputs.
 import type { ASTNode } from "@marcbachmann/cel-js";
 
+import { withSummary } from "../../../foundation/base/mod.ts";
 import { mapOf } from "../decoders/decoded-value.ts";
 import type { Expression } from "../expressions/expressions.ts";
 import type { MessageNames } from "../expressions/message-names.ts";
@@ -29,6 +30,8 @@ export interface ModelExpressions {
   readonly input: InputExpressions;
   /** The expressions that may read the outputs, each with the name of its option. */
   readonly readers: readonly (readonly [option: string, Expression])[];
+  /** The length of the variable `window`, if a flow step defines it. */
+  readonly windowLength?: number | undefined;
 }
 
 /** @throws Error if an expression fails, or its value does not fit the model */
@@ -38,20 +41,45 @@ export function modelInputOf(input: InputExpressions, names: MessageNames, signa
   );
 }
 
-/** The values of {@link outputVariables}. */
-export function outputValuesOf(values: readonly unknown[], { outputs }: Signature): Record<string, unknown> {
-  return { output: values[0], outputs: mapOf(outputs.map(({ name }, index) => [name, values[index]])) };
+/** The value of the variable `outputs`. */
+export function outputsByName(values: readonly unknown[], { outputs }: Signature): unknown {
+  return mapOf(outputs.map(({ name }, index) => [name, values[index]]));
 }
 
-function expressionFor({ name }: TensorSpec, input: InputExpressions): Expression | undefined {
+/** False if the expressions read only the first output. */
+export function readsAllOutputs({ readers }: ModelExpressions): boolean {
+  return readers.some(([, { variables }]) => variables.includes("outputs"));
+}
+
+/** No condition can judge such a result: `!(output[0] > 0.8)` would accept it. */
+export class NaNResult extends TypeError {
+  constructor() {
+    super("the model returned NaN");
+    withSummary(this);
+  }
+}
+
+/** After a missing value, unread outputs count too, because a classifier picks a label even from NaN. */
+export function isResultNaN(input: ModelInput, output: readonly unknown[], expressions: ModelExpressions): boolean {
+  return (
+    hasNaN(output) && (hasNaN(output[0]) || readsAllOutputs(expressions) || input.some(({ values }) => hasNaN(values)))
+  );
+}
+
+function hasNaN(value: unknown): boolean {
+  return Array.isArray(value) ? value.some(hasNaN) : Number.isNaN(value);
+}
+
+/** The expression that gives an input. */
+export function expressionFor({ name }: TensorSpec, input: InputExpressions): Expression | undefined {
   return "text" in input ? input : input.find(([key]) => key === name)?.[1];
 }
 
 /** Returns a mismatch that shows without a message, followed by the model's signature; null if there is none. */
-export function mismatchOf({ input, readers }: ModelExpressions, signature: Signature): string | null {
+export function mismatchOf({ input, readers, windowLength }: ModelExpressions, signature: Signature): string | null {
   let option = "input";
   try {
-    checkInputs(input, signature);
+    checkInputs(input, signature, windowLength);
     for (const [name, reader] of readers) {
       option = name;
       checkReader(reader, signature);
@@ -63,7 +91,7 @@ export function mismatchOf({ input, readers }: ModelExpressions, signature: Sign
   }
 }
 
-function checkInputs(input: InputExpressions, signature: Signature): void {
+function checkInputs(input: InputExpressions, signature: Signature, windowLength?: number): void {
   const { inputs } = signature;
   if ("text" in input && inputs.length !== 1) throw new TypeError("expected an expression for each input, by name");
   const unknown = "text" in input ? undefined : input.find(([key]) => !inputs.some(({ name }) => name === key));
@@ -71,7 +99,11 @@ function checkInputs(input: InputExpressions, signature: Signature): void {
   for (const spec of inputs) {
     const expression = expressionFor(spec, input);
     if (expression === undefined) throw new TypeError(`${spec.name} has no expression`);
-    const given = wrongInput(expression, spec, hasRows(spec, signature) ? spec.shape.slice(1) : spec.shape);
+    if (spec.hasAnyRank === true) continue;
+    const row = hasRows(spec, signature) ? spec.shape.slice(1) : spec.shape;
+    // The window may be the dynamic first dimension of a sequence model.
+    const length = spec.shape[0] === null && !needsOneRow(spec, signature) ? undefined : windowLength;
+    const given = wrongInput(expression, spec, row) ?? wrongWindow(expression.syntax, spec, row, length);
     if (given !== null) throw new TypeError(`expected ${specText(spec)}, got ${given}`);
   }
 }
@@ -88,6 +120,22 @@ function wrongInput({ type, syntax }: Expression, spec: TensorSpec, row: Shape):
   const lengths = [sizeOf(row), sizeOf(spec.shape), spec.shape[0], row.find((size) => size !== 1)];
   const mayWrap = list.args.length === 1 && !accepted.includes(element);
   return mayWrap || lengths.includes(list.args.length) ? null : `a list of ${list.args.length}`;
+}
+
+function wrongWindow(
+  node: ASTNode | undefined,
+  spec: TensorSpec,
+  row: Shape,
+  length: number | undefined,
+): string | null {
+  // Scaling keeps the length.
+  if (node?.op === "call" && ["add", "sub", "mul", "div"].includes(node.args[0]))
+    return wrongWindow(node.args[1][0], spec, row, length);
+  if (node?.op !== "id" || node.args !== "window" || length === undefined || sizeOf(row) === 1 || row.includes(null))
+    return null;
+  return [1, sizeOf(row), spec.shape[0], row.find((size) => size !== 1)].includes(length)
+    ? null
+    : `a window of ${length}`;
 }
 
 const numberOperators: ReadonlySet<string> = new Set(["<", "<=", ">", ">=", "-", "*", "/"]);
@@ -110,7 +158,7 @@ function checkReader({ syntax, variables }: Expression, signature: Signature): v
 }
 
 /** The part of an output that a node such as `outputs.score[1]` selects; null if unknown. @throws TypeError */
-function partOf(node: ASTNode, signature: Signature): TensorSpec | null {
+export function partOf(node: ASTNode, signature: Signature): TensorSpec | null {
   if (node.op === "id") return node.args === "output" ? rowOf(signature.outputs[0], "output", signature) : null;
   if (node.op !== "." && node.op !== "[]") return null;
   const [whole, selector] = node.args;
@@ -130,6 +178,14 @@ function partOf(node: ASTNode, signature: Signature): TensorSpec | null {
   if (size === undefined) throw new TypeError(`${part.name} is one value, not a list`);
   if (size !== null && Number(key) >= size) throw new TypeError(`the last index of ${part.name} is ${size - 1}`);
   return { name: `${part.name}[${Number(key)}]`, type: part.type, shape };
+}
+
+/** The whole output that a node such as `outputs.score` names; null for any other node. */
+export function outputOf(node: ASTNode, { outputs }: Signature): TensorSpec | null {
+  if (node.op === "id") return node.args === "output" ? (outputs[0] ?? null) : null;
+  if ((node.op !== "." && node.op !== "[]") || node.args[0].args !== "outputs") return null;
+  const [, selector] = node.args;
+  return outputs.find(({ name }) => name === (typeof selector === "string" ? selector : selector.args)) ?? null;
 }
 
 /** An output as one message sees it; null if its shape depends on the message. */

@@ -1,25 +1,75 @@
-// Entry point of the thread that runs one version of a model. See live-model.ts.
-import { workerData } from "node:worker_threads";
+// Entry point of a thread that loads and runs models. See model-runtime.ts.
+import { parentPort, workerData } from "node:worker_threads";
 
-import { serveBatches } from "../thread/serve-batches.ts";
-import type { ModelThreadData } from "./live-model.ts";
-import { ModelBatches } from "./model-batches.ts";
-import { ModelSession } from "./model-session.ts";
+import { assert, errorSummary, systemClock } from "../../../foundation/base/mod.ts";
+import { lowerThreadPriority } from "../../../foundation/async/mod.ts";
+import { respondToBatch } from "../thread/serve-batches.ts";
+import { GuestTrap } from "../wasm/guest.ts";
+import type { ModelRequest, ModelResponse, ModelResults, RuleSource } from "./model-requests.ts";
+import { ModelSession, startRuntime } from "./model-session.ts";
+import { testRows } from "./row-independence.ts";
 import { RuleJobs } from "./rule-jobs.ts";
-import { tensorJobOf } from "./tensor-jobs.ts";
 
-const { version, rule, isBatched, logsTensors } = workerData as ModelThreadData;
-const session = await ModelSession.load(version.bytes, version.memoryMegabytes);
-const jobs = rule && new RuleJobs(rule, version.signature);
-const batches = new ModelBatches(session, jobs === null ? tensorJobOf : (message) => jobs.prepare(message), {
-  isBatched,
-});
+assert(parentPort !== null, "this program runs in a worker thread");
+const port = parentPort;
+const runtime = await startRuntime(workerData as number);
+const models = new Map<number, { readonly session: ModelSession; readonly rules: Map<string, RuleJobs> }>();
 
-await serveBatches({
-  digest: version.digest,
-  dataDigest: "",
-  watch: async (services) => jobs?.start(services, { logsTensors }),
-  // A new version gets a new thread.
-  reload: async () => {},
-  run: (messages, { clock }) => batches.run(messages, clock),
-});
+async function handle(id: number, request: ModelRequest): Promise<ModelResults[keyof ModelResults]> {
+  if (request.kind === "load") {
+    models.set(id, { session: await ModelSession.load(request.bytes, runtime), rules: new Map() });
+    return null;
+  }
+  const model = models.get(id);
+  assert(model !== undefined, "a model is loaded before its first request");
+  const { session, rules } = model;
+  switch (request.kind) {
+    case "signature":
+      return session.signature;
+    case "testRows":
+      return testRows(session);
+    case "infer": {
+      const begin = systemClock.now();
+      return { outputs: await session.infer(request.feeds), milliseconds: systemClock.now() - begin };
+    }
+    case "rule": {
+      const { rule, rows, batch, logsTensors } = request;
+      const jobs = rules.get(rule) ?? new RuleJobs(JSON.parse(rule) as RuleSource, session, rows);
+      rules.set(rule, jobs);
+      const tensors: string[] = [];
+      return {
+        ...(await respondToBatch(batch, (messages) => jobs.run(messages, logsTensors ? tensors : null))),
+        tensors,
+      };
+    }
+    case "forgetRule":
+      rules.get(request.rule)?.close();
+      rules.delete(request.rule);
+      return null;
+    case "unload":
+      for (const jobs of rules.values()) jobs.close();
+      models.delete(id);
+      await session.release();
+      return null;
+  }
+}
+
+/** Any error other than a trap ends the thread. */
+async function respond(id: number, request: ModelRequest): Promise<void> {
+  const { memory } = runtime;
+  const before = memory.refusals;
+  let response: ModelResponse;
+  try {
+    response = { ok: true, result: await handle(id, request), isOutOfMemory: memory.refusals > before };
+  } catch (error) {
+    if (!(error instanceof GuestTrap)) throw error;
+    const trap = [error.reason, error.message, errorSummary(error)] as const;
+    response = { ok: false, trap, isOutOfMemory: memory.refusals > before };
+  }
+  port.postMessage(response);
+}
+
+port.on("message", ([id, request]: [number, ModelRequest]) => void respond(id, request));
+port.postMessage({ ok: true, result: null, isOutOfMemory: false } satisfies ModelResponse);
+// On a shared core, the clients' thread comes first.
+lowerThreadPriority(5);

@@ -3,7 +3,8 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { SeededRandom } from "../../../foundation/base/mod.ts";
-import type { ModelOutput, ModelSession } from "./model-session.ts";
+import type { ModelOutput } from "./model-call.ts";
+import type { ModelSession } from "./model-session.ts";
 import { sizeOf, type TensorSpec } from "./signature.ts";
 import { type Element, elementOf, type ModelInput } from "./tensors.ts";
 
@@ -58,13 +59,18 @@ export async function testRows(session: ModelSession): Promise<RowRelation> {
   };
   const rows: ModelInput[] = [];
   const alone: unknown[] = [];
-  for (const [min, max] of [...ranges, ...ranges]) {
-    const [row, output] = await rowOf(() => min + ((max - min) * random.below(1000)) / 1000);
+  const addRow = async (next: () => number): Promise<void> => {
+    const [row, output] = await rowOf(next);
     rows.push(row);
     alone.push(output);
-  }
-  // Equal results for all rows would hide an interaction.
-  if (alone.every((output) => isDeepStrictEqual(output, alone[0]))) return "unknown";
+  };
+  for (const [min, max] of [...ranges, ...ranges]) await addRow(() => min + ((max - min) * random.below(1000)) / 1000);
+  // Equal results would hide an interaction. They are common if the model expects values such as a pressure in pascals.
+  const isConstant = (): boolean => alone.every((output) => isDeepStrictEqual(output, alone[0]));
+  while (isConstant() && rows.length < rowsMax)
+    await addRow(() => (random.below(2001) - 1000) * 10 ** (random.below(12) - 4));
+  // A kernel, as in a support vector machine, responds only near its training data.
+  if (isConstant() && !session.graph.hasOnlyRowOperators) return "unknown";
   const full = await session.run(Array.from({ length: rowsMax }, (_, at) => rows[at % rows.length] as ModelInput));
   if (!full.every((output, at) => isClose(output, alone[at % rows.length]))) return "interacting";
   let expected: readonly ModelOutput[] | undefined;

@@ -1,7 +1,7 @@
 // Evaluates the expressions of a rule in its model's thread, so that the clients' thread need not parse the payload.
 import { inspect } from "node:util";
 
-import { assert, errorSummary, type Logger, type WatchedFileDependencies } from "../../../foundation/base/mod.ts";
+import { assert, errorSummary, silentLogger, systemClock, type Timer } from "../../../foundation/base/mod.ts";
 import { decodeForwardedProperties, encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
 import type { Properties, Qos } from "../../../foundation/protocol/mod.ts";
 import { bufferOf } from "../decoders/decoded-value.ts";
@@ -14,10 +14,12 @@ import { MessageNames, type NamedMessage } from "../expressions/message-names.ts
 import type { Outcome, ThreadMessage } from "../thread/batch.ts";
 import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
 import type { GuestResult } from "../wasm/guest-message.ts";
-import type { RuleSource } from "./live-model.ts";
-import type { PrepareJob } from "./model-batches.ts";
-import { modelInputOf, outputValuesOf } from "./model-expressions.ts";
-import type { ModelOutput } from "./model-session.ts";
+import { ModelBatches, type PrepareJob } from "./model-batches.ts";
+import type { ModelOutput } from "./model-call.ts";
+import { isResultNaN, modelInputOf, NaNResult, outputsByName } from "./model-expressions.ts";
+import type { RuleSource } from "./model-requests.ts";
+import type { ModelSession } from "./model-session.ts";
+import type { RowRelation } from "./row-independence.ts";
 import { type Signature, specText } from "./signature.ts";
 import { type InputTensor, type ModelInput, valueOf } from "./tensors.ts";
 
@@ -58,7 +60,7 @@ class BatchedMessage implements NamedMessage {
 
 /** The variables of a message, with the outputs of the model. */
 class ModelNames extends MessageNames {
-  /** The outputs, or why the model has not run. */
+  /** The outputs, or why there are none. */
   result: { readonly values: ModelOutput; readonly signature: Signature } | { readonly error: unknown } | null = null;
 
   get output(): unknown {
@@ -66,7 +68,7 @@ class ModelNames extends MessageNames {
   }
 
   get outputs(): unknown {
-    return outputValuesOf(this.#known().values, this.#known().signature)["outputs"];
+    return outputsByName(this.#known().values, this.#known().signature);
   }
 
   #known(): { readonly values: ModelOutput; readonly signature: Signature } {
@@ -82,34 +84,46 @@ export class RuleJobs {
   readonly #model: RuleModel;
   readonly #signature: Signature;
   readonly #refused: GuestResult;
-  #tensorLog: Logger | null = null;
+  readonly #batches: ModelBatches<ThreadMessage, Outcome>;
+  readonly #protoWatch: Timer | null;
+  #tensorLog: string[] | null = null;
 
-  constructor({ options, from }: RuleSource, signature: Signature) {
+  constructor({ options, from }: RuleSource, session: ModelSession, rows: RowRelation) {
     this.#rule = compileRule(options, from);
     assert(this.#rule.model !== null, "the rule must have a model");
     this.#model = this.#rule.model;
-    this.#signature = signature;
+    this.#signature = { ...session.signature, rowsInteract: rows === "interacting" };
+    const isBatched = rows === "independent" && options.batched !== false;
+    this.#batches = new ModelBatches(session, (message) => this.#prepare(message), { isBatched });
+    const { protoFiles, decoder } = this.#rule;
+    // The shard watches the same files, and reports their errors.
+    this.#protoWatch =
+      protoFiles.length === 0 ? null : watchProtoFiles(() => decoder, { clock: systemClock, logger: silentLogger });
     const unused = { qos: 0, retain: false, topic: null, payload: null, properties: null } as const;
     const { reasonCode } = this.#rule.refusal;
     this.#refused = { ...unused, source: 0, kind: "refused", reasonCode, payloadStart: 0, payloadEnd: 0 };
   }
 
-  /** Watches the rule's `.proto` files until the thread ends. */
-  start(services: WatchedFileDependencies, { logsTensors }: { readonly logsTensors: boolean }): void {
-    const { protoFiles, decoder, name } = this.#rule;
-    if (protoFiles.length > 0) watchProtoFiles(() => decoder, services, { rule: name });
-    if (logsTensors) this.#tensorLog = services.logger;
+  /** Returns the outcomes of the first messages. @param tensorLog receives the inputs and outputs of each message */
+  run(messages: readonly ThreadMessage[], tensorLog: string[] | null): Promise<Outcome[]> {
+    this.#tensorLog = tensorLog;
+    return this.#batches.run(messages, systemClock);
   }
 
-  prepare(given: ThreadMessage): ReturnType<PrepareJob> {
+  close(): void {
+    this.#protoWatch?.cancel();
+  }
+
+  #prepare(given: ThreadMessage): ReturnType<PrepareJob<ThreadMessage, Outcome>> {
     const message = new BatchedMessage(given);
     let names: ModelNames | undefined;
     try {
       const known = (names = this.#namesOf(message, given));
       const input = modelInputOf(this.#model.input, known, this.#signature);
       const finish = (values: ModelOutput): Outcome => {
-        this.#tensorLog?.debug("model has run", { tensors: tensorLines(input, values, this.#signature) });
-        known.result = { values, signature: this.#signature };
+        this.#tensorLog?.push(tensorLines(input, values, this.#signature));
+        const error = isResultNaN(input, values, this.#model) ? new NaNResult() : null;
+        known.result = error === null ? { values, signature: this.#signature } : { error };
         return this.#outcomeOf(known, message);
       };
       return { input, finish };

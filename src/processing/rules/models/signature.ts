@@ -9,6 +9,10 @@ export interface TensorSpec {
   /** The element type, such as `float32`. */
   readonly type: string;
   readonly shape: Shape;
+  /** True for an input that declares no shape. `shape` is then empty, as for a scalar. */
+  readonly hasAnyRank?: boolean;
+  /** True for the inputs of a model that tests for NaN, such as a pipeline with an imputer. */
+  readonly handlesMissing?: boolean;
 }
 
 /** What a model takes and returns. */
@@ -40,7 +44,8 @@ export function needsOneRow({ shape }: TensorSpec, { outputs, rowsInteract = fal
 }
 
 /** Such as `samples float32[?, 128]`. */
-export function specText({ name, type, shape }: TensorSpec): string {
+export function specText({ name, type, shape, hasAnyRank = false }: TensorSpec): string {
+  if (hasAnyRank) return `${name} ${type}[...]`;
   return `${name} ${type}[${shape.map((size) => size ?? "?").join(", ")}]`;
 }
 

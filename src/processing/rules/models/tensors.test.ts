@@ -51,3 +51,12 @@ it("bytes are little-endian values of the input's type, at any offset", () => {
   assert.deepEqual(convert(Buffer.from([9, 1, 0, 255, 255]).subarray(1), [null, 2], "int16").values, [1, -1]);
   assert.throws(() => convert(Buffer.alloc(3), [null, 2], "int16"), /got 3 bytes/);
 });
+
+it("a missing value is NaN for a model with an imputer", () => {
+  const spec = { name: "x", type: "float32", shape: [null, 1], handlesMissing: true };
+  for (const value of [[null], Buffer.from(Float32Array.of(Number.NaN).buffer)]) {
+    assert.deepEqual(inputTensorOf(value, spec, { inputs: [spec], outputs: [spec], unreadable: [] }).values, [
+      Number.NaN,
+    ]);
+  }
+});

@@ -1,6 +1,7 @@
 // Converts the values of expressions to tensors, and tensors to values. No value is truncated, padded or transposed.
 import { withSummary } from "../../../foundation/base/mod.ts";
 import { doubleOf, integerOf, isNumeric } from "../expressions/numbers.ts";
+import { presentValue } from "../expressions/plain-value.ts";
 import { hasRows, needsOneRow, type Shape, type Signature, sizeOf, specText, type TensorSpec } from "./signature.ts";
 
 /** One value of a tensor. */
@@ -52,9 +53,12 @@ export const elementTypes: readonly string[] = [...Object.keys(numberTypes), "st
 export function inputTensorOf(value: unknown, spec: TensorSpec, signature: Signature): InputTensor {
   const list = value instanceof Uint8Array ? numbersIn(value, spec) : value;
   const given: number[] = [];
-  for (let inner = list; Array.isArray(inner) && given.length <= spec.shape.length; inner = inner[0]) {
+  const rankMax = spec.hasAnyRank === true ? Infinity : spec.shape.length;
+  for (let inner = list; Array.isArray(inner) && given.length <= rankMax; inner = inner[0]) {
     given.push(inner.length);
   }
+  if (spec.hasAnyRank === true)
+    return { values: elementsOf(flattened(list, given, spec), spec), dims: given, isRow: false };
   const isVector = spec.shape.length === 1 && spec.shape[0] === null && given.length > 0;
   const row = hasRows(spec, signature) && !isVector ? fitted(given, spec.shape.slice(1)) : null;
   // A flat list that is too long must not become several rows.
@@ -105,11 +109,17 @@ function numbersIn(bytes: Uint8Array, spec: TensorSpec): readonly unknown[] {
 
 function elementsOf(values: readonly unknown[], spec: TensorSpec): readonly Element[] {
   if (spec.type === "float32" && areFloats(values)) return values;
-  return values.map((value, index) => {
+  return values.map((given, index) => {
+    const value = presentValue(given);
     const element = elementOf(value, spec.type);
     if (element !== null) return element;
+    const isMissing = (value === null || Number.isNaN(value)) && spec.type.startsWith("float");
+    if (isMissing && spec.handlesMissing === true) return Number.NaN;
     const kind = isNumeric(value) ? `a number that is not a valid ${spec.type}` : kindOf(value);
-    throw mismatch(spec, `${kind} at index ${index}`);
+    throw mismatch(
+      spec,
+      `${kind} at index ${index}${isMissing ? "; a missing value needs a model with an imputer" : ""}`,
+    );
   });
 }
 

@@ -22,7 +22,7 @@ export type ThreadRequest =
 
 /** The response to a {@link ThreadRequest}. */
 export type ThreadResponse =
-  | { readonly kind: "outcomes"; readonly batch: Packed; readonly cpuMilliseconds: number }
+  | ({ readonly kind: "outcomes" } & BatchResponse)
   | { readonly kind: "state"; readonly state: Uint8Array | null }
   | { readonly kind: "done" };
 
@@ -39,7 +39,14 @@ export type ThreadEvent =
       readonly faults: readonly Fault[];
     };
 
-interface Packed {
+/** The outcomes of the first messages of a batch. */
+export interface BatchResponse {
+  readonly batch: Packed;
+  readonly cpuMilliseconds: number;
+}
+
+/** Messages or outcomes, as they travel between threads. */
+export interface Packed {
   /** In JSON, which is faster than a structured clone. */
   readonly rows: string;
   readonly bytes: ArrayBuffer;

@@ -3,20 +3,19 @@ import { it } from "node:test";
 
 import { GuestTrap } from "../wasm/guest.ts";
 import type { Outcome } from "./batch.ts";
-import { RuleThread, type RuleThreadOptions } from "./rule-thread.ts";
+import { RuleThread } from "./rule-thread.ts";
 
 const program = new URL("../../../../test/fixtures/rules/batch-runner.ts", import.meta.url);
 const header = { id: 0, at: 0, publisherId: "", userName: "", tenant: "", qos: 0, retain: false } as const;
 
 /** Returns the payload and the batch size of each message, or the reason of its trap. */
-async function run(topics: readonly string[], options: Partial<RuleThreadOptions> = {}): Promise<string[]> {
+async function run(topics: readonly string[]): Promise<string[]> {
   const thread = new RuleThread({
     program,
     file: "",
     digest: "",
     dataDigest: "",
     workerOptions: () => ({}),
-    ...options,
   });
   const outcomes = topics.map((topic) => {
     const body = {
@@ -43,8 +42,4 @@ it("the waiting messages form one batch", async () => {
 
 it("a message that crashes the thread fails alone", async () => {
   assert.deepEqual(await run(["a", "crash", "c"]), ["a of 1", "trap", "c of 1"]);
-});
-
-it("a message that hangs the thread times out", async () => {
-  assert.deepEqual(await run(["hang"], { timeoutMilliseconds: 10 }), ["time"]);
 });

@@ -11,7 +11,9 @@ import {
 import { lowerThreadPriority } from "../../../foundation/async/mod.ts";
 import { cpuMilliseconds } from "../wasm/call-timer.ts";
 import {
+  type BatchResponse,
   type Outcome,
+  type Packed,
   packOutcomes,
   type ThreadEvent,
   type ThreadMessage,
@@ -20,7 +22,7 @@ import {
   unpackMessages,
 } from "./batch.ts";
 
-/** The module or model in a rule's thread. */
+/** The module in a rule's thread. */
 export interface BatchRunner {
   /** SHA-256 of the active version. */
   readonly digest: string;
@@ -74,14 +76,22 @@ async function handle(
   services: WatchedFileDependencies,
 ): Promise<ThreadResponse> {
   if (request.kind === "run") {
-    const begin = cpuMilliseconds();
-    const messages = unpackMessages(request.batch);
-    const outcomes = await runner.run(messages, services);
-    assert(outcomes.length > 0 && outcomes.length <= messages.length, "a batch must make progress");
-    return { kind: "outcomes", batch: packOutcomes(outcomes), cpuMilliseconds: cpuMilliseconds() - begin };
+    return { kind: "outcomes", ...(await respondToBatch(request.batch, (messages) => runner.run(messages, services))) };
   }
   if (request.kind === "handOver") return { kind: "state", state: runner.handOver?.() ?? null };
   if (request.kind === "takeOver") runner.takeOver?.(request.state);
   if (request.kind === "reload") await runner.reload();
   return { kind: "done" };
+}
+
+/** Unpacks a batch, and packs the outcomes that `run` returns for its first messages. */
+export async function respondToBatch(
+  batch: Packed,
+  run: (messages: readonly ThreadMessage[]) => ReturnType<BatchRunner["run"]>,
+): Promise<BatchResponse> {
+  const begin = cpuMilliseconds();
+  const messages = unpackMessages(batch);
+  const outcomes = await run(messages);
+  assert(outcomes.length > 0 && outcomes.length <= messages.length, "a batch must make progress");
+  return { batch: packOutcomes(outcomes), cpuMilliseconds: cpuMilliseconds() - begin };
 }

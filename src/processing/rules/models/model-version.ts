@@ -1,0 +1,116 @@
+// Reads a model file, and validates it in the thread that will run it.
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import { basename } from "node:path";
+
+import { AkasaError, systemReason } from "../../../foundation/base/mod.ts";
+import { modelFileProblem, savedModelProblem } from "../../../foundation/config/mod.ts";
+import { missingLibraryText, missingPackage } from "../../../foundation/outbound/mod.ts";
+import { GuestTrap } from "../wasm/guest.ts";
+import { ModelRuntime, type Resident } from "./model-runtime.ts";
+import type { RowRelation } from "./row-independence.ts";
+import type { Signature } from "./signature.ts";
+
+const rowTestMilliseconds = 10_000;
+
+/** The versions that this thread holds. An upload is read to accept it and to activate it, but loaded once. */
+const held = new Map<string, ModelVersion>();
+let lastId = 0;
+
+/** Returns how to install the runtime, or null if it is installed. */
+export function missingRuntime(): string | null {
+  const name = missingPackage("onnxruntime-web", import.meta.dirname);
+  return name === null ? null : missingLibraryText(name);
+}
+
+/** One validated version of a model. It stays loaded while it is held. */
+export class ModelVersion {
+  readonly resident: Resident;
+  /** SHA-256 of the file. */
+  readonly digest: string;
+  readonly signature: Signature;
+  readonly rows: RowRelation;
+  readonly #key: string;
+  readonly #holders = new Set<object>();
+
+  private constructor(key: string, { resident, digest, signature, rows }: Omit<ModelVersion, "hold" | "release">) {
+    this.#key = key;
+    this.resident = resident;
+    this.digest = digest;
+    this.signature = { ...signature, rowsInteract: rows === "interacting" };
+    this.rows = rows;
+  }
+
+  /**
+   * Reads the version of `file` that is at `path`. The caller must hold the result.
+   * @throws AkasaError if the file cannot be read, or the model cannot run
+   */
+  static async read(
+    path: string,
+    { file, memoryMegabytes }: { readonly file: string; readonly memoryMegabytes: number },
+  ): Promise<ModelVersion> {
+    if (memoryMegabytes < 16) throw invalid(path, "needs a `memory_mb` of at least 16");
+    const { bytes, digest } = await readShared(path, memoryMegabytes);
+    const problem = modelFileProblem(bytes, basename(path));
+    if (problem !== null) throw invalid(path, problem);
+    const missing = missingRuntime();
+    if (missing !== null) throw new AkasaError("file_unreadable", missing);
+    const key = `${digest} ${memoryMegabytes} ${file}`;
+    const known = held.get(key);
+    if (known !== undefined) return known;
+    const resident: Resident = { id: ++lastId, bytes, memoryMegabytes, runtime: null };
+    const signature = await ModelRuntime.call(resident, { kind: "signature" });
+    if (signature instanceof GuestTrap) {
+      resident.runtime?.remove(resident);
+      throw invalid(path, `cannot be loaded: ${signature.message}`);
+    }
+    // A model that fails or hangs on test rows may still work on messages, one at a time.
+    const rows = await ModelRuntime.call(resident, { kind: "testRows" }, rowTestMilliseconds);
+    return new ModelVersion(key, { resident, digest, signature, rows: rows instanceof GuestTrap ? "unknown" : rows });
+  }
+
+  /** Keeps the model loaded until the holder is released, or the result is disposed of. */
+  hold(holder: object = {}): Disposable {
+    if (this.#holders.size === 0) held.set(this.#key, this);
+    this.#holders.add(holder);
+    return { [Symbol.dispose]: () => this.release(holder) };
+  }
+
+  release(holder: object): void {
+    if (!this.#holders.delete(holder) || this.#holders.size > 0) return;
+    if (held.get(this.#key) === this) held.delete(this.#key);
+    this.resident.runtime?.remove(this.resident);
+  }
+}
+
+function invalid(file: string, problem: string): AkasaError {
+  return new AkasaError("file_malformed", `${file} ${problem}`);
+}
+
+/** Reads into memory that threads share. Copies and hashes in chunks, so that a large file does not block clients. */
+async function readShared(
+  file: string,
+  memoryMegabytes: number,
+): Promise<{ readonly bytes: Uint8Array; readonly digest: string }> {
+  try {
+    const stats = await stat(file);
+    if (stats.isDirectory()) throw invalid(file, savedModelProblem(basename(file)));
+    if (stats.size === 0) throw invalid(file, "is not an ONNX model: it is empty");
+    // The runtime holds the file and the weights at the same time.
+    if (stats.size > (memoryMegabytes * 2 ** 20) / 2) {
+      throw invalid(file, `is larger than half of the model's memory; raise \`memory_mb\` (now ${memoryMegabytes})`);
+    }
+    const [bytes, hash] = [new Uint8Array(new SharedArrayBuffer(stats.size)), createHash("sha256")];
+    let length = 0;
+    for await (const chunk of createReadStream(file, { end: stats.size - 1 }) as AsyncIterable<Buffer>) {
+      bytes.set(chunk, length);
+      hash.update(chunk);
+      length += chunk.length;
+    }
+    return { bytes: bytes.subarray(0, length), digest: hash.digest("hex") };
+  } catch (error) {
+    if (error instanceof AkasaError) throw error;
+    throw new AkasaError("file_unreadable", `${file} cannot be read (${systemReason(error)})`, { cause: error });
+  }
+}
