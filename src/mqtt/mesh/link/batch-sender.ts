@@ -40,7 +40,7 @@ export class BatchSender {
   endTurn(): void {
     const { links, loop } = this.#mesh;
     for (const link of links.values()) {
-      if (!link.begun) continue;
+      if (!link.begun || link.isDeferred) continue;
       if (!link.waits(loop.now())) this.send(link);
       else if (this.#coalescing === null) this.#coalescing = loop.after(1, this.#endCoalescing);
     }

@@ -54,6 +54,8 @@ export class Link {
   confirmedUpTo = 0;
   /** Bytes of messages that were sent to follow an inbox entry, since their publishers were last paused. */
   followingBytes = 0;
+  /** True if the batch has only previews without a subscriber. It leaves before their commit, or with the next tick. */
+  isDeferred = false;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;
   /** Null for a shard on this machine, whose batches are never delayed. */
@@ -92,6 +94,7 @@ export class Link {
       this.#onBegun();
     }
     this.#isUrgent = true;
+    this.isDeferred = false;
     if (record !== null) writer.byte(record);
     return writer;
   }

@@ -155,6 +155,7 @@ export class RetainedReplication {
   /** Call about ten times per second. */
   onTick(): void {
     const { links, backPressure } = this.#mesh;
+    for (const link of links.values()) link.isDeferred = false;
     for (const [shard, link] of links)
       if (!backPressure.isStuck(shard) && this.lagging.delete(shard)) this.#sendAll(link);
     if (this.#mesh.sharedJournal?.admit("add") === "admitted") this.#byCommit.onTick();

@@ -117,7 +117,10 @@ test("a message that its shard did not commit before it crashed is withdrawn", a
   while (retainedAt(cluster, 1)[0] !== "committed") await cluster.pass();
   // The first write is still unconfirmed, so the shard cannot send the second write to the store.
   clients[0].publish("t", "uncommitted", retain);
-  while (retainedAt(cluster, 1, 2).includes("committed")) await cluster.pass();
+  while (retainedAt(cluster, 1, 2).includes("committed")) {
+    cluster.clock.advance(10);
+    await cluster.pass();
+  }
   cluster.crash(0);
   cluster.journals[0] = cluster.journals[1] ?? assert.fail();
   const successor = await cluster.replace();

@@ -91,7 +91,12 @@ export class Forwarder implements RemoteShards {
     const timestamp = replication.changed(publication, previous, will);
     if (will === null && publication.durable) wills.fence(publication.publisherId);
     retained.undelivered.overtakenBy(publication);
-    const persistent = this.#inboxReceiversOf(publication);
+    const { router } = this.#mesh;
+    const isStored = forwarding?.takesNew(publication) === true;
+    const remote = isStored ? router.route(router.topics.findName(publication.topic.name)).remote : null;
+    const persistent = (this.#needsInbox(publication) ? remote?.shards : remote?.persistent) ?? [];
+    // The publisher waits for a commit, and every batch leaves before that commit.
+    const mayWait = isStored && will === null;
     // First, so that the mesh copy follows the message's own entry.
     forwarding?.forward(publication, persistent);
     this.#fanOut.reset();
@@ -100,7 +105,9 @@ export class Forwarder implements RemoteShards {
         replication.lagging.add(link.shard);
         continue;
       }
+      const isDeferred = mayWait && (link.isDeferred || !link.begun) && remote?.shards.includes(link.shard) !== true;
       link.begin(null);
+      link.isDeferred = isDeferred;
       this.#followInbox(link, publication);
       if (this.#fanOut.repeat(link)) continue;
       const writer = this.#fanOut.begin(link);
@@ -130,13 +137,6 @@ export class Forwarder implements RemoteShards {
     await this.#mesh.receipts.ofShards([link]);
     link.followingBytes = 0;
     this.#awaited.delete(link);
-  }
-
-  #inboxReceiversOf(publication: Publication): readonly number[] {
-    const { forwarding, router } = this.#mesh;
-    if (forwarding === null || !forwarding.takesNew(publication)) return [];
-    const { remote } = router.route(router.topics.findName(publication.topic.name));
-    return (this.#needsInbox(publication) ? remote?.shards : remote?.persistent) ?? [];
   }
 
   #sendUnstored(publication: Publication, shard: number, tracker: AckTracker): void {

@@ -37,6 +37,9 @@ const framesPerAck = 256;
 /** Delay of the acknowledgement for fewer frames. */
 const ackDelayMilliseconds = 5;
 
+/** Nobody waits for the acknowledgement of a few bytes, so several frames can share it. */
+const lazyAck = { bytesMax: 16 * 1024, milliseconds: 25 } as const;
+
 /** The link reconnects after this many checks without progress. A pause of this process counts as only one check. */
 const idleChecksMax = 6;
 
@@ -97,6 +100,7 @@ export class NodeLink {
   /** `#receivedBytes` at the peer, as last reported. */
   #deliveredBytes = 0;
   #acked = 0;
+  #bytesSinceAck = 0;
   #ackTimer: Timer | null = null;
   #repeatTimer: Timer | null = null;
   #checkTimer: Timer | null = null;
@@ -217,8 +221,10 @@ export class NodeLink {
     this.received++;
     this.#frameAt = this.heardAt;
     this.#partialBytes = 0;
+    this.#bytesSinceAck += body.length;
     this.#options.onFrame(kind, body);
     if (this.received - this.#acked === framesPerAck) this.#sendAck();
+    else if (this.#bytesSinceAck <= lazyAck.bytesMax) this.#repeatAck(lazyAck.milliseconds);
     else this.#ackTimer ??= this.#options.clock.after(ackDelayMilliseconds, () => this.#sendAck());
   }
 
@@ -297,8 +303,8 @@ export class NodeLink {
   }
 
   /** Keeps the peer informed while the local shards are congested, or a large frame is arriving. */
-  #repeatAck(): void {
-    this.#repeatTimer ??= this.#options.clock.after(timeouts.heartbeat / 2, () => this.#sendAck());
+  #repeatAck(milliseconds: number = timeouts.heartbeat / 2): void {
+    this.#repeatTimer ??= this.#options.clock.after(milliseconds, () => this.#sendAck());
   }
 
   #sendAck(): void {
@@ -306,6 +312,7 @@ export class NodeLink {
     this.#repeatTimer?.cancel();
     this.#ackTimer = null;
     this.#repeatTimer = null;
+    this.#bytesSinceAck = 0;
     const { clock, hasRoom } = this.#options;
     if (hasRoom()) this.#acked = this.received;
     else this.#repeatAck();
