@@ -8,4 +8,6 @@ export const pollMilliseconds = {
   normal: 250,
   /** For a check that runs as long as the node, or a retry of the whole join. */
   idle: 1000,
+  /** For such a check while nothing suggests a change; see `QuietWatch`. */
+  quiet: 5000,
 } as const;

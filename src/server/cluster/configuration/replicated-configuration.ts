@@ -154,7 +154,7 @@ export class ReplicatedConfiguration {
       } catch (error) {
         logger.debug("configuration replication failed", { error: String(error) });
       }
-      const isNotified = clock.now() - this.#notedAt < scanMilliseconds;
+      const isNotified = clock.now() - this.#notedAt < 2 * scanMilliseconds;
       const untilScan = isNotified ? Math.ceil(this.#scannedAt + scanMilliseconds - clock.now()) + 1 : 0;
       const { promise, resolve } = Promise.withResolvers<void>();
       const timer = clock.after(Math.max(pollMilliseconds, untilScan), resolve);

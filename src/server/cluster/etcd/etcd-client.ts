@@ -2,7 +2,7 @@ import type { Agent } from "node:http";
 import { type Clock, errorDetail, type Timer } from "../../../foundation/base/mod.ts";
 import { keepAliveAgent, sendHttpRequest } from "../../../foundation/async/mod.ts";
 import { type DirectRoute, routeTo } from "./direct-route.ts";
-import { GrpcConnection } from "./grpc-connection.ts";
+import { framed, GrpcConnection } from "./grpc-connection.ts";
 import type { Pieces } from "./protocol-buffers.ts";
 
 /** Options of an {@link EtcdClient}. */
@@ -58,6 +58,8 @@ export interface Stream {
   /** Applies backpressure until {@link Stream.resume}. A few buffered responses may still arrive. */
   pause(): void;
   resume(): void;
+  /** Sends a further request. */
+  send(message: Pieces): void;
 }
 
 /** Callbacks of a {@link Stream}. */
@@ -322,6 +324,7 @@ export class EtcdClient {
       },
       pause: () => void stream.pause(),
       resume: () => void stream.resume(),
+      send: (further) => void stream.write(framed(further)),
     };
   }
 

@@ -18,6 +18,9 @@ export interface FrozenLeaderOptions {
 
 const pollMilliseconds = 500;
 
+/** An outdated term can only get a member killed that is frozen anyway. */
+const termMilliseconds = 2000;
+
 /** Polls without any activity after which a process is frozen. An idle etcd wakes up several times per poll. */
 const idlePollsMin = 2;
 
@@ -54,7 +57,10 @@ export class FrozenLeaderWatch implements Disposable {
 
   /** Polls until the watch is disposed. Two loops, because a request to a frozen member blocks until its timeout. */
   start(onFrozen: () => void): void {
-    void this.#repeat(() => this.readTerm());
+    void this.#repeat(async () => {
+      await this.readTerm();
+      if (this.#latest !== null) await pause(this.#options.clock, termMilliseconds);
+    });
     void this.#repeat(async () => {
       if (!(await this.isFrozen()) || this.#own.isClosed) return;
       this.#own.close();

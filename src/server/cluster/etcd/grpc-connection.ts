@@ -52,8 +52,8 @@ export class GrpcConnection {
    * @param isOpen keeps the request stream open, so that the server keeps streaming responses
    */
   call(method: string, message: Pieces, { onMessage, isOpen = false, token = "" }: GrpcEvents): GrpcCall {
-    const length = message.reduce((sum, piece) => sum + piece.length, 0);
-    const stream = this.#open(length > controlBytesMax ? "bulk" : "control").request({
+    const bytes = framed(message);
+    const stream = this.#open(bytes.length > controlBytesMax ? "bulk" : "control").request({
       ":method": "POST",
       ":path": `/${method}`,
       "content-type": "application/grpc",
@@ -73,10 +73,6 @@ export class GrpcConnection {
       // A close event follows.
     });
     stream.on("close", () => resolve(null));
-    // Message prefix: compression flag (1), length (4).
-    const head = Buffer.alloc(headBytes);
-    head.writeUInt32BE(length, 1);
-    const bytes = Buffer.concat([head, ...message]);
     if (isOpen) stream.write(bytes);
     else stream.end(bytes);
     return { stream, ended };
@@ -107,6 +103,13 @@ export class GrpcConnection {
     this.#sessions.set(kind, session);
     return session;
   }
+}
+
+/** Prepends the prefix of a message: compression flag (1), length (4). */
+export function framed(message: Pieces): Buffer {
+  const bytes = Buffer.concat([Buffer.alloc(headBytes), ...message]);
+  bytes.writeUInt32BE(bytes.length - headBytes, 1);
+  return bytes;
 }
 
 /** Options of {@link GrpcConnection.call}. */

@@ -70,6 +70,8 @@ export class ManagedEtcd {
   restarts = 0;
   /** The members at the latest survey; null before the first survey. */
   status: EtcdStatus | null = null;
+  /** See `QuietWatch`. Set by a node, whose reads go through the local member and so check it. */
+  isQuiet: () => boolean = () => false;
   readonly #options: MemberOptions;
   readonly #survey: MemberSurvey;
   /** The member list of the latest survey. It is kept while no member responds. */
@@ -278,7 +280,10 @@ export class ManagedEtcd {
         logger[level]("local etcd member is not restored yet; retrying", { reason });
         this.#lastFailure = reason;
       }
-      await pause(clock, this.obstacle === null ? pollMilliseconds.idle : pollMilliseconds.normal);
+      const isHealthy = this.status?.members.every(({ state }) => state === "healthy") === true;
+      const dueAt = clock.now() + (isHealthy ? pollMilliseconds.quiet : 0);
+      do await pause(clock, this.obstacle === null ? pollMilliseconds.idle : pollMilliseconds.normal);
+      while (this.isQuiet() && clock.now() < dueAt);
     }
     this.#survey[Symbol.dispose]();
   }

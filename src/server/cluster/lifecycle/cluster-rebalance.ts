@@ -11,6 +11,8 @@ import { pollMilliseconds } from "../poll-intervals.ts";
 
 /** Options of a {@link ClusterRebalance}. */
 export interface ClusterRebalanceOptions extends Pick<ClusterDrainOptions, "settings" | "shards" | "clock" | "logger"> {
+  /** See `QuietWatch`. Default: never. */
+  readonly isQuiet?: () => boolean;
   readonly client: EtcdClient;
   /** This node's index in the node list. */
   readonly index: number;
@@ -100,7 +102,9 @@ export class ClusterRebalance {
   async step(state: ClusterState): Promise<void> {
     const { clock, logger } = this.#options;
     const elapsed = clock.now() - this.#steppedAt;
-    if (this.#isStepping || (this.#own?.report.state !== "running" && elapsed < pollMilliseconds.idle)) return;
+    const isUnused = this.#own === null && this.#options.isQuiet?.() === true;
+    const interval = isUnused ? pollMilliseconds.quiet : pollMilliseconds.idle;
+    if (this.#isStepping || (this.#own?.report.state !== "running" && elapsed < interval)) return;
     this.#steppedAt = clock.now();
     this.#isStepping = true;
     await this.#advance(state, Math.min(elapsed, pollMilliseconds.idle) / 1000).catch((error: unknown) =>

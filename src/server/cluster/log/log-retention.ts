@@ -63,6 +63,9 @@ const flushMilliseconds = 1000;
 /** Revisions without a log record after which a replica advances its position, so that they can be compacted. */
 const idleRevisionsMax = 1000;
 
+/** Fewer revisions add at most 2 MB to the log, so their check can wait for a second. */
+const checkedRevisions = 4;
+
 /** Delays between attempts to clear the alarm while nothing more can be compacted. */
 const alarmBackoff = [1000, 300_000] as const;
 
@@ -137,7 +140,10 @@ export class LogRetention {
     const { usage, replica } = this;
     if (usage === null || usage.hasAlarm || usage.usedBytes > budgetBytes(usage)) return true;
     const { time, position } = this.#checked;
-    return replica?.position !== position || this.#options.clock.now() - time >= pollMilliseconds.idle;
+    return (
+      (replica?.position ?? Infinity) - position >= checkedRevisions ||
+      this.#options.clock.now() - time >= pollMilliseconds.idle
+    );
   }
 
   async #check(): Promise<void> {

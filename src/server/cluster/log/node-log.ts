@@ -152,6 +152,12 @@ export class NodeLog {
     this.#padding = new RaftPadding(options.client, options.clock);
   }
 
+  /** True if the watch lacks a record that is known to exist, so that {@link checkProgress} should be called soon. */
+  get isLate(): boolean {
+    const isOwnLate = this.#last > this.#receivedTo && this.#options.clock.now() - this.#busyUntil > timeouts.heartbeat;
+    return isOwnLate || this.#seenEnd > this.#receivedTo;
+  }
+
   /** True while appends wait for space in etcd. */
   get isFull(): boolean {
     return this.#roomBytes <= 0;

@@ -1,7 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import type { SharedDocument } from "../../../network/acme/mod.ts";
 import { assert, pause } from "../../../foundation/base/mod.ts";
-import { shardsMax } from "../../../mqtt/mesh/mod.ts";
+import { shardsMax, timeouts } from "../../../mqtt/mesh/mod.ts";
 import type { BrokerStats, ClusterAddresses, ClusterChange, ClusterStatus, DrainStep } from "../../shard/mod.ts";
 import type { SharedStore } from "../../../storage/store/mod.ts";
 import {
@@ -42,6 +42,7 @@ import { NodeChanges } from "./node-changes.ts";
 import { type ClusterDependencies, type ConnectedNode, connectNode } from "./node-startup.ts";
 import { nextState, type NodeEvent, type NodeState } from "./node-state.ts";
 import { PartitionResolver } from "./partition-resolver.ts";
+import { QuietWatch } from "./quiet-watch.ts";
 import { PeerWarnings } from "./peer-warnings.ts";
 import { type EndCause, rejoinObstacle, runningObstacle } from "./readiness.ts";
 import { ReplicaHealth } from "./replica-health.ts";
@@ -88,6 +89,7 @@ export class ClusterNode implements ClusterPeers {
   readonly #drain: ClusterDrain;
   readonly #rebalance: ClusterRebalance;
   readonly #partitions: PartitionResolver;
+  readonly #quiet: QuietWatch;
   readonly #status: StatusRefresh;
   readonly #warnings: PeerWarnings;
   /** The threads of the local shards. */
@@ -110,8 +112,12 @@ export class ClusterNode implements ClusterPeers {
 
   private constructor({ options, etcd, steps, keys, recoveries }: ConnectedNode, host: ConfigurationHost) {
     const health = new ReplicaHealth(options.config.data_dir, options);
+    this.#quiet = new QuietWatch(options.client, options.clock);
+    const { isQuiet } = this.#quiet;
+    if (etcd !== null) etcd.isQuiet = isQuiet;
     this.#options = {
       ...options,
+      isQuiet,
       health,
       onGone: (sign) => this.#lost(health.state === "intact" ? "dead" : "corrupt", sign),
       onEvicted: () => this.#reconcileNow(),
@@ -133,7 +139,7 @@ export class ClusterNode implements ClusterPeers {
         started.map(([shard, thread]) => [shard, (step: DrainStep | null) => thread.call("moveClients", step)]),
       );
     };
-    this.#rebalance = new ClusterRebalance({ ...options, settings: options.config.cluster, shards });
+    this.#rebalance = new ClusterRebalance({ ...options, isQuiet, settings: options.config.cluster, shards });
     this.#drain = new ClusterDrain({
       ...options,
       settings: options.config.cluster,
@@ -391,15 +397,29 @@ export class ClusterNode implements ClusterPeers {
       try {
         await this.#startingLoop;
         if (this.#state === "evicted") await keepProcessAlive(() => this.#rejoin(threads));
-        else if (this.#state === "running") await this.#reconcile(threads);
+        else if (this.#state === "running" && this.#isPassDue()) await this.#reconcile(threads);
       } catch (error) {
+        this.#quiet.disturb();
         if (error instanceof EtcdUnavailable) this.#status.leader = null;
         logger.debug("cluster reconciliation failed", { error: String(error) });
       }
       const woken = Promise.withResolvers<void>();
-      this.#reconcileNow = woken.resolve;
+      this.#reconcileNow = () => {
+        this.#quiet.disturb();
+        woken.resolve();
+      };
       await Promise.race([woken.promise, pause(clock, pollMilliseconds.normal)]);
     }
+    this.#quiet.close();
+  }
+
+  #isPassDue(): boolean {
+    assert(this.#current !== null, "a running node has an incarnation");
+    const { relay, data, log } = this.#current.run;
+    const isTroubled =
+      this.#obstacle !== null || data.diskFails || log.isLate || relay.silent(timeouts.stall).length > 0;
+    if (isTroubled || this.#drain.isRequested) this.#quiet.disturb();
+    return this.#quiet.isReadDue;
   }
 
   /** The `running` state: one reconcile pass. */
@@ -409,6 +429,7 @@ export class ClusterNode implements ClusterPeers {
     const { index } = this.#options;
     const state = await run.membership.read();
     this.#latest = state;
+    this.#quiet.noteRead();
     this.configuration.replicated.noteRevision(state.configRevision ?? 0);
     const own = state.nodes.get(index);
     if (own?.run !== run.membership.run) return this.#lost("dead", "node is no longer registered in etcd");

@@ -24,6 +24,8 @@ export type ClusterNodeConfig = Config & { readonly cluster: ClusterConfig };
 
 /** Options of a {@link Incarnation}. */
 export interface IncarnationOptions extends Joining {
+  /** See `QuietWatch`. Default: never. */
+  readonly isQuiet?: () => boolean;
   readonly config: ClusterNodeConfig;
   readonly tls: NodeTls | null;
   readonly shards: WantedShards;
@@ -143,7 +145,7 @@ export class Incarnation {
     const leaseSeconds = config.cluster.lease_seconds;
     const lease = new Lease(clock);
     const floatingAddress = config.cluster.floating_address;
-    const membership = new Membership({ client, index, about, leaseSeconds, floatingAddress, lease, clock, logger });
+    const membership = new Membership({ ...options, about, leaseSeconds, floatingAddress, lease });
     membership.onExpired = () => onGone("lease expired");
     const { host, port } = addressOf(name);
     const { run } = membership;

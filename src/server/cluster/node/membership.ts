@@ -120,6 +120,8 @@ export interface ClusterState {
 
 /** Options of a {@link Membership}. */
 export interface MembershipOptions {
+  /** See `QuietWatch`. Default: never. */
+  readonly isQuiet?: () => boolean;
   readonly client: EtcdClient;
   /** This node's index in the node list. */
   readonly index: number;
@@ -150,6 +152,8 @@ export class Membership {
   /** True once this incarnation is registered. */
   #hasEntered = false;
   #isDraining = false;
+  /** The progress that etcd is known to have. */
+  #lastReport = "";
   #renewal: LeaseRenewal | null = null;
 
   constructor(options: MembershipOptions) {
@@ -293,7 +297,11 @@ export class Membership {
     // A delayed report must not overwrite the report of a later incarnation, which may have lost its disk.
     const compare = [{ key: encoded(this.#nodeKey(index)), target: "LEASE", result: "EQUAL", lease: this.#lease }];
     const success = [putOf(`${Prefix.position}${index}`, { ...progress, hasFloatingAddress, run: this.run })];
-    await transact(this.#options.client, success, compare);
+    const report = JSON.stringify(success);
+    // Each write costs every member two fsyncs, which an SD card would get all year.
+    if (report === this.#lastReport && this.#options.isQuiet?.() === true) return;
+    this.#lastReport = "";
+    if (await transact(this.#options.client, success, compare)) this.#lastReport = report;
   }
 
   /** Revokes the lease, so that other nodes do not have to wait for it to expire. */
@@ -338,7 +346,7 @@ export class Membership {
 
   /** Responds to duplicate-node checks; see {@link isContested}. */
   async #answerContenders(): Promise<void> {
-    if (!this.#hasEntered) return;
+    if (!this.#hasEntered || this.#options.isQuiet?.() === true) return;
     const contenders = allWith(`${Prefix.contender}${this.#options.index}/`);
     const entries = await readKeys(this.#options.client, { ...contenders, keys_only: true });
     for (const { key } of entries) await this.#call("/v3/kv/deleterange", { key });
