@@ -7,7 +7,7 @@ import {
   decodeUnsubscribe,
 } from "../../foundation/codec/mod.ts";
 import { PacketType, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
-import { Limit, type Session, type SessionClaims } from "../session/mod.ts";
+import { Limit, type Session, type SessionClaims, takePuback, takePubcomp, takePubrec } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 import { handleAuth, handleHandshake } from "./handle-auth.ts";
 import { handleConnect } from "./handle-connect.ts";
@@ -136,11 +136,11 @@ function handleAck(
   const packetId = ack.packetId;
   switch (type) {
     case PacketType.puback:
-      session.queue.puback(packetId, ack.reasonCode);
+      takePuback(session, packetId, ack.reasonCode);
       if (connection.consumers !== null) connection.consumers.puback(packetId, ack.reasonCode);
       break;
     case PacketType.pubrec: {
-      const code = session.queue.pubrec(packetId, ack.reasonCode);
+      const code = takePubrec(session, packetId, ack.reasonCode);
       // PUBREL lets the client forget the identifier, so the PUBREC must be committed first.
       if (code !== null) connection.acknowledge(PacketType.pubrel, packetId, code);
       break;
@@ -152,7 +152,7 @@ function handleAck(
       return;
     }
     default:
-      session.queue.pubcomp(packetId);
+      takePubcomp(session, packetId);
   }
   // [MQTT-3.3.4-9] The client can be sent more messages now.
   if (session.queued > 0 || connection.pendingRetained !== null) connection.pump();

@@ -7,6 +7,7 @@ import { type ClientWriter, SendResult } from "./client-writer.ts";
 import type { QueueLimits } from "./settings.ts";
 import { subscribeSession, unsubscribeSession } from "./subscribe-session.ts";
 import type { SessionContext } from "./session-context.ts";
+import { takePuback } from "./acknowledgements.ts";
 
 /** Shard services that a {@link LocalClient} depends on. */
 export interface LocalClientDependencies extends Pick<SessionContext, "sessions" | "router" | "journal"> {
@@ -165,7 +166,7 @@ export class LocalClient implements ClientWriter {
     for (const number of numbers) {
       const packetId = this.#aside.get(number);
       this.#aside.delete(number);
-      if (packetId !== undefined) this.session.queue.puback(packetId);
+      if (packetId !== undefined) takePuback(this.session, packetId);
     }
     this.pumpLater();
   }
@@ -174,7 +175,7 @@ export class LocalClient implements ClientWriter {
   acknowledge(count: number): void {
     if (this.#closed) return;
     this.#beginChange();
-    for (let left = Math.min(count, this.#count); left > 0; left--) this.session.queue.puback(this.#shift());
+    for (let left = Math.min(count, this.#count); left > 0; left--) takePuback(this.session, this.#shift());
     this.session.noteRoom();
     if (this.session.queued > 0) this.pumpLater();
   }

@@ -1,4 +1,5 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
+export { takePuback, takePubcomp, takePubrec } from "./acknowledgements.ts";
 export { type ClaimingClient, type ClaimOutcome, type PacedMessage, type SessionClaims } from "./claims.ts";
 export { DelayedMessages, type DelayGuard } from "./delayed-messages.ts";
 export { type Appender, Dispatcher, PublishOutcome } from "./dispatcher.ts";

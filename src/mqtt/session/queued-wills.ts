@@ -2,6 +2,7 @@
 import { heapCost, type MemoryLedger, MemoryUse } from "../../foundation/base/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import type { Outbox } from "./outbox.ts";
+import type { SessionRegistry } from "./registry.ts";
 
 /** A longer queue is not searched, because a whole fleet may publish its wills at once. */
 const searchedMax = 256;
@@ -22,6 +23,12 @@ export function mayHaveQueued({ outbox, queued, unloaded }: Queue, publisherId: 
   for (let at = outbox.next; at <= outbox.last; at++)
     if (outbox.publication(at)?.publisherId === publisherId) return true;
   return false;
+}
+
+/** Returns true if the publisher has a will on the topic. For a client of another shard, a retained message counts. */
+export function mayBeStatus({ publisherId, topic, retain }: Publication, sessions: SessionRegistry): boolean {
+  const publisher = sessions.get(publisherId);
+  return publisher === null ? retain : publisher.will?.publication.topic.name === topic.name;
 }
 
 /** The wills in one queue, and the later messages of their clients on the same topics. */
@@ -56,10 +63,10 @@ export class QueuedWills {
     }
   }
 
-  /** Returns true if the message has to follow an unsent will. */
-  precede(publication: Publication, first: number): boolean {
+  /** Returns whether the message has to follow an unsent will; null if none is known. */
+  precede(publication: Publication, first: number): boolean | null {
     const entry = this.#byKey.get(willKey(publication));
-    return entry !== undefined && entry.last >= first && entry.followers < followersMax;
+    return entry === undefined || entry.last < first ? null : entry.followers < followersMax;
   }
 }
 

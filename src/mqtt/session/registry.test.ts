@@ -4,6 +4,7 @@ import { TestBroker } from "../../../test/fixtures/session/test-broker.ts";
 import { TestClientWriter } from "../../../test/fixtures/session/test-client-writer.ts";
 import { neverExpires } from "./settings.ts";
 import { DropReason } from "./statistics.ts";
+import { takePuback } from "./acknowledgements.ts";
 
 test("a session without expiry ends with its connection", () => {
   const broker = new TestBroker();
@@ -147,7 +148,7 @@ test("what a member of a shared group did not acknowledge goes to another when i
   for (let index = 1; index <= 4; index++) broker.publish("a", `m${index}`);
   const two = broker.open("2", { expirySeconds: 100 });
   broker.subscribe(two.session, "$share/g/a");
-  one.session.queue.puback(1);
+  takePuback(one.session, 1);
   broker.registry.leave(one.session);
   broker.workStep();
   assert.deepEqual(

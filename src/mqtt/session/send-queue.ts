@@ -1,18 +1,16 @@
-// The outgoing messages of one session, from their arrival to the client's acknowledgement.
+// The outgoing messages of one session, from their arrival until they are sent.
 import { assert, heapCost } from "../../foundation/base/mod.ts";
-import { clientFields, isFailure, ProtocolError, ReasonCode } from "../../foundation/protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
 import type { Publication } from "../../storage/store/mod.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
 import { dropDamaged } from "./drop-message.ts";
 import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
-import { HookMessage } from "../hooks/mod.ts";
 import { JobTurns } from "./job-turns.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "./queue-admission.ts";
-import { mayHaveQueued, willKey } from "./queued-wills.ts";
+import { mayBeStatus, mayHaveQueued, willKey } from "./queued-wills.ts";
 import { QueuePolicies } from "./queue-policies.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Mailbox } from "./mailbox.ts";
@@ -29,7 +27,7 @@ import { pumpedMax } from "./window-sizes.ts";
  */
 type Attempt = "sent" | "pending" | "blocked";
 
-/** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
+/** Sends a session's messages in order, within the client's Receive Maximum. */
 export class SendQueue {
   readonly mailbox: Mailbox;
   readonly #context: SessionContext;
@@ -39,11 +37,14 @@ export class SendQueue {
   #waiting: WaitingQos0 | null = null;
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
+  /** The messages up to this sequence number may be wills that no index knows; -1 if there are none. */
+  readonly #unknownTo: number;
 
   constructor(mailbox: Mailbox, content: "known" | "inherited") {
     this.mailbox = mailbox;
     this.#context = mailbox.context;
     this.#isInherited = content === "inherited";
+    this.#unknownTo = this.#isInherited ? (mailbox.durable?.lastSequence ?? -1) : -1;
   }
 
   get turns(): JobTurns {
@@ -153,9 +154,11 @@ export class SendQueue {
     return true;
   }
 
-  /** Returns true if a will of the message's publisher on the same topic is still queued. */
+  /** Returns true if a will of the message's publisher on the same topic may still be queued. */
   followsWill(publication: Publication): boolean {
-    return this.mailbox.willIndex?.precede(publication, this.backlog.first) === true;
+    const { first } = this.backlog;
+    const known = this.mailbox.willIndex?.precede(publication, first) ?? null;
+    return known ?? (first <= this.#unknownTo && mayBeStatus(publication, this.#context.sessions));
   }
 
   #noteWill(publication: Publication, kind: "will" | "follower", sequence: number): void {
@@ -486,68 +489,6 @@ export class SendQueue {
   /** Returns true if a sent message may be needed again: for a resend, another group member or a hook. */
   #mustKeep({ group }: Pick<DeliveryOptions, "group">): boolean {
     return this.mailbox.outlivesConnection || group !== null || this.#context.hooks.acknowledged !== null;
-  }
-
-  /** PUBACK from the client, with any reason code: a failure ends the exchange as well [MQTT-4.4.0-2]. */
-  puback(packetId: number, reasonCode: number = ReasonCode.success): void {
-    const { outbox } = this.mailbox;
-    const position = this.#findAcknowledged(packetId, OutState.awaitsPuback);
-    if (outbox === null || position < 0) return;
-    this.#acknowledged(outbox, position, 1, reasonCode);
-    this.mailbox.durable?.awaitedAcks?.settle(outbox.sequence(position), "confirmed");
-    this.mailbox.finish(outbox, position);
-  }
-
-  /** Handles PUBREC. Returns the reason code for PUBREL, or null if no PUBREL is sent [MQTT-4.3.3-4]. */
-  pubrec(packetId: number, reasonCode: number): ReasonCode | null {
-    const failed = isFailure(reasonCode);
-    const { outbox } = this.mailbox;
-    const position = this.#findAcknowledged(packetId, OutState.awaitsPubrec, OutState.awaitsPubcomp);
-    const state = outbox === null || position < 0 ? OutState.done : outbox.state(position);
-    if (outbox !== null && state === OutState.awaitsPubrec) {
-      this.#acknowledged(outbox, position, 2, reasonCode);
-      if (failed) {
-        this.mailbox.finish(outbox, position);
-        return null;
-      }
-      this.mailbox.durable?.acknowledged(outbox, position);
-      outbox.received(position);
-      return ReasonCode.success;
-    }
-    // The identifier may belong to a message that is not loaded from the store yet.
-    if (failed || this.mailbox.unloaded > 0) return null;
-    // A duplicate PUBREC gets another PUBREL. An unknown identifier gets an error code (section 3.6.2.1).
-    return state === OutState.awaitsPubcomp ? ReasonCode.success : ReasonCode.packetIdentifierNotFound;
-  }
-
-  /** PUBCOMP from the client. */
-  pubcomp(packetId: number): void {
-    const { outbox } = this.mailbox;
-    const position = this.#findAcknowledged(packetId, OutState.awaitsPubcomp);
-    if (outbox === null || position < 0) return;
-    this.mailbox.finish(outbox, position);
-  }
-
-  /**
-   * Returns the position of the acknowledged message, whose state must be one of the two states; -1 if there is none.
-   * @throws ProtocolError 0x82 if the acknowledgement type does not match the message [MQTT-4.8.0-1 of 3.1.1]
-   */
-  #findAcknowledged(packetId: number, valid: OutState, alsoValid: OutState = valid): number {
-    const position = this.mailbox.outbox?.find(packetId) ?? -1;
-    const state = position < 0 ? valid : this.mailbox.outbox?.state(position);
-    if (state === valid || state === alsoValid) return position;
-    const reason = "unexpected acknowledgement type for this packet identifier";
-    throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.13.1-1", reason);
-  }
-
-  #acknowledged(outbox: Outbox, position: number, qos: 1 | 2, reasonCode: number): void {
-    const { hooks } = this.#context;
-    if (hooks.acknowledged === null) return;
-    const publication = outbox.publication(position);
-    const message = publication === null ? null : new HookMessage(publication, null);
-    // The codec has already validated the reason code.
-    const ack = { packetId: outbox.packetId(position), qos, reasonCode: reasonCode as ReasonCode, message };
-    hooks.observe(hooks.acknowledged, { ...clientFields(this.mailbox.clientId), ...ack }, message);
   }
 
   /**

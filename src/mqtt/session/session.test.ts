@@ -5,6 +5,7 @@ import { TestBroker } from "../../../test/fixtures/session/test-broker.ts";
 import { TestClientWriter } from "../../../test/fixtures/session/test-client-writer.ts";
 import { publicationOf } from "../../../test/fixtures/session/test-publication.ts";
 import { DropReason } from "./statistics.ts";
+import { takePuback, takePubcomp, takePubrec } from "./acknowledgements.ts";
 
 /** A client with a session that stays, subscribed to everything at QoS 2. */
 function connected(broker: TestBroker, sendQuota = 100) {
@@ -33,11 +34,11 @@ test("no more than the client's Receive Maximum are sent; the rest follows each 
   for (let index = 1; index <= 5; index++) broker.publish("a", `m${index}`);
   assert.deepEqual(writer.take(), ["m1 qos1 #1", "m2 qos1 #2"]);
   assert.deepEqual([session.inflight, session.queued], [2, 3]);
-  session.queue.puback(2);
+  takePuback(session, 2);
   session.pump();
   assert.deepEqual(writer.take(), ["m3 qos1 #3"]);
-  session.queue.puback(1);
-  session.queue.puback(3);
+  takePuback(session, 1);
+  takePuback(session, 3);
   session.pump();
   assert.deepEqual(writer.take(), ["m4 qos1 #4", "m5 qos1 #5"]);
 });
@@ -47,7 +48,7 @@ test("a new message does not overtake queued messages, even if the window has ca
   const { session, writer } = connected(broker, 1);
   broker.publish("a", "first");
   broker.publish("a", "second");
-  session.queue.puback(1);
+  takePuback(session, 1);
   broker.publish("a", "third");
   writer.sendQuota = 10;
   session.pump();
@@ -97,7 +98,7 @@ test("a message that expires in the queue is counted and not sent; later message
   broker.publish("a", "short", 1, 5);
   broker.publish("a", "long", 1, 50);
   broker.advance(5);
-  session.queue.puback(1);
+  takePuback(session, 1);
   session.pump();
   assert.deepEqual(writer.take(), ["first qos1 #1", "long qos1 #2"]);
   assert.equal(dropped(broker, DropReason.expired), 1);
@@ -124,8 +125,8 @@ test("a client that comes back gets what it did not acknowledge: in order, with 
   ] as const)
     broker.publish("a", payload, qos);
   writer.take();
-  assert.equal(session.queue.pubrec(2, ReasonCode.success), ReasonCode.success);
-  session.queue.puback(1);
+  assert.equal(takePubrec(session, 2, ReasonCode.success), ReasonCode.success);
+  takePuback(session, 1);
   broker.registry.leave(session);
   broker.publish("a", "meanwhile", 1);
   const back = broker.open("c", { cleanStart: false, expirySeconds: 1000 });
@@ -143,11 +144,11 @@ test("what is sent again is bound by what the client takes now, and is sent once
   broker.open("c", { cleanStart: false, expirySeconds: 1000, writer: narrow });
   assert.deepEqual(narrow.take(), ["m1 qos1 #1 dup", "m2 qos1 #2 dup"]);
   broker.publish("a", "new");
-  session.queue.puback(1);
+  takePuback(session, 1);
   session.pump();
   assert.deepEqual(narrow.take(), ["m3 qos1 #3 dup"]);
   for (const packetId of [2, 3, 4, 5]) {
-    session.queue.puback(packetId);
+    takePuback(session, packetId);
     session.pump();
   }
   assert.deepEqual(narrow.take(), ["m4 qos1 #4 dup", "new qos1 #5"]);
@@ -161,8 +162,8 @@ test("an acknowledgement for what is still to be sent again spares the second se
   const narrow = new TestClientWriter();
   narrow.sendQuota = 1;
   broker.open("c", { cleanStart: false, expirySeconds: 1000, writer: narrow });
-  session.queue.puback(2);
-  session.queue.puback(1);
+  takePuback(session, 2);
+  takePuback(session, 1);
   session.pump();
   assert.deepEqual(narrow.take(), ["m1 qos1 #1 dup", "m3 qos1 #3 dup"]);
   assert.deepEqual([session.inflight, session.queued], [1, 0]);
@@ -183,13 +184,13 @@ test("acknowledgements of unknown ids change nothing, and the wrong packet type 
   const { session } = connected(broker);
   broker.publish("a", "one", 1);
   broker.publish("a", "two", 2);
-  assert.throws(() => session.queue.puback(2), ProtocolError);
-  assert.throws(() => session.queue.pubcomp(2), ProtocolError);
-  assert.throws(() => session.queue.pubcomp(1), ProtocolError);
-  assert.throws(() => session.queue.pubrec(1, ReasonCode.success), ProtocolError);
-  session.queue.puback(77);
-  assert.equal(session.queue.pubrec(77, ReasonCode.success), ReasonCode.packetIdentifierNotFound);
-  assert.equal(session.queue.pubrec(77, ReasonCode.unspecifiedError), null);
+  assert.throws(() => takePuback(session, 2), ProtocolError);
+  assert.throws(() => takePubcomp(session, 2), ProtocolError);
+  assert.throws(() => takePubcomp(session, 1), ProtocolError);
+  assert.throws(() => takePubrec(session, 1, ReasonCode.success), ProtocolError);
+  takePuback(session, 77);
+  assert.equal(takePubrec(session, 77, ReasonCode.success), ReasonCode.packetIdentifierNotFound);
+  assert.equal(takePubrec(session, 77, ReasonCode.unspecifiedError), null);
   assert.equal(session.inflight, 2);
 });
 
@@ -198,10 +199,10 @@ test("a PUBREC with an error code ends the exchange; a repeated PUBREC gets PUBR
   const { session } = connected(broker);
   broker.publish("a", "one", 2);
   broker.publish("a", "two", 2);
-  assert.equal(session.queue.pubrec(1, ReasonCode.unspecifiedError), null);
-  assert.equal(session.queue.pubrec(2, ReasonCode.success), ReasonCode.success);
-  assert.equal(session.queue.pubrec(2, ReasonCode.success), ReasonCode.success);
-  session.queue.pubcomp(2);
+  assert.equal(takePubrec(session, 1, ReasonCode.unspecifiedError), null);
+  assert.equal(takePubrec(session, 2, ReasonCode.success), ReasonCode.success);
+  assert.equal(takePubrec(session, 2, ReasonCode.success), ReasonCode.success);
+  takePubcomp(session, 2);
   assert.equal(session.inflight, 0);
 });
 
