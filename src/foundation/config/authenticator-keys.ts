@@ -153,7 +153,7 @@ export const callOutKeys = {
     pattern: "^https?://[^@\\s]+$",
     expects: "an http or https URL without credentials",
     secret: true,
-    description: "URL that gets a POST request with the contents of CONNECT as JSON.",
+    description: "URL that gets a request for each login.",
   },
   recheck_url: {
     type: ["string", "null"],
@@ -201,7 +201,7 @@ export const callOutKeys = {
     maximum: 86400,
     default: 60,
     unit: "seconds",
-    description: "How long responses are cached, including denials. 0: no cache.",
+    description: "How long responses are cached; refused logins only in the format akasa. 0: no cache.",
   },
   max_cache_entries: {
     type: "integer",
@@ -216,6 +216,67 @@ export const callOutKeys = {
     maximum: 10000,
     default: 64,
     description: ["Maximum number of simultaneous requests. Further clients wait, within max_waiting_authentications."],
+  },
+} as const;
+
+/** The keys of `http` that adapt it to a service, except `tls`. */
+export const callOutFormatKeys = {
+  format: {
+    enum: ["akasa", "emqx", "go_auth"],
+    default: "akasa",
+    description: "The protocol of the service: that of Akasa, of EMQX 5, or of the HTTP backend of mosquitto-go-auth.",
+  },
+  superuser_url: {
+    type: ["string", "null"],
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    default: null,
+    description: "go_auth: URL that gets username. Approval allows every topic.",
+  },
+  acl_url: {
+    type: ["string", "null"],
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    default: null,
+    description: "emqx and go_auth: URL that decides on each topic. null: the service is not asked about topics.",
+  },
+  method: { enum: ["POST", "PUT", "GET"], default: "POST", description: "Method of JSON requests. Forms use POST." },
+  params_mode: { enum: ["json", "form"], default: "json", description: "Encoding of the request body." },
+  response_mode: {
+    enum: ["status", "text", "json"],
+    default: "status",
+    description:
+      'go_auth: what approves, besides a 2xx status. status: no denial in the body. text: the body ok. json: "ok": true.',
+  },
+  user_agent: {
+    type: "string",
+    pattern: "^[ -~]+$",
+    expects: "printable ASCII characters",
+    default: "akasa",
+    description: "Value of the User-Agent header.",
+  },
+  headers: {
+    type: ["object", "null"],
+    additionalProperties: { type: "string", description: "The value." },
+    secret: true,
+    default: null,
+    description: "Further request headers. emqx: values may have placeholders.",
+  },
+  body: {
+    type: ["object", "null"],
+    additionalProperties: { type: "string", description: "The value." },
+    secret: true,
+    default: null,
+    description: "emqx: the fields for url, with placeholders. null: clientid, username and password.",
+  },
+  acl_body: {
+    type: ["object", "null"],
+    additionalProperties: { type: "string", description: "The value." },
+    secret: true,
+    default: null,
+    description: "emqx: the fields for acl_url. null: clientid, username, topic and action.",
   },
 } as const;
 

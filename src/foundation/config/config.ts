@@ -7,11 +7,12 @@ import type { acmeKeys } from "./acme-keys.ts";
 import type {
   authenticationLimitKeys,
   authenticatorKeys,
+  callOutFormatKeys,
   callOutKeys,
   clientCertificateKeys,
   goAuthHttpKeys,
-  listenerAccessKeys,
   jwtKeys,
+  listenerAccessKeys,
   lookupKeys,
   passwordFileKeys,
   scramFileKeys,
@@ -93,7 +94,9 @@ export interface AuthenticatorConfig extends Values<typeof authenticatorKeys> {
   readonly password_file: Values<typeof passwordFileKeys> | null;
   readonly scram: Values<typeof scramFileKeys> | null;
   readonly jwt: Values<typeof jwtKeys> | null;
-  readonly http: Values<typeof callOutKeys> | null;
+  readonly http:
+    | (Values<typeof callOutKeys & typeof callOutFormatKeys> & { readonly tls: Values<typeof clientTlsKeys> | null })
+    | null;
   readonly go_auth_http:
     | (Values<typeof goAuthHttpKeys & typeof lookupKeys> & { readonly tls: Values<typeof clientTlsKeys> | null })
     | null;

@@ -136,3 +136,4 @@ export { keyPaths, schemaProblems, valueAt } from "./validate.ts";
 export { withPathsRelativeTo } from "./relative-paths.ts";
 export { modelFileProblem, modelFormatOf, savedModelProblem } from "./model-file.ts";
 export { type KnownListeners, protocolExplainer } from "./wrong-protocol.ts";
+export { type CallOutConfig, callOutOf } from "./call-out.ts";

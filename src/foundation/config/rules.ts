@@ -8,6 +8,7 @@ import { durabilityProblems } from "./durability.ts";
 import { httpProxyProblems } from "./http-problems.ts";
 import { clusterProblems } from "./cluster-problems.ts";
 import type { CertificateConfig, Config, RulesConfig, TlsListenerConfig } from "./config.ts";
+import { callOutProblems } from "./call-out.ts";
 import { deviceCaProblems } from "./device-ca.ts";
 import { authenticatorProblems, namedAuthenticators } from "./authenticators.ts";
 import { type ClientListener, clientListeners } from "./listeners.ts";
@@ -24,6 +25,7 @@ export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Pr
     ...listenerProblems(config, use),
     ...missingCertificates(config),
     ...acmeProblems(config),
+    ...callOutProblems(config),
     ...deviceCaProblems(config),
     ...accessProblems(config.acl, []),
     ...authenticationProblems(config, given, use),

@@ -7,11 +7,12 @@ import {
   anyoneKeys,
   authenticationLimitKeys,
   authenticatorKeys,
+  callOutFormatKeys,
   callOutKeys,
   clientCertificateKeys,
   goAuthHttpKeys,
-  listenerAccessKeys,
   jwtKeys,
+  listenerAccessKeys,
   lookupKeys,
   passwordFileKeys,
   scramFileKeys,
@@ -103,8 +104,12 @@ const authenticators: KeySchema = {
     password_file: kind("User name and password, from a file.", passwordFileKeys),
     scram: kind("SCRAM (enhanced authentication, MQTT 5.0), from a file.", scramFileKeys),
     jwt: kind("A JSON Web Token as password, as user name, or by the method OAUTHBEARER.", jwtKeys),
-    http: kind("An HTTP service that authenticates each client.", callOutKeys),
-    go_auth_http: kind("An HTTP service written for the HTTP backend of mosquitto-go-auth.", {
+    http: kind("An HTTP service that authenticates each client.", {
+      ...callOutKeys,
+      ...callOutFormatKeys,
+      tls: { ...tlsKey, description: "TLS for https URLs. null: trust the public CAs built into Node.js." },
+    }),
+    go_auth_http: kind("The earlier name of http with format: go_auth.", {
       ...goAuthHttpKeys,
       ...lookupKeys,
       tls: { ...tlsKey, description: "TLS for https URLs. null: trust the public CAs built into Node.js." },

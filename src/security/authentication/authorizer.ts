@@ -73,6 +73,11 @@ export interface ReceiveGate {
 export interface ExternalAccess {
   /** Returns permissions that allow what either the external rights or `configured` allow. */
   extend(configured: Permissions): Permissions;
+  /**
+   * If present, the external rights decide first, and `configured` includes `acl.default`. Returns true for a question
+   * that they leave to `configured`.
+   */
+  defers?(question: Exclude<AccessQuestion, { readonly action: "connect" }>): boolean;
   /** Looks up the decision for the next {@link explain}, unless it is cached. */
   prepare?(question: AccessQuestion): Promise<void>;
   /** Explains the external decision from cached results. */

@@ -1,38 +1,26 @@
 // Opens the authenticators whose code is loaded on demand, which keeps the startup of other brokers fast.
 
 import type { Clock } from "../../foundation/base/mod.ts";
+import type { CallOutConfig } from "../../foundation/config/mod.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { DatabaseDependencies, UserDatabase } from "./database/authenticator.ts";
 import type { TextAnswer, TextRequest } from "./fetch-text.ts";
-import type { CallOutDependencies, CallOutOptions } from "./call-out/authenticator.ts";
-import type { GoAuthDependencies, GoAuthSettings } from "./call-out/go-auth.ts";
+import type { CallOutDependencies } from "./call-out/authenticator.ts";
 import type { ScramAuthenticator } from "./scram/authenticator.ts";
 
 /**
  * Opens an HTTP authenticator.
  *
- * @param bearerFile the file with the bearer token, or null
- * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`
+ * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`, `config_invalid`
  */
 export async function openCallOut(
-  options: CallOutOptions,
-  bearerFile: string | null,
+  options: CallOutConfig,
   services: Omit<CallOutDependencies, "bearer">,
 ): Promise<Authenticator> {
   const { CallOutAuthenticator } = await import("./call-out/authenticator.ts");
   const { openBearer } = await import("./call-out/bearer.ts");
-  const bearer = bearerFile === null ? null : await openBearer(bearerFile, services);
+  const bearer = options.bearer_file === null ? null : await openBearer(options.bearer_file, services);
   return new CallOutAuthenticator(options, { ...services, bearer });
-}
-
-/**
- * Opens a `go_auth_http` authenticator.
- *
- * @throws AkasaError `config_invalid`
- */
-export async function openGoAuthHttp(settings: GoAuthSettings, services: GoAuthDependencies): Promise<Authenticator> {
-  const { GoAuthHttpAuthenticator } = await import("./call-out/go-auth.ts");
-  return new GoAuthHttpAuthenticator(settings, services);
 }
 
 /**

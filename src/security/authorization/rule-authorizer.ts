@@ -152,10 +152,8 @@ export class RuleAuthorizer implements Authorizer {
     const { identity } = principal;
     if (identity.externalAccess !== undefined) {
       const client = { subject: this.#subjectOf(principal), own: [] };
-      return this.#guarded(
-        principal,
-        identity.externalAccess.extend(new ClientPermissions(this.#explicitSource, client)),
-      );
+      const configured = identity.externalAccess.defers === undefined ? this.#explicitSource : this.#source;
+      return this.#guarded(principal, identity.externalAccess.extend(new ClientPermissions(configured, client)));
     }
     const grants = identity.acl;
     if (this.#open && grants === undefined) return null;
@@ -189,7 +187,7 @@ export class RuleAuthorizer implements Authorizer {
     if (externalAccess === undefined || question.action === "connect") return this.#explainRules(principal, question);
     const { rules } = this.#source;
     const explicit = new ClientRules(rules.bind(this.#subjectOf(principal)), rules.shared, "deny");
-    return judge(explicit, question).allowed
+    return (externalAccess.defers?.(question) ?? judge(explicit, question).allowed)
       ? this.#explainRules(principal, question)
       : externalAccess.explain(question);
   }

@@ -8,7 +8,6 @@ import {
   CertificateAuthenticator,
   openCallOut,
   openDatabaseAuthenticator,
-  openGoAuthHttp,
   openJwtAuthenticator,
   openScram,
   PasswordFileAuthenticator,
@@ -19,6 +18,7 @@ import {
 import { assert, type Clock, type Logger, type WatchedFile } from "../../foundation/base/mod.ts";
 import {
   type AuthenticatorConfig,
+  callOutOf,
   type ClientListener,
   type Config,
   type NamedAuthenticator,
@@ -230,8 +230,7 @@ function openOne(config: Config, { from }: NamedAuthenticator, services: Opening
 }
 
 async function openEntry(entry: AuthenticatorConfig, services: Opening): Promise<Authenticator> {
-  const { password_file, scram, jwt, http, go_auth_http, postgresql, mysql, sqlite, client_certificate, anyone } =
-    entry;
+  const { password_file, scram, jwt, postgresql, mysql, sqlite, client_certificate, anyone } = entry;
   if (password_file !== null) {
     const { file, format } = password_file;
     return PasswordFileAuthenticator.open(file, { ...services, format, limits: services.passwordLimits });
@@ -242,8 +241,8 @@ async function openEntry(entry: AuthenticatorConfig, services: Opening): Promise
     limits: { concurrentMax, waitingMax: services.waitingMax },
   });
   if (jwt !== null) return openJwtAuthenticator(jwt, limitedTo(tokensMax));
-  if (http !== null) return openCallOut(http, http.bearer_file, limitedTo(http.max_concurrent));
-  if (go_auth_http !== null) return openGoAuthHttp(go_auth_http, services);
+  const http = callOutOf(entry);
+  if (http !== null) return openCallOut(http, limitedTo(http.max_concurrent));
   const forDatabase = { ...services, limits: services.passwordLimits };
   if (postgresql !== null) return openDatabaseAuthenticator({ kind: "postgresql", settings: postgresql }, forDatabase);
   if (mysql !== null) return openDatabaseAuthenticator({ kind: "mysql", settings: mysql }, forDatabase);

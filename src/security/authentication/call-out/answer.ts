@@ -3,13 +3,15 @@ import type { Verdict } from "../authenticator.ts";
 import { isRecord, readGrants } from "../grants.ts";
 import { isTenantName } from "../../../foundation/base/mod.ts";
 
-const denied: Verdict = {
+/** The verdict for the result `deny`. */
+export const denied: Verdict = {
   kind: "refused",
   reasonCode: ReasonCode.badUserNameOrPassword,
   reason: "denied by the HTTP authenticator",
 };
 
-const invalidTenant: Verdict = {
+/** The verdict for a response without the required tenant. */
+export const invalidTenant: Verdict = {
   kind: "refused",
   reasonCode: ReasonCode.notAuthorized,
   reason: "the HTTP authenticator's response has no valid tenant in its tenant_field",

@@ -4,9 +4,10 @@ import { test } from "node:test";
 import { withoutCredential } from "../../../../test/kit/without-credential.ts";
 import { type Reply, type ServedRequest, startHttpServer } from "../../../../test/kit/http-server.ts";
 import { type Logger, ManualClock, type PeerCertificate, silentLogger } from "../../../foundation/base/mod.ts";
+import { type CallOutConfig, createConfig } from "../../../foundation/config/mod.ts";
 import { AuthenticationCounters } from "../authentication-counters.ts";
 import type { AuthenticationRequest, Verdict } from "../authenticator.ts";
-import { CallOutAuthenticator, type CallOutOptions } from "./authenticator.ts";
+import { CallOutAuthenticator } from "./authenticator.ts";
 
 const request: AuthenticationRequest = {
   clientId: "c",
@@ -27,7 +28,7 @@ interface Setup {
   readonly log: string[];
 }
 
-function setUp(url: string, more: Partial<CallOutOptions> = {}, limits = { concurrentMax: 4, waitingMax: 4 }): Setup {
+function setUp(url: string, more: Partial<CallOutConfig> = {}, limits = { concurrentMax: 4, waitingMax: 4 }): Setup {
   const clock = new ManualClock();
   const counters = new AuthenticationCounters();
   const log: string[] = [];
@@ -36,7 +37,8 @@ function setUp(url: string, more: Partial<CallOutOptions> = {}, limits = { concu
     error: (message, fields) => void log.push(`${message} ${JSON.stringify(fields)}`),
   };
   const cache = { cache_seconds: 60, max_cache_entries: 100 };
-  const options: CallOutOptions = { url, timeout_milliseconds: 3000, on_failure: "refuse", ...cache, ...more };
+  const config = createConfig({ auth: { enable: true }, authenticators: [{ http: { url, ...cache } }] });
+  const options = { ...(config.authenticators[0]?.http ?? assert.fail()), ...more };
   const authenticator = new CallOutAuthenticator(options, { clock, logger, limits, counters, bearer: null });
   return { authenticator, clock, counters, log };
 }

@@ -43,7 +43,7 @@ export class LookupFailures {
   constructor(kind: string, services: LookupDependencies) {
     this.#kind = kind;
     this.#services = services;
-    this.#outage = new Outage(kind === "go_auth_http" ? "failingServices" : "failingDatabases", services);
+    this.#outage = new Outage("failingDatabases", services);
   }
 
   /** Call after a successful lookup, and when the authenticator is closed. */
