@@ -138,7 +138,7 @@ groups:
           problem: deviceOutsideTenant
         annotations:
           summary: A tenant's user has a device certificate that logs in outside the tenant.
-          description: Run `akasa ca revoke NAME`, and let the device use its password. Suspending or deleting the tenant does not end this access.
+          description: Run `akasa ca renew NAME --tenant TENANT`, install the new certificate, and revoke the old certificate as the command shows. Suspending the tenant does not end this access.
       - alert: AkasaFlowQueueFull
         expr: akasa_problems{problem="flowQueueFull"} > 0
         labels:
@@ -384,7 +384,7 @@ groups:
           problem: deviceCertificatesExpiring
         annotations:
           summary: Device certificates expire within 30 days or have expired.
-          description: "`akasa ca list --expiring` lists them. Run `akasa ca renew --expiring` and install the new certificates, or remove the users."
+          description: "`akasa ca list --expiring` lists them. Run `akasa ca renew --expiring` and install the new certificates, or remove the users. The warning lasts until each device has connected with its new certificate."
       - alert: AkasaDeviceCrlOutdated
         expr: akasa_problems{problem="deviceCrlOutdated"} > 0
         labels:

@@ -13,7 +13,7 @@ export const intendedDifferences: readonly IntendedDifference[] = [
     scenario: /^certificates$/,
     reference: /^d57727ec$/,
     observation: /^akasa ca revoke (?:\$\(cat serial\)|devices\/pump-3.crt|Pump-3|--serial pump-3) /,
-    here: /^exit (?:1|64)$/,
+    here: /^exit 64$/,
     gain: "An operator who mistypes a revocation gets an error, instead of believing that the device is locked out.",
   },
   {

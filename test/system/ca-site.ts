@@ -2,18 +2,23 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { IClientOptions } from "mqtt";
 import { mosquittoPub } from "../kit/mod.ts";
 import { onLoopback } from "./acme-init.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-import { UserFolder } from "./user-folder.ts";
+import { CommandFolder } from "./command-folder.ts";
 
 const host = "127.0.0.1";
 const init = ["init", ...onLoopback, "--mqtts-port", "0", "--mutual-tls"];
-const template = new UserFolder();
+const template = new CommandFolder();
 let initialized: Promise<string> | undefined;
 
 /** A folder with a broker that requires device certificates. */
-export class Site extends UserFolder {
+export class Site extends CommandFolder {
+  constructor(processes: "shared" | "separate" = "separate") {
+    super(processes);
+  }
+
   /** Copies the result of one `akasa init`, whose RSA keys are slow to generate. */
   async init(): Promise<void> {
     await (initialized ??= template.akasa(...init));
@@ -33,9 +38,14 @@ export class Site extends UserFolder {
     return stdout + stderr;
   }
 
-  device(port: number, name: string): Promise<MqttJs> {
+  device(port: number, name: string, options: IClientOptions = {}): Promise<MqttJs> {
     const own = { cert: this.read(`devices/${name}.crt`), key: this.read(`devices/${name}.key`) };
-    return MqttJs.connected({ host, port }, 5, { protocol: "mqtts", ca: this.read("akasa-ca.crt"), ...own });
+    return MqttJs.connected({ host, port }, 5, {
+      protocol: "mqtts",
+      ca: this.read("akasa-ca.crt"),
+      ...own,
+      ...options,
+    });
   }
 
   async publishes(port: number, base: string): Promise<boolean> {
@@ -52,7 +62,7 @@ export class Site extends UserFolder {
   }
 
   async refuses(problem: RegExp, ...argv: readonly string[]): Promise<void> {
-    const { exitCode, errors } = await this.spawn(argv).finished;
+    const { exitCode, errors } = await this.attempt(...argv);
     assert.match(errors, problem);
     assert.notEqual(exitCode, 0);
   }

@@ -21,7 +21,10 @@ export interface DeviceSite extends TestApi {
   readonly otherCa: Authority;
   issue(name: string, order?: object): Promise<ApiSchemas["IssuedCertificate"]>;
   /** Signs a certificate that no list has. */
-  sign(name: string, options?: { readonly seconds?: number; readonly by?: Authority }): Promise<Pair>;
+  sign(
+    name: string,
+    options?: { readonly seconds?: number; readonly by?: Authority; readonly tenant?: string },
+  ): Promise<Pair>;
   revoke(body: object): Promise<Record<string, unknown>>;
   connect(pair: Pair, options?: IClientOptions & { readonly session?: Buffer }): Promise<MqttJs>;
 }
@@ -53,9 +56,10 @@ export async function startDeviceSite(overrides: ConfigOverrides = {}): Promise<
       assert.equal(response.status, 201);
       return (await response.json()) as ApiSchemas["IssuedCertificate"];
     },
-    sign: async (name, { seconds = 3600, by = deviceCa } = {}) =>
+    sign: async (name, { seconds = 3600, by = deviceCa, tenant } = {}) =>
       issueDevice(by, {
         name,
+        tenant,
         key: await newKey("ecdsa"),
         days: 1,
         now: systemClock.wallTime() + (seconds - 86_400) * 1000,

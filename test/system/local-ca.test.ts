@@ -27,7 +27,7 @@ async function currentProblems(site: Site): Promise<string> {
 scenario(
   "three commands lead to mutual TLS for a thousand devices, and a revocation disconnects only its device",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     await site.akasa("ca", "issue", "m-", "--count", "1000");
     await using broker = await site.start(start, ["AKASA_SHARDS=2"]);
@@ -53,7 +53,7 @@ scenario(
 scenario(
   "a signing request decides only the key, and its certificate cannot pass as the server's",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     // The first certificate creates the device CA.
     rmSync(site.at(deviceCa), { recursive: true });
@@ -78,7 +78,7 @@ scenario(
 scenario(
   "a new name needs no restart, and keeps the CA, the keys and the connections",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     await site.akasa("ca", "issue", "pump");
     await using broker = await site.start(start, []);
@@ -102,7 +102,7 @@ scenario(
 scenario(
   "the broker reports a renewal that needs the offline key, and renews once it has the key",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     const { newAuthority, renewServer, saveAuthority } = await loadSigning();
     const now = systemClock.wallTime() - 700 * 86_400_000;
@@ -131,7 +131,7 @@ scenario(
 scenario(
   "a restored folder can be moved, like the folder from init",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     await using _broker = await site.start(start, []);
     await site.akasa("backup", "--complete", "akasa.backup");
@@ -145,7 +145,7 @@ scenario(
 scenario(
   "the keys of the CAs are in the complete backup, and in no response of the API",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     await using _broker = await site.start(start, []);
     await site.akasa("backup", "--complete", "akasa.backup");
@@ -187,7 +187,7 @@ scenario(
   "a node without the CA's key revokes a device on another node",
   async () => {
     needEtcd();
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     const nodes = [`${host}:${await freePortRow(3)}`, `${host}:${await freePortRow(3)}`];
     const ports = await freePorts(2);
@@ -205,12 +205,13 @@ scenario(
     const programs = ["0.yaml", "1.yaml"].map((file) => site.spawn(["start", "--config", file]));
     try {
       await Promise.all(programs.map((program) => program.line(/listening listener=mqtts/)));
-      await site.akasa("ca", "issue", "stolen", "kept", "--data-dir", "data-0");
+      await site.akasa("ca", "issue", "stolen", "kept", "--tenant", "acme", "--data-dir", "data-0");
       await using stolen = await eventually(() => site.device(ports[0] ?? 0, "stolen"));
       await using kept = await site.device(ports[0] ?? 0, "kept");
       await Promise.all([stolen.closed(), site.akasa("ca", "revoke", "stolen", "--data-dir", "data-1")]);
       for (const port of ports) assert.equal(await site.publishes(port, "devices/stolen"), false);
       await kept.client.publishAsync("t", "still connected", { qos: 1 });
+      assert.match(await site.akasa("ca", "list", "--data-dir", "data-1"), /^kept .* valid +acme$/m);
     } finally {
       await Promise.all(programs.map((program) => program.stop()));
     }
@@ -221,7 +222,7 @@ scenario(
 scenario(
   "a restore warns about revocations, and devices that are newer than the backup can be revoked",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     const passwords = ["--path", "akasa-data/managed/passwords"];
     await site.akasa("users", "add", "newer", "--generate", ...passwords);
@@ -232,12 +233,9 @@ scenario(
     }
     await site.akasa("ca", "renew", "renewed");
     await site.akasa("ca", "issue", "newer", "kept");
-    assert.match(
-      (await site.spawn(["restore", "akasa.backup", "new"]).finished).errors,
-      /undoes all revocations after/,
-    );
+    assert.match((await site.attempt("restore", "akasa.backup", "new")).errors, /undoes all revocations after/);
     const revoke = ["ca", "revoke", "--data-dir", "new/akasa-data"];
-    const { errors } = await site.spawn([...revoke, "newer", "--yes"]).finished;
+    const { errors } = await site.attempt(...revoke, "newer", "--yes");
     assert.match(errors, /removed the password of newer\n.*newer is revoked, but no listed certificate matches/);
     await using broker = await site.start(["--config", "new/akasa.yaml"], []);
     const port = await broker.portOf("mqtts");
@@ -252,7 +250,7 @@ scenario(
 scenario(
   "a fleet that approaches its expiry is reported, and is renewed with its keys, but without its revoked devices",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     await site.akasa("ca", "issue", "m-", "--count", "3", "--days", "5");
     await using broker = await site.start(start, []);
@@ -277,7 +275,7 @@ scenario(
 scenario(
   "a script needs --yes to revoke an unlisted name, or to remove a user that has only certificates",
   async () => {
-    using site = new Site();
+    using site = new Site("shared");
     await site.init();
     await site.akasa("ca", "issue", "pump-3");
     const expectRefusals = async (...target: string[]): Promise<void> => {
@@ -288,30 +286,6 @@ scenario(
     await using broker = await site.start(start, []);
     await expectRefusals();
     assert.equal(await site.publishes(await broker.portOf("mqtts"), "devices/pump-3"), true);
-  },
-  within,
-);
-
-scenario(
-  "a tenant's user gets a certificate only if the listener has that tenant",
-  async () => {
-    using site = new Site();
-    await site.init();
-    for (const [name, tenant] of Object.entries({ "m-1": "acme", "m-2": "zeta" }))
-      await site.akasa(
-        "users",
-        "add",
-        name,
-        "--tenant",
-        tenant,
-        "--generate",
-        "--path",
-        "akasa-data/managed/passwords",
-      );
-    await site.refuses(/m-1 is a user of the tenant acme/, "ca", "issue", "m-1");
-    await using _broker = await site.start(start, ["AKASA_LISTENERS_MQTTS_TENANT=acme"]);
-    await site.refuses(/m-2 is a user of the tenant zeta/, "ca", "issue", "m-", "--count", "2");
-    assert.match(await site.akasa("ca", "issue", "m-1"), /Wrote/);
   },
   within,
 );

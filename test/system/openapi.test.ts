@@ -108,6 +108,7 @@ const impossible = [
   // There is no device CA. See user-register.test.ts.
   "GET /ca/crl",
   "POST /users/{userName}/certificates",
+  "POST /certificates/renew",
   "POST /certificates/revoke",
   "POST /session",
   "GET /cluster",

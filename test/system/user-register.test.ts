@@ -6,24 +6,31 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ApiSchemas } from "../../src/admin/http/mod.ts";
 import { mutualTlsKeysOf } from "../../src/foundation/config/mod.ts";
+import { silentLogger } from "../../src/foundation/base/mod.ts";
+import { DeviceTenants } from "../../src/network/ca/mod.ts";
+import { generateUsers, type WantedUser } from "../../src/security/authentication/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
-import { startDeviceSite } from "./device-site.ts";
+import { type DeviceSite, startDeviceSite } from "./device-site.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
-import { freePorts, UserFolder } from "./user-folder.ts";
+import { freePorts } from "./user-folder.ts";
+import { CommandFolder } from "./command-folder.ts";
 
 const within = { within: 120_000 };
+
+/** Adds secrets as an earlier release or an editor does, even if that leaves a device outside its tenant. */
+function addToFile({ folder }: DeviceSite, users: readonly WantedUser[]): void {
+  generateUsers(join(folder, "..", "passwords"), { users, overwrite: false, mode: "change" });
+}
 
 scenario(
   "the pages of users have each name once, with a secret, certificates or both",
   async () => {
     await using site = await startDeviceSite({ auth: { users: "d:secret" } });
     for (const name of ["a", "b", "b", "c", "gone"]) await site.issue(name);
-    await site.request("/users", {
-      method: "POST",
-      body: { users: [{ userName: "b" }, { userName: "c", tenant: "acme" }] },
-    });
+    addToFile(site, [{ userName: "b" }, { userName: "c", tenant: "acme" }]);
+    await site.issue("c", { tenant: "zeta" });
     assert.equal((await site.request("/users/gone?confirm=true", { method: "DELETE" })).status, 204);
     const users: ApiSchemas["User"][] = [];
     for (let after: unknown = "0"; typeof after === "string";) {
@@ -33,7 +40,7 @@ scenario(
     }
     assert.deepEqual(
       users.map((user) => [user.userName, user.tenant, user.hasSecret ?? true, user.certificates?.length ?? 0].join()),
-      ["a,,false,1", "b,,true,2", "c,,false,1", "c,acme,true,0", "d,,true,0"],
+      ["a,,false,1", "b,,true,2", "c,,false,1", "c,acme,true,0", "c,zeta,false,1", "d,,true,0"],
     );
     assert.doesNotMatch(JSON.stringify(await site.json("/config")), /d:secret/);
   },
@@ -69,7 +76,7 @@ scenario(
       { userName: "two", tenant: "acme" },
       { userName: "two", tenant: "zeta" },
     ];
-    await site.request("/users", { method: "POST", body: { users } });
+    addToFile(site, users);
     const file = join(site.folder, "..", "passwords");
     const before = readFileSync(file, "utf8").replace(/^one(:.*)$/m, "$&\ndeclared$1");
     writeFileSync(file, before);
@@ -93,15 +100,15 @@ scenario(
       { userName: "other", tenant: "zeta" },
     ];
     for (const { userName } of users) await site.issue(userName);
-    await site.request("/users", { method: "POST", body: { users } });
-    using folder = new UserFolder();
+    addToFile(site, users);
+    using folder = new CommandFolder();
     const [data_dir, file] = [join(site.folder, "..", ".."), join(site.folder, "..", "passwords")];
     const mqtts = { addr: "127.0.0.1:0", cert_file: "c", key_file: "k", ...mutualTlsKeysOf(data_dir), tenant: "acme" };
     writeFileSync(join(folder.path, "akasa.yaml"), JSON.stringify({ data_dir, listeners: { mqtts } }));
     await folder.akasa("users", "remove", "owner", "--tenant", "acme", "--path", file);
     assert.equal((await site.request("/users/owner")).status, 404);
     const before = readFileSync(file, "utf8");
-    const { errors } = await folder.spawn(["users", "update", "other", "--generate", "--path", file]).finished;
+    const { errors } = await folder.attempt("users", "update", "other", "--generate", "--path", file);
     assert.match(errors, /specify the tenant/);
     assert.equal(readFileSync(file, "utf8"), before);
   },
@@ -162,7 +169,7 @@ scenario(
 scenario(
   "users come from a variable, a mounted secret and a file of EMQX, with their passwords",
   async () => {
-    using folder = new UserFolder();
+    using folder = new CommandFolder();
     const secret = join(folder.path, "secret");
     writeFileSync(secret, "\ufeff# devices\r\ncam:a,b:#ü\r\ndoor:open\r\n", "utf16le");
     await using broker = await folder.start(
@@ -184,10 +191,7 @@ scenario(
     const door = await logIn("door", "open");
     await assert.rejects(logIn("ann", "t:wo"));
     await assert.rejects(MqttJs.connected(broker, 5));
-    assert.match(
-      (await folder.spawn(["users", "remove", "door"]).finished).errors,
-      /auth\.users_file declares the user door/,
-    );
+    assert.match((await folder.attempt("users", "remove", "door")).errors, /auth\.users_file declares the user door/);
     writeFileSync(secret, "cam:a,b:#ü");
     await Promise.all([door.closed(), folder.akasa("reload")]);
     for (const { client } of kept) await client.publishAsync("t", "still connected", { qos: 1 });
@@ -218,17 +222,55 @@ scenario(
 );
 
 scenario(
-  "a certificate outside its user's tenant is reported until it is revoked, and is not issued again",
+  "a certificate outside its user's tenant is reported and not renewed, and ends with the tenant",
   async () => {
     await using site = await startDeviceSite();
     const alerts = async (): Promise<string> => JSON.stringify((await site.json("/status"))["alerts"]);
-    await site.issue("pump");
-    await site.issue("bystander");
-    await site.request("/users", { method: "POST", body: { users: [{ userName: "pump", tenant: "acme" }] } });
+    await using pump = await site.connect(await site.issue("pump"));
+    await using bystander = await site.connect(await site.issue("bystander"));
+    addToFile(site, [{ userName: "pump", tenant: "acme" }]);
     await eventually(async () => assert.match(await alerts(), /deviceOutsideTenant.*pump/));
-    await site.revoke({ userNames: ["pump"] });
+    const body = { users: [{ userName: "pump" }, { userName: "bystander" }] };
+    const { items, skipped } = await site.json("/certificates/renew", { method: "POST", body });
+    assert.deepEqual(
+      (items as { name: string }[]).map(({ name }) => name),
+      ["bystander"],
+    );
+    assert.match(JSON.stringify(skipped), /pump logs in outside the tenant acme/);
+    await Promise.all([pump.closed(), site.request("/tenants/acme", { method: "DELETE" })]);
     await eventually(async () => assert.doesNotMatch(await alerts(), /deviceOutsideTenant/));
-    assert.equal((await site.request("/users/pump/certificates", { method: "POST", body: {} })).status, 409);
+    await bystander.client.publishAsync("t", "still connected", { qos: 1 });
   },
   within,
 );
+
+scenario("only the device CA puts a device into a tenant, even if its list is lost", async () => {
+  await using site = await startDeviceSite();
+  await using _own = await site.connect(await site.sign("pump", { tenant: "acme" }), {
+    clientId: "c",
+    protocol: "wss",
+  });
+  assert.equal((await site.json("/clients/c?tenant=acme"))["userName"], "pump");
+  await assert.rejects(site.connect(await site.sign("pump", { tenant: "acme", by: site.otherCa })), /Not authorized/);
+});
+
+scenario("behind a proxy that reports only the name, a device has the tenant of its record", async () => {
+  await using site = await startDeviceSite();
+  const tenants = new DeviceTenants(site.folder, undefined, silentLogger);
+  const tenantOf = (commonName: string): unknown => {
+    const certificate = { commonName, subject: null, alternativeNames: [], fingerprint256: null };
+    return tenants.of({
+      address: "192.0.2.7",
+      port: 1,
+      proxy: "127.0.0.1",
+      tls: null,
+      certificate,
+      identity: commonName,
+    });
+  };
+  assert.equal(tenantOf("pump"), undefined);
+  for (const name of ["pump", "shared", "revoked"]) await site.issue(name, { tenant: "acme" });
+  await site.issue("shared", { tenant: "zeta" });
+  await site.revoke({ userNames: ["revoked"] });
+  assert.deepEqual(["pump", "shared", "revoked", "other"].map(tenantOf), ["acme", null, null, undefined]);
+});

@@ -216,11 +216,15 @@ async function errorOf(response: Response): Promise<CommandError> {
       `the broker has no API here (status ${response.status}): does listeners.http.keys_file name a file?`,
     );
   }
-  const { type, detail } = JSON.parse(text) as { readonly type?: string; readonly detail: string };
+  const { type, status, detail } = JSON.parse(text) as { type?: string; status?: number; detail: string };
+  if (status === 400) return new InvalidRequestError(ExitCode.failure, detail);
   return type?.endsWith("#needs-confirmation") === true
     ? new UnconfirmedError(detail)
     : new CommandError(ExitCode.failure, detail);
 }
+
+/** The broker has rejected the arguments of a request. */
+export class InvalidRequestError extends CommandError {}
 
 /** Iterates over a paginated list. */
 export async function* listItems<Item>(

@@ -8,15 +8,19 @@ import { safeText } from "./safe-text.ts";
  * @param effect what the command is about to do, such as "this deletes 3 messages"
  * @throws CommandError if the user declines, or if standard input is not a terminal
  */
-export async function confirm(effect: string): Promise<void> {
-  if (!process.stdin.isTTY) throw new CommandError(ExitCode.failure, `${effect}; add --yes to confirm`);
+export async function confirm(effect: string, exitCode: ExitCode = ExitCode.failure): Promise<void> {
+  if (!process.stdin.isTTY) throw new CommandError(exitCode, `${effect}; add --yes to confirm`);
+  if (!(await ask(`${effect}. Continue?`))) throw new CommandError(ExitCode.failure, "canceled; nothing was changed");
+}
+
+/** Returns true if the user agrees on a terminal. */
+export async function ask(question: string): Promise<boolean> {
+  if (!process.stdin.isTTY) return false;
   const lines = createInterface({ input: process.stdin, terminal: false });
-  process.stderr.write(`akasa: ${effect}. Continue? [y/N] `);
+  process.stderr.write(`akasa: ${question} [y/N] `);
   const reply = await lines[Symbol.asyncIterator]().next();
   lines.close();
-  if (reply.done === true || !/^y(?:es)?$/i.test(reply.value.trim())) {
-    throw new CommandError(ExitCode.failure, "canceled; nothing was changed");
-  }
+  return reply.done !== true && /^y(?:es)?$/i.test(reply.value.trim());
 }
 
 /** The option of commands that call {@link confirmOnTerminal}. */
@@ -53,12 +57,13 @@ export class UnconfirmedError extends CommandError {
 export async function confirmIfNeeded<Result>(
   { yes }: ConfirmOptions,
   change: (confirmation: { readonly confirm?: true }) => Promise<Result>,
+  exitCode?: ExitCode,
 ): Promise<Result> {
   try {
     return await change({});
   } catch (error) {
     if (!(error instanceof UnconfirmedError)) throw error;
-    if (yes !== true) await confirm(safeText(error.message));
+    if (yes !== true) await confirm(safeText(error.message), exitCode);
     return change({ confirm: true });
   }
 }

@@ -5,7 +5,7 @@ import { accessSync, constants, lchownSync, lstatSync, readdirSync, readFileSync
 import { userInfo } from "node:os";
 import { join, resolve } from "node:path";
 import { isSea } from "node:sea";
-import { systemReason } from "../../foundation/base/mod.ts";
+import { shellWord, systemReason } from "../../foundation/base/mod.ts";
 import {
   acmeAddressOf,
   acmeChallengeOf,
@@ -15,7 +15,6 @@ import {
   parseListenerAddress,
 } from "../../foundation/config/mod.ts";
 import { ExitCode } from "./exit-code.ts";
-import { shellWord } from "./output/shell-word.ts";
 import { CommandError } from "./report-error.ts";
 
 /** The owner of a data directory. */

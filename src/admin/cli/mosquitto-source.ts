@@ -6,9 +6,18 @@ import { dirname, join, resolve } from "node:path";
 import { installed } from "../../foundation/config/mod.ts";
 import { loadPskFileCheck } from "../../network/listener/mod.ts";
 import type { ImportedCounts } from "../../storage/archive/mod.ts";
-import { type Conversion, convertConf, readConf, readMosquittoData, runningMosquitto } from "../migrate/mod.ts";
+import {
+  type Conversion,
+  convertConf,
+  readConf,
+  readMosquittoData,
+  reportLines,
+  runningMosquitto,
+} from "../migrate/mod.ts";
 import { ExitCode } from "./exit-code.ts";
 import { CommandError } from "./report-error.ts";
+import { counted } from "./output/counted.ts";
+import { safeText } from "./safe-text.ts";
 
 interface Destination {
   readonly configFile: string;
@@ -35,11 +44,18 @@ function fileLogOf({ configFile, dataDirectory }: Destination): Record<string, u
   return isOwn ? { log_to: join(folder, "akasa.log") } : undefined;
 }
 
+/** The content of mosquitto's database. */
+export interface MosquittoData {
+  /** The lines of an export. */
+  readonly lines: AsyncIterable<string>;
+  readonly losesAcknowledged: boolean;
+}
+
 /**
- * Returns mosquitto's data as the lines of an export, or null if there is no database.
+ * Returns mosquitto's data, or null if there is no database. Prints what an import leaves behind.
  * @throws CommandError if mosquitto is running
  */
-export async function readData(file: string, conversion: Conversion): Promise<AsyncIterable<string> | null> {
+export async function readData(file: string, conversion: Conversion): Promise<MosquittoData | null> {
   const { database, pidFile, bridgeClients, listenerNames } = conversion;
   if (database === null) return null;
   const pid = runningMosquitto(file, pidFile);
@@ -52,7 +68,18 @@ export async function readData(file: string, conversion: Conversion): Promise<As
   }
   const queuesQos0 = conversion.config["queue_qos0_messages"] === true;
   const options = { without: bridgeClients, listeners: listenerNames, queuesQos0 };
-  return isMissing(database) ? null : readMosquittoData(database, options);
+  if (isMissing(database)) return null;
+  const { lines, omitted } = await readMosquittoData(database, options);
+  const notes = Array.from(
+    omitted.acknowledged,
+    ([clientId, count]) =>
+      `warning: not imported: ${counted(count, "acknowledged message")} in the queue of the bridge ${safeText(clientId)}. ` +
+      "To keep them, run mosquitto until the bridge has sent them, and import afterwards",
+  );
+  if (omitted.qos0 > 0) notes.push(`not imported: ${counted(omitted.qos0, "queued QoS 0 message")}`);
+  if (omitted.expired > 0) notes.push(`not imported: ${counted(omitted.expired, "expired message")}`);
+  process.stderr.write(notes.map((note) => `akasa: ${note}\n`).join(""));
+  return { lines, losesAcknowledged: omitted.acknowledged.size > 0 };
 }
 
 function isMissing(file: string): boolean {
@@ -69,6 +96,12 @@ export function dataSummary({ database }: Conversion, dataDirectory: string, cou
   if (counts === null) return `${database}: there is no such file; no sessions or messages were imported`;
   const messages = `${counts.queuedMessages} queued and ${counts.retainedMessages} retained messages`;
   return `${dataDirectory}: ${counts.sessions} sessions, ${counts.subscriptions} subscriptions, ${messages}`;
+}
+
+/** Adds the differences from mosquitto to a summary. They come first if a restriction is lost. */
+export function withReport(conversion: Conversion, summary: readonly string[]): string[] {
+  const report = reportLines(conversion);
+  return conversion.restrictions.length === 0 ? [...summary, ...report] : [...report, "", ...summary];
 }
 
 /** Returns the error for disabled listeners and bridges, or null if the import is complete. */

@@ -141,6 +141,11 @@ export interface ApiSchemas {
     readonly address: string | null;
     readonly protocolVersion: number | null;
     readonly tls: boolean;
+    readonly certificate?: {
+      readonly subject: string;
+      readonly serial: string;
+      readonly expires: string;
+    };
     readonly sessionExpirySeconds: number | null;
     readonly endsInSeconds: number | null;
     readonly subscriptions: number;
@@ -786,12 +791,15 @@ export interface ApiSchemas {
     readonly serial: string;
     readonly expires: string;
     readonly state: "valid" | "expired" | "revoked";
+    readonly tenant?: string;
+    readonly lastUsedAt?: string;
   };
   readonly IssuedCertificate: {
     readonly name: string;
     readonly serial: string;
     readonly expires: string;
     readonly state: "valid" | "expired" | "revoked";
+    readonly tenant?: string;
     readonly certificate: string;
     readonly key: string | null;
   };
@@ -807,6 +815,17 @@ export interface ApiSchemas {
     readonly hasSecret?: boolean;
     readonly declaredBy?: string;
     readonly certificates?: readonly ApiSchemas["DeviceCertificate"][];
+    readonly lastConnectedAt?: string;
+  };
+  readonly UserRemoval: {
+    readonly items: readonly ApiSchemas["User"][];
+    readonly remaining: readonly string[];
+    readonly sessions: readonly {
+      readonly clientId: string;
+      readonly tenant?: string;
+      readonly queuedMessages: number;
+    }[];
+    readonly incomplete: boolean;
   };
   readonly AnonymousAccess: {
     readonly allowed: boolean;
@@ -848,6 +867,7 @@ export interface ApiSchemas {
     readonly logins: boolean;
     readonly backup: boolean;
     readonly advice?: readonly ApiSchemas["SetupAdvice"][];
+    readonly trialCommands?: readonly string[];
     readonly initCommand?: string;
   };
   readonly Settings: {

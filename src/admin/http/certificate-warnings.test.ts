@@ -65,7 +65,9 @@ test("certificates of the cluster, connections and authenticators warn until the
   } as unknown as typeof plain;
   const clock = new ManualClock(systemClock.wallTime() + 1000);
   const certificates = new BrokerCertificates(config, { clock, logger: silentLogger });
-  await certificates.start({ node: "a", documentOf: () => assert.fail(), sharedText: () => assert.fail() });
+  await certificates.start({ node: "a", documentOf: () => assert.fail(), sharedText: () => assert.fail() }, () =>
+    assert.fail(),
+  );
   const warnings = async (): Promise<string[]> => certificateWarnings([], await certificates.read());
   assert.deepEqual(await warnings(), [
     "cluster: the certificate of this node expires in 4 days",
@@ -110,7 +112,7 @@ test("automatic TLS warns if no listener uses its certificate", async () => {
   const acme = { domains: ["a.test"], directory: `https://127.0.0.1:${await freePort()}/dir` };
   const config = createConfig({ acme, data_dir: temporaryFolder("acme") });
   const certificates = new BrokerCertificates(config, { clock: systemClock, logger });
-  await certificates.start(null);
+  await certificates.start(null, () => assert.fail());
   await certificates.close();
   assert.deepEqual(warnings, ["ACME: no listener uses the certificate"]);
 });

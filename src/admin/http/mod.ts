@@ -33,9 +33,12 @@ export { changedFileOf } from "./files/cluster-changes.ts";
 export { fileChanges } from "./files/file-changes.ts";
 export { Problem } from "./problem.ts";
 export type { RegisteredUser } from "./register/register-files.ts";
-export { type RegisterSources, registerSourcesOf, sourcesBeside } from "./register/register-sources.ts";
+export type { CredentialPlan } from "./register/credential-plans.ts";
+export { noSources, type RegisterSources, registerSourcesOf, sourcesBeside } from "./register/register-sources.ts";
 export {
   type Confirmation,
+  type GivenRevocation,
+  placeUsers,
   type Register,
   removeAccess,
   revokeAccess,

@@ -77,7 +77,7 @@ export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
     summary: "Device certificates expire within 30 days or have expired.",
     remedy:
       "`akasa ca list --expiring` lists them. Run `akasa ca renew --expiring` and install the new certificates, " +
-      "or remove the users.",
+      "or remove the users. The warning lasts until each device has connected with its new certificate.",
     find: ({ certificates }) =>
       when((certificates?.devices?.due ?? 0) > 0, {
         warning: `device CA: certificates that are due for renewal: ${certificates?.devices?.due}`,
@@ -87,8 +87,8 @@ export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
     severity: "critical",
     summary: "A tenant's user has a device certificate that logs in outside the tenant.",
     remedy:
-      "Run `akasa ca revoke NAME`, and let the device use its password. " +
-      "Suspending or deleting the tenant does not end this access.",
+      "Run `akasa ca renew NAME --tenant TENANT`, install the new certificate, and revoke the old certificate as the " +
+      "command shows. Suspending the tenant does not end this access.",
     message: (name) => `the certificate of ${name} logs in outside the user's tenant`,
     find: ({ certificates }) => certificates?.devices?.firstMisplaced?.map((subject) => ({ subject })) ?? [],
   },

@@ -10,6 +10,7 @@ export const historyNames = [
   "akasa_sessions_offline",
   "akasa_subscriptions",
   "akasa_retained_messages",
+  "akasa_retained_system_messages",
   "akasa_queued_messages",
   "akasa_queued_bytes",
   "akasa_messages_published_total",

@@ -8,6 +8,8 @@ export interface Denial {
   readonly action: "connect" | "publish" | "subscribe";
   /** Null if the client has not sent its id yet. */
   readonly clientId: string | null;
+  /** The user name of a refused login. */
+  readonly userName?: string | null;
   /** The name in a refused client certificate. Any client can put any name there. */
   readonly unverifiedName?: string;
   /** The client's tenant, once it is known. */
@@ -32,6 +34,8 @@ export interface ClaimedNames {
   /** Empty if the client asks for an assigned identifier. */
   readonly clientId: string;
   readonly userName: string | null;
+  /** True if the user name is known to be no token and no misplaced password. */
+  readonly isLoggable?: boolean;
 }
 
 /** Receives every refused connection. `claimed` is null if no CONNECT was read. */
@@ -72,11 +76,12 @@ export class Denials {
    * @param message the log message
    * @param denial called only if the denial is logged, observed or recorded
    * @param isRequest true for a request of a connected client
-   * @param claimed the names of a refused connection, which are recorded, but not logged
+   * @param claimed the names of a refused connection
    */
   report(message: string, denial: () => Denial, isRequest = false, claimed: ClaimedNames | null = null): void {
     if (!isRequest) this.#onRefused?.(denial(), claimed);
-    this.#write(message, denial, isRequest ? this.#requests : this.#connects, this.#observer());
+    const named = claimed?.isLoggable === true ? () => ({ ...denial(), userName: claimed.userName }) : denial;
+    this.#write(message, named, isRequest ? this.#requests : this.#connects, this.#observer());
   }
 
   /** Logs a denial without notifying observers. For accepted clients, whose disconnect is a separate event. */

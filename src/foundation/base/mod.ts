@@ -98,3 +98,4 @@ export { type ClaimedNames, type Denial, Denials } from "./denials.ts";
 export { type ExplainProtocol, type WireProtocol, wireProtocolOf } from "./wire-protocol.ts";
 export { writeFailure } from "./write-failure.ts";
 export { guardCallback, guardClock, isPromise } from "./user-code.ts";
+export { shellWord } from "./shell-word.ts";

@@ -1,5 +1,5 @@
 // Describes connections for the client list, and remembers the connections that left no session behind.
-import { clientFields, ReasonCode, tenantOf } from "../../foundation/protocol/mod.ts";
+import { clientFields, qualified, ReasonCode, tenantOf } from "../../foundation/protocol/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { type DisconnectCause, encodeLastConnection, type LastConnection } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
@@ -50,6 +50,16 @@ export function describeConnection(connection: Connection): LastConnection {
 }
 
 const noGroups: readonly string[] = [];
+
+/** Notes a login in memory. A user without a tenant stays that user on the listener of a tenant. */
+export function recordLogin({ context: { logins }, identity, listener, channel, connectedAt }: Connection): void {
+  if (logins === null) return;
+  const serial = listener.tlsSerial?.(channel);
+  if (serial !== undefined) logins.add("certificates", serial, connectedAt);
+  if (identity.userName === null) return;
+  const tenant = identity.tenant ?? listener.certificateTenant?.(channel.peer) ?? undefined;
+  logins.add("users", qualified(tenant, identity.userName), connectedAt);
+}
 
 /** Records the end of a connection in its session, or in {@link EndedConnections} if the session ends with it. */
 export function recordEnd(connection: Connection, session: Session, end: ConnectionEnd): void {

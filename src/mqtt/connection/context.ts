@@ -39,6 +39,7 @@ import type { StreamSubscriptions } from "./stream-subscriptions.ts";
 import { Namespaces } from "./namespace.ts";
 import type { Passage } from "./passage.ts";
 import { forEachConnection, reapplyLimits } from "./admit.ts";
+import type { LoginHistory } from "./login-history.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
 export interface ConnectionDependencies extends Omit<ShardServices, "settings"> {
@@ -122,6 +123,8 @@ export class ConnectionContext {
   readonly denials: Denials;
   readonly refusedClients: RefusedClients;
   readonly endedConnections: EndedConnections = new EndedConnections();
+  /** Null if the broker has no users of its own. */
+  logins: LoginHistory | null = null;
   readonly takeovers: Takeovers = new Takeovers();
   readonly departed: DepartedConnections = new DepartedConnections();
   /** Null on a broker that cannot have flows. */

@@ -40,7 +40,7 @@ import { ConnectRefused } from "./close.ts";
 import { makeConnack, sendConnackWhenStored } from "./connack.ts";
 import { connectBytesOf } from "./connect-memory.ts";
 import type { Connection } from "./connection.ts";
-import { describeConnection } from "./connection-record.ts";
+import { describeConnection, recordLogin } from "./connection-record.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
 import { changedByHooks, notifyConnected } from "./hooked-connect.ts";
 import { limiterOf } from "./input-limiter.ts";
@@ -120,10 +120,24 @@ function* logIn(connection: Connection, packet: ConnectPacket): PacketSteps<Logi
   // 3. Authentication. If the address is banned meanwhile, do not reveal whether the credentials were valid.
   const { verdict, data } = yield* authenticate(connection, wanted, claimedClientId(connection, wanted, requested));
   checkBan(connection);
+  if (verdict.kind !== "accepted") noteRefusedUser(connection, packet);
   const identity = checkLogin(connection, verdict);
   const terms = withUserNameAsClientId(connection, wanted, requested, identity.userName);
   joinTenant(connection, identity);
   return { wanted, terms, identity, data };
+}
+
+/** A token in place of a user name is longer. */
+const loggedNameLengthMax = 64;
+
+/** A name without a password may be a token, and a name that no authenticator can know may be a password. */
+function noteRefusedUser(connection: Connection, { clientId, userName, password }: ConnectPacket): void {
+  if (userName === null || (password?.length ?? 0) === 0 || userName.length > loggedNameLengthMax) return;
+  connection.claimed = {
+    clientId,
+    userName,
+    isLoggable: connection.listener.authenticator.mayKnowUser?.(userName) ?? true,
+  };
 }
 
 function* admit(
@@ -329,6 +343,7 @@ function openSession(
     sessionPresent: accepted.sessionPresent,
   });
   logConnected(connection, present);
+  recordLogin(connection);
   notifyConnected(connection, session, isIntact);
   if (!present) return;
   session.rewind();

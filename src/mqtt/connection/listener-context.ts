@@ -21,8 +21,8 @@ export interface ListenerContext {
   readonly mountPoint?: string;
   /** The tenant of all clients of the listener. */
   readonly tenant?: string;
-  /** Returns the tenant in a client's certificate, or null if there is none. Absent: certificates have no tenant. */
-  readonly certificateTenant?: (peer: Peer) => string | null;
+  /** Returns the tenant in a client's certificate. Undefined: no tenant. Null: the client must be refused. */
+  readonly certificateTenant?: (peer: Peer) => string | null | undefined;
   readonly authenticator: Authenticator;
   readonly explainProtocol?: ExplainProtocol;
   /** Returns the listener's current context, which is a new object after a reload has reopened the listener. */
@@ -31,6 +31,8 @@ export interface ListenerContext {
   readonly recheckTls?: (channel: { readonly peer: Peer }, tenant: string | undefined) => Recheck | undefined;
   /** Returns when the client's certificate expires, in milliseconds since 1970. */
   readonly tlsExpiry?: (channel: { readonly peer: Peer }) => number | undefined;
+  /** Returns the serial number of the client's certificate. */
+  readonly tlsSerial?: (channel: { readonly peer: Peer }) => string | undefined;
   /** Describes a certificate or pre-shared key as text, and checks such a text after a restart. */
   readonly tlsMarks?: () =>
     | { of(peer: Peer): string | null; isRevoked(mark: string, tenant: string | undefined): boolean }

@@ -27,3 +27,4 @@ export type { Takeover } from "./takeovers.ts";
 export type { Consumers, PreparedFilter, PreparedStart, StreamSubscriptions } from "./stream-subscriptions.ts";
 export { closeLockedTenants, tenantLockOf } from "./locked-tenants.ts";
 export { ConnectionOrder, type LeftoverReport } from "./connection-order.ts";
+export type { LoginHistory, LoginQuery, LoginTimes } from "./login-history.ts";

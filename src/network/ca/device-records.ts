@@ -1,5 +1,8 @@
 // The lists of issued and revoked device certificates. Lines are only appended, so concurrent commands need no lock,
 // and a cluster replicates the lists line by line. Unlike a CRL, a revocation needs no key and never expires.
+//
+// In `issued`, the line `SERIAL EXPIRY NAME` follows the line `SERIAL days=N,key=BASE64[,tenant=NAME]`, which earlier
+// releases neither write nor read.
 
 import { appendFileSync, existsSync } from "node:fs";
 import {
@@ -12,6 +15,7 @@ import {
 } from "../../foundation/base/mod.ts";
 import { deviceListsIn } from "../../foundation/config/mod.ts";
 import {
+  holderName,
   keyDigestOf,
   parseRevokedText,
   readRevokedText,
@@ -19,6 +23,7 @@ import {
   shortDigestOf,
 } from "../listener/mod.ts";
 import { authorityFiles, readCertificateFile } from "./authority-folder.ts";
+import type { RenewalTemplate } from "./renewal-template.ts";
 
 /** A certificate of the device CA. */
 export interface DeviceRecord {
@@ -28,18 +33,26 @@ export interface DeviceRecord {
   /** As in ISO 8601. */
   readonly expires: string;
   readonly state: "valid" | "expired" | "revoked";
+  readonly tenant?: string;
+}
+
+/** The user for which certificates are issued. */
+export interface Holder {
+  readonly userName: string;
+  readonly tenant?: string | undefined;
 }
 
 const bytesMax = 256 * 1024 * 1024;
 
-/** How long before its expiry a device certificate is reported and renewed. */
-export const deviceRenewalDays = 30;
+const recordLine = /^([\da-f]+)\s+(\S+)\s+(.+)$/s;
+const templateLine = /^([\da-f]+)\s+days=(\d+),key=([\w+/=]+)(?:,tenant=(\S+))?$/;
 
 /** The lists of the device CA, as they were read. Times are in milliseconds since 1970. */
 export class DeviceRecords {
   /** The oldest certificate comes first. */
   readonly all: readonly DeviceRecord[];
   readonly byName: ReadonlyMap<string, readonly DeviceRecord[]>;
+  readonly #templates = new Map<string, RenewalTemplate & Pick<Holder, "tenant">>();
   readonly #revoked: RevokedCertificates;
   readonly #issuer: string;
   readonly #now: number;
@@ -55,14 +68,18 @@ export class DeviceRecords {
     this.#revoked = finishNow(parseRevokedText(readRevokedText(revokedFile), revokedFile));
     // A lost list must not prevent a revocation.
     const lines = existsSync(issued) ? [...lenientLinesOf(readTextFile(issued, { bytesMax }), issued)] : [];
+    for (const { text } of lines) {
+      const [, serial, days, publicKey = "", tenant] = templateLine.exec(text) ?? [];
+      if (serial !== undefined) this.#templates.set(serial, { days: Number(days), publicKey, tenant });
+    }
     this.all = lines.flatMap(({ text }): DeviceRecord[] => {
-      const [, serial = "", expires = "", name] = /^([\da-f]+)\s+(\S+)\s+(.+)$/s.exec(text) ?? [];
+      const [, serial = "", expires = "", name] = recordLine.exec(text) ?? [];
       // A full disk can leave part of a line. That certificate was never handed out.
       if (name === undefined) return [];
-      const isRevoked = this.#revoked.has(serial, shortDigestOf(name), () => this.#issuer);
-      return [
-        { name, serial, expires, state: isRevoked ? "revoked" : Date.parse(expires) < now ? "expired" : "valid" },
-      ];
+      const tenant = this.#templates.get(serial)?.tenant;
+      const isRevoked = this.#revoked.has(serial, shortDigestOf(holderName(name, tenant)), () => this.#issuer);
+      const state = isRevoked ? "revoked" : Date.parse(expires) < now ? "expired" : "valid";
+      return [{ name, serial, expires, state, ...(tenant === undefined ? {} : { tenant }) }];
     });
     this.byName = Map.groupBy(this.all, ({ name }) => name);
   }
@@ -72,21 +89,27 @@ export class DeviceRecords {
     return existsSync(folder) ? new DeviceRecords(folder, now) : null;
   }
 
-  /** True if the name has had a certificate or has been revoked. */
-  knows(name: string): boolean {
-    return this.byName.has(name) || this.#revoked.timeOfName(name, this.#issuer) !== null;
+  /** Returns the certificates that name exactly this user and tenant. */
+  of({ userName, tenant }: Holder): DeviceRecord[] {
+    return this.byName.get(userName)?.filter((record) => record.tenant === tenant) ?? [];
   }
 
-  /** Returns when the last certificate of a name expires, or null if all are revoked. */
-  expiryOf(name: string): number | null {
-    const current = this.byName.get(name)?.filter(({ state }) => state !== "revoked") ?? [];
-    return current.length === 0 ? null : Math.max(...current.map(({ expires }) => Date.parse(expires)));
+  /** True if the user has had a certificate or has been revoked. */
+  knows(holder: Holder): boolean {
+    return this.of(holder).length > 0 || this.#revoked.timeOfName(nameOf(holder), this.#issuer) !== null;
   }
 
-  /** Returns the names whose last certificate has expired, or expires within {@link deviceRenewalDays}. */
-  dueNames(): string[] {
-    const limit = this.#now + deviceRenewalDays * 86_400_000;
-    return [...this.byName.keys()].filter((name) => (this.expiryOf(name) ?? Infinity) < limit);
+  /** Returns the users that have an unrevoked certificate. */
+  holders(): Holder[] {
+    const current = this.all
+      .filter(({ state }) => state !== "revoked")
+      .map(({ name, tenant }) => ({ userName: name, tenant }));
+    return [...new Map(current.map((holder) => [nameOf(holder), holder])).values()];
+  }
+
+  /** Returns the key and the lifetime of a user's newest unrevoked certificate, or null if they are not recorded. */
+  templateFor(holder: Holder): RenewalTemplate | null {
+    return this.#templates.get(this.of(holder).findLast(({ state }) => state !== "revoked")?.serial ?? "") ?? null;
   }
 
   /** Returns the revoked serial numbers, with the times of their revocation. */
@@ -97,8 +120,8 @@ export class DeviceRecords {
   }
 
   /** Returns the serial number that a new certificate needs, or null if any serial number will do. */
-  serialFor(name: string): string | null {
-    return this.#revoked.serialAfterRevocation(name, this.#issuer);
+  serialFor(holder: Holder): string | null {
+    return this.#revoked.serialAfterRevocation(nameOf(holder), this.#issuer);
   }
 
   /**
@@ -106,10 +129,10 @@ export class DeviceRecords {
    * the first. The listed certificates of a name get lines of their own, which earlier releases understand.
    * @throws AkasaError the errors of files
    */
-  revoke(file: string, { names, serials }: Revocation): RevocationResult {
+  revoke(file: string, { holders, serials }: Revocation): RevocationResult {
     const bySerial = Map.groupBy(this.all, ({ serial }) => serial);
     const revoked = [
-      ...names.flatMap((name) => this.byName.get(name) ?? []),
+      ...holders.flatMap((holder) => this.of(holder)),
       ...serials.flatMap((serial) => bySerial.get(serial) ?? []),
     ];
     const unlisted = serials.filter((serial) => !bySerial.has(serial));
@@ -117,20 +140,20 @@ export class DeviceRecords {
     const lines = [
       ...revoked.map(({ serial, name }) => `${serial} ${time} ${name}`),
       ...unlisted.map((serial) => `${serial} ${time}`),
-      ...names.map((name) => this.#revoked.lineForName(name, this.#issuer, this.#now)),
+      ...holders.map((holder) => this.#revoked.lineForName(nameOf(holder), this.#issuer, this.#now)),
     ];
     append(file, lines.map((line) => `${line}\n`).join(""));
+    const listed = new Set(revoked.map(({ name }) => name));
     return {
       items: Array.from(revoked, (record) => ({ ...record, state: "revoked" })),
-      unlisted: [...names.filter((name) => !this.byName.has(name)), ...unlisted],
+      unlisted: [...new Set(holders.map(({ userName }) => userName)).difference(listed), ...unlisted],
     };
   }
 }
 
 /** The certificates to revoke, whether or not they are listed. */
 export interface Revocation {
-  /** Valid user names. */
-  readonly names: readonly string[];
+  readonly holders: readonly Holder[];
   /** As `serialOfLine` returns them. */
   readonly serials: readonly string[];
 }
@@ -141,9 +164,23 @@ export interface RevocationResult {
   readonly unlisted: readonly string[];
 }
 
+/** What the list `issued` keeps of a certificate. */
+export interface IssuedEntry {
+  readonly record: DeviceRecord;
+  readonly template: RenewalTemplate;
+}
+
 /** @throws AkasaError the errors of files */
-export function recordIssued(file: string, records: readonly DeviceRecord[]): void {
-  append(file, records.map(({ serial, expires, name }) => `${serial} ${expires} ${name}\n`).join(""));
+export function recordIssued(file: string, entries: readonly IssuedEntry[]): void {
+  const lines = entries.flatMap(({ record: { serial, expires, name, tenant }, template: { days, publicKey } }) => [
+    `${serial} days=${days},key=${publicKey}${tenant === undefined ? "" : `,tenant=${tenant}`}\n`,
+    `${serial} ${expires} ${name}\n`,
+  ]);
+  append(file, lines.join(""));
+}
+
+function nameOf({ userName, tenant }: Holder): string {
+  return holderName(userName, tenant);
 }
 
 function append(file: string, text: string): void {

@@ -13,7 +13,8 @@ export { crlFileIn, currentCrl, updateCrl } from "./device-crl.ts";
 export {
   type DeviceRecord,
   DeviceRecords,
-  deviceRenewalDays,
+  type Holder,
+  type IssuedEntry,
   recordIssued,
   type Revocation,
   type RevocationResult,
@@ -25,3 +26,6 @@ export { LocalRenewal } from "./local-renewal.ts";
 export { currentServerFolder, localServerOf, checkServerNames, serverFiles, serverNamesOf } from "./server-folder.ts";
 export { loadSigning } from "./load-signing.ts";
 export type { IssuedCertificate, ServerRenewal } from "./signing.ts";
+export { certificateInUse, deviceRenewalDays, isDue, longestLived } from "./device-expiry.ts";
+export { DeviceTenants } from "./device-tenants.ts";
+export { defaultDeviceDays, keyOfTemplate, keyTypeOf, type RenewalTemplate, templateOf } from "./renewal-template.ts";

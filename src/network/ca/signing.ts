@@ -16,6 +16,7 @@ import {
   systemReason,
 } from "../../foundation/base/mod.ts";
 import { deviceListsIn } from "../../foundation/config/mod.ts";
+import { tenantUnit } from "../listener/mod.ts";
 import {
   type Authority,
   authorityFiles,
@@ -25,6 +26,7 @@ import {
   readKeyFile,
 } from "./authority-folder.ts";
 import type { DeviceRecord } from "./device-records.ts";
+import { type RenewalTemplate, templateOf } from "./renewal-template.ts";
 import { checkServerNames, serverFiles, serverNamesOf } from "./server-folder.ts";
 
 export { signCrl } from "./crl-signing.ts";
@@ -39,6 +41,8 @@ const { digitalSignature, keyEncipherment, keyCertSign, cRLSign } = x509.KeyUsag
 /** What a certificate is for. */
 export interface Subject {
   readonly name: string;
+  /** The tenant of a device. */
+  readonly tenant?: string | undefined;
   /** A public or private key. */
   readonly key: KeyObject;
   /** Shortened to the CA's own lifetime. */
@@ -168,17 +172,23 @@ export function signNode(authority: Authority, subject: Omit<Subject, "days">): 
 /** A certificate with its key as PEM. The key is null if it stays on the device. */
 export interface IssuedCertificate {
   readonly record: DeviceRecord;
+  readonly template: RenewalTemplate;
   readonly certificate: string;
   readonly key: string | null;
 }
 
 /** Like {@link signDevice}, but returns what is recorded and handed out. */
 export async function issueDevice(authority: Authority, subject: Subject): Promise<IssuedCertificate> {
-  const { name, key } = subject;
+  const { name, tenant, key, days } = subject;
   const signed = await signDevice(authority, subject);
   const [serial, expires] = [signed.serialNumber.toLowerCase(), signed.validToDate.toISOString()];
-  const record = { name, serial, expires, state: "valid" } as const;
-  return { record, certificate: signed.toString(), key: key.type === "private" ? pemOf(key) : null };
+  const record = { name, serial, expires, state: "valid", ...(tenant === undefined ? {} : { tenant }) } as const;
+  return {
+    record,
+    template: { ...templateOf(signed), days },
+    certificate: signed.toString(),
+    key: key.type === "private" ? pemOf(key) : null,
+  };
 }
 
 /**
@@ -221,7 +231,7 @@ function leafExtensions({ asymmetricKeyType: type }: KeyObject, ...usages: x509.
 /** @param authority null for a self-signed certificate */
 async function sign(
   authority: Authority | null,
-  { name, key, days, now, serial }: Subject,
+  { name, tenant, key, days, now, serial }: Subject,
   extensions: readonly x509.Extension[],
 ): Promise<X509Certificate> {
   const issuer = authority && new x509.X509Certificate(new Uint8Array(authority.certificate.raw));
@@ -236,7 +246,10 @@ async function sign(
   const encoded = (key.type === "public" ? key : createPublicKey(key)).export({ type: "spki", format: "der" });
   const publicKey = new x509.PublicKey(new Uint8Array(encoded));
   // The library would interpret quotes, backslashes and a leading # in a plain string.
-  const subject = new x509.Name([{ CN: [{ utf8String: name }] }]);
+  const subject = new x509.Name([
+    ...(tenant === undefined ? [] : [{ O: [{ utf8String: tenant }] }, { OU: [{ utf8String: tenantUnit }] }]),
+    { CN: [{ utf8String: name }] },
+  ]);
   const issuerKeyId = issuer?.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
   const certificate = await x509.X509CertificateGenerator.create({
     // The first digit makes every serial number positive and equally long.

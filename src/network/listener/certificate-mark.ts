@@ -3,6 +3,7 @@
 
 import { hash, type X509Certificate } from "node:crypto";
 import { claimedNameOf } from "./certificate.ts";
+import { holderName, tenantInSubject } from "./device-tenant.ts";
 import { certificateFieldsOf, serialOf } from "./x509-fields.ts";
 
 /** A CA above a client certificate. */
@@ -28,9 +29,10 @@ export function shortDigestOf(data: string | Buffer): string {
   return hash("sha256", data, "base64url").slice(0, 22);
 }
 
-/** Identifies the name of a client certificate. */
+/** Identifies the user of a client certificate. */
 export function nameDigestOf(certificate: X509Certificate): string {
-  return shortDigestOf(claimedNameOf(certificate) ?? "");
+  const subject = ((certificate.subject as string | undefined) ?? "").split("\n").toReversed().join(",");
+  return shortDigestOf(holderName(claimedNameOf(certificate) ?? "", tenantInSubject(subject)));
 }
 
 /** Identifies a CA by its public key, which a renewed CA keeps. */

@@ -25,5 +25,6 @@ export { decodeRevocationList } from "./x509-fields.ts";
 export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
-export { tlsExpiry, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";
+export { tlsCredentialOf, tlsExpiry, tlsSerial, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";
 export type { StreamRequest } from "./stream-channel.ts";
+export { holderName, tenantInSubject, tenantUnit } from "./device-tenant.ts";

@@ -62,6 +62,12 @@ export function tlsExpiry({ peer }: { readonly peer: Peer }): number | undefined
   return credential?.kind === "certificate" ? credential.expiresAt : undefined;
 }
 
+/** Returns the serial number of a client's certificate; undefined without a certificate. */
+export function tlsSerial({ peer }: { readonly peer: Peer }): string | undefined {
+  const credential = tlsCredentialOf(peer);
+  return credential?.kind === "certificate" ? credential.serial : undefined;
+}
+
 /** Identifies a pre-shared key without keeping it. */
 export function digestOfKey(key: Buffer): string {
   return createHash("sha256").update(key).digest("base64");

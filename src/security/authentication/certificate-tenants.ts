@@ -1,4 +1,4 @@
-// A certificate of the device CA names no tenant, so the listener decides in which tenant a device logs in.
+// If a certificate of the device CA names no tenant, the listener decides in which tenant the device logs in.
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -44,24 +44,29 @@ export function loginTenantsOf({ listeners, data_dir }: Config): (string | null)
  * @throws AkasaError the errors of files
  */
 export function misplacedUsers({ secrets, loginTenants }: TenantSources, names: readonly string[]): MisplacedUser[] {
-  const tenantsByName = new Map(names.map((name): [string, (string | null)[]] => [name, []]));
-  for (const file of secrets) {
-    if (names.length === 0 || !existsSync(file.path)) continue;
-    for (const { text } of lenientLinesOf(readTextFile(file.path, { bytesMax }), file.path)) {
-      const [name, tenant = null] = splitUserKey(keyOfLine(text, file) ?? "");
-      tenantsByName.get(name)?.push(tenant);
-    }
-  }
+  const tenantsByName = new Map(names.map((name): [string, (string | undefined)[]] => [name, []]));
+  for (const file of names.length === 0 ? [] : secrets)
+    for (const [name, tenant] of usersOfSecretFile(file)) tenantsByName.get(name)?.push(tenant);
   return [...tenantsByName].flatMap(([userName, tenants]) => {
-    const tenant = tenants.find((each) => each !== null);
-    return tenant === undefined || loginTenants.every((each) => tenants.includes(each)) ? [] : [{ userName, tenant }];
+    const tenant = missedTenant(loginTenants, tenants);
+    return tenant === undefined ? [] : [{ userName, tenant }];
   });
 }
 
-/** Explains why a user gets no certificate. */
-export function misplacedUserProblem({ userName, tenant }: MisplacedUser): string {
-  return (
-    `${userName} is a user of the tenant ${tenant}, but its certificate would log in outside that tenant; ` +
-    `use its password, or trust the device CA only on listeners with tenant: ${tenant}`
-  );
+/** Returns a tenant of a name's secrets if the name's certificate logs in where the name has no secret. */
+export function missedTenant(
+  loginTenants: TenantSources["loginTenants"],
+  tenants: readonly (string | undefined)[],
+): string | undefined {
+  const isPlaced = loginTenants.every((each) => tenants.includes(each ?? undefined));
+  return isPlaced ? undefined : tenants.find((each) => each !== undefined);
+}
+
+/** Yields the name and the tenant of each secret. @throws AkasaError the errors of files */
+export function* usersOfSecretFile(file: SecretFile): Generator<ReturnType<typeof splitUserKey>> {
+  if (!existsSync(file.path)) return;
+  for (const { text } of lenientLinesOf(readTextFile(file.path, { bytesMax }), file.path)) {
+    const key = keyOfLine(text, file);
+    if (key !== null) yield splitUserKey(key);
+  }
 }

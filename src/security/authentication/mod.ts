@@ -82,8 +82,8 @@ export { splitUserKey, userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile } from "./anonymous-file.ts";
 export {
   loginTenantsOf,
-  type MisplacedUser,
-  misplacedUserProblem,
+  missedTenant,
+  usersOfSecretFile,
   misplacedUsers,
   type TenantSources,
 } from "./certificate-tenants.ts";

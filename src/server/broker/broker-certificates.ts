@@ -9,6 +9,7 @@ import {
   listenerOnAcmePort,
   tlsListeners,
 } from "../../foundation/config/mod.ts";
+import type { CallOperation } from "../operations/mod.ts";
 import { type CertificateService, type CertificateStats, renewedConfig } from "../shard/mod.ts";
 import type { CertificateFiles, DatedFile } from "./certificate-files.ts";
 import type { DeviceCheck } from "./device-check.ts";
@@ -31,6 +32,7 @@ export class BrokerCertificates implements CertificateService {
   #automatic: AutomaticCertificate | null = null;
   #renewal: Promise<LocalRenewal> | null = null;
   #devices: Promise<DeviceCheck> | null = null;
+  #call: CallOperation | null = null;
   #isRunning = false;
   #files: Promise<CertificateFiles> | null = null;
   /** The files at startup. The node reports later renewals, because it may reject a changed file. */
@@ -44,7 +46,8 @@ export class BrokerCertificates implements CertificateService {
   }
 
   /** Call when the broker runs, and therefore owns its data directory. */
-  async start(cluster: RenewingNode | null): Promise<void> {
+  async start(cluster: RenewingNode | null, call: CallOperation): Promise<void> {
+    this.#call = call;
     this.#node = cluster;
     this.#isRunning = true;
     this.#startRenewal();
@@ -72,9 +75,13 @@ export class BrokerCertificates implements CertificateService {
     const files = dated.map(({ expiresAt, ...file }) => ({ ...file, daysLeft: (expiresAt - now) / dayMilliseconds }));
     const failure = (await this.#renewal)?.isFailing === true ? { isRenewalFailing: true } : {};
     this.#startDeviceCheck();
-    const found = (await this.#devices)?.findings;
+    const found = await this.#devices;
     const devices = found && {
-      devices: { due: found.due, isCrlOutdated: found.crlProblem !== null, firstMisplaced: found.firstMisplaced },
+      devices: {
+        due: found.due,
+        isCrlOutdated: found.findings.crlProblem !== null,
+        firstMisplaced: found.findings.firstMisplaced,
+      },
     };
     return { acme: this.#automatic?.status ?? null, files, ...failure, ...devices };
   }
@@ -95,9 +102,10 @@ export class BrokerCertificates implements CertificateService {
   /** The device CA can be created while the broker runs. Behind a proxy, no listener refers to it. */
   #startDeviceCheck(): void {
     const folder = deviceCaFolderOf(this.#config.data_dir);
-    if (!this.#isRunning || this.#devices !== null || !existsSync(folder)) return;
+    const call = this.#call;
+    if (!this.#isRunning || call === null || this.#devices !== null || !existsSync(folder)) return;
     this.#devices = import("./device-check.ts").then(
-      (loaded) => new loaded.DeviceCheck(() => this.#config, this.#services),
+      (loaded) => new loaded.DeviceCheck(() => this.#config, call, this.#services),
     );
   }
 

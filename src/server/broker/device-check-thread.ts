@@ -2,7 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { AkasaError } from "../../foundation/base/mod.ts";
-import { DeviceRecords, updateCrl } from "../../network/ca/mod.ts";
+import { DeviceRecords, isDue, updateCrl } from "../../network/ca/mod.ts";
 import { misplacedUsers, type TenantSources } from "../../security/authentication/mod.ts";
 import type { DeviceFindings } from "./device-check.ts";
 
@@ -12,17 +12,17 @@ const { folder, now, sources } = workerData as {
   readonly sources: TenantSources;
 };
 const records = DeviceRecords.read(folder, now);
-const due = records?.dueNames() ?? [];
+const current = records?.holders().map((holder) => records.of(holder).filter(({ state }) => state !== "revoked")) ?? [];
 const findings: Partial<DeviceFindings> = {
-  due: due.length,
-  firstDue: due.slice(0, 10),
+  expiring: current.filter((certificates) => certificates.some((certificate) => isDue(certificate, now))),
   crlProblem: await updateCrl(folder, now),
   ...findMisplaced(),
 };
 parentPort?.postMessage(findings);
 
 function findMisplaced(): Partial<DeviceFindings> {
-  const valid = records?.all.filter(({ state }) => state === "valid").map(({ name }) => name) ?? [];
+  const valid =
+    records?.all.filter(({ state, tenant }) => state === "valid" && tenant === undefined).map(({ name }) => name) ?? [];
   try {
     return {
       firstMisplaced: misplacedUsers(sources, valid)

@@ -10,17 +10,24 @@ import {
   type Timer,
 } from "../../foundation/base/mod.ts";
 import { type Config, deviceCaFolderOf, deviceListsIn } from "../../foundation/config/mod.ts";
-import { authorityFiles, crlFileIn } from "../../network/ca/mod.ts";
+import {
+  authorityFiles,
+  certificateInUse,
+  crlFileIn,
+  type DeviceRecord,
+  isDue,
+  longestLived,
+} from "../../network/ca/mod.ts";
 import { loginTenantsOf, secretFilesOf } from "../../security/authentication/mod.ts";
+import type { CallOperation } from "../operations/mod.ts";
 
 const program = new URL(`./device-check-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 const hourMilliseconds = 3_600_000;
 
 /** The result of a check. */
 export interface DeviceFindings {
-  /** The number of users whose certificate is due for renewal. */
-  readonly due: number;
-  readonly firstDue: readonly string[];
+  /** The certificates of each user that has a certificate that is due, even if it has been renewed. */
+  readonly expiring: readonly (readonly DeviceRecord[])[];
   /** The first users whose certificates log in outside their tenants. */
   readonly firstMisplaced: readonly string[];
   /** Why the CRL is outdated, or null. */
@@ -35,10 +42,20 @@ export class DeviceCheck {
   readonly #timer: Timer;
   #checking: Promise<void>;
   #signature = "";
-  #findings: DeviceFindings = { due: 0, firstDue: [], firstMisplaced: [], crlProblem: null };
+  #findings: DeviceFindings = { expiring: [], firstMisplaced: [], crlProblem: null };
+  readonly #call: CallOperation;
+  /** The last logins of the renewed devices, by serial number. */
+  #logins = new Map<string, number>();
+  #renewedSerials = new Set<string>();
+  #due = 0;
 
-  constructor(config: () => Config, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(
+    config: () => Config,
+    call: CallOperation,
+    { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  ) {
     this.#config = config;
+    this.#call = call;
     this.#clock = clock;
     this.#logger = logger;
     this.#checking = this.#check();
@@ -47,6 +64,11 @@ export class DeviceCheck {
 
   get findings(): DeviceFindings {
     return this.#findings;
+  }
+
+  /** The number of devices that use a certificate that is due for renewal. */
+  get due(): number {
+    return this.#due;
   }
 
   /** Waits for a check in progress. */
@@ -70,7 +92,10 @@ export class DeviceCheck {
       JSON.stringify(sources),
       ...(await Promise.all(files.map(fileSignature))),
     ].join();
-    if (signature === this.#signature) return;
+    if (signature === this.#signature) {
+      if (await this.#readLogins("recent")) this.#countDue(now);
+      return;
+    }
     this.#signature = signature;
     try {
       const task = { program, name: "device certificate check", workerData: { folder, now, sources } };
@@ -78,10 +103,35 @@ export class DeviceCheck {
     } catch (error) {
       this.#findings = { ...before, crlProblem: errorDetail(error) };
     }
-    const { due: count, firstDue, crlProblem: reason } = this.#findings;
-    if (count > before.due)
-      this.#logger.warn("device certificates are due for renewal", { count, first: firstDue.join(", ") });
+    const { expiring, crlProblem: reason } = this.#findings;
     if (reason !== null && reason !== before.crlProblem)
       this.#logger.error("device CA: the CRL cannot be updated", { reason });
+    const renewed = expiring.filter((certificates) => !isDue(longestLived(certificates), now));
+    this.#renewedSerials = new Set(renewed.flat().map(({ serial }) => serial));
+    this.#logins = new Map(this.#logins.entries().filter(([serial]) => this.#renewedSerials.has(serial)));
+    await this.#readLogins("all");
+    this.#countDue(now);
+  }
+
+  /** Returns true if a renewed device has logged in since the last call. */
+  async #readLogins(certificates: "all" | "recent"): Promise<boolean> {
+    if (this.#renewedSerials.size === 0) return false;
+    const found = await this.#call("lastLogins", { users: [], certificates });
+    const later = [...found.certificates].filter(
+      ([serial, time]) => this.#renewedSerials.has(serial) && time > (this.#logins.get(serial) ?? 0),
+    );
+    for (const [serial, time] of later) this.#logins.set(serial, time);
+    return later.length > 0;
+  }
+
+  #countDue(now: number): void {
+    const inUse = this.#findings.expiring.flatMap((certificates) => certificateInUse(certificates, this.#logins) ?? []);
+    const due = inUse.filter((certificate) => isDue(certificate, now)).map(({ name }) => name);
+    if (due.length > this.#due)
+      this.#logger.warn("device certificates are due for renewal", {
+        count: due.length,
+        first: due.slice(0, 10).join(", "),
+      });
+    this.#due = due.length;
   }
 }

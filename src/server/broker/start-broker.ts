@@ -81,7 +81,7 @@ async function startShards(
       certificates,
       loadedPlugins,
     });
-    await certificates.start(null);
+    await certificates.start(null, shard.call);
     return shard;
   }
   // Imported lazily, so that a single-shard broker does not load the thread and cluster code.
@@ -95,7 +95,7 @@ async function startShards(
     certificates,
     onStatistics: services.onStatistics,
   });
-  await certificates.start(null);
+  await certificates.start(null, broker.call);
   logger.info("shards started", { shards: count });
   return broker;
 }
@@ -153,12 +153,15 @@ async function startNode(
       host.loaders.add(() => broker.reload());
       node.onLeft = onLeft ?? ((): void => void broker.stop());
       node.supervise(broker.threads);
-      await certificates.start({
-        node: node.cluster.node,
-        documentOf: (id) => node.sharedDocument(`acme/${id}`),
-        sharedText,
-        expiresAt: () => node.certificateExpiresAt,
-      });
+      await certificates.start(
+        {
+          node: node.cluster.node,
+          documentOf: (id) => node.sharedDocument(`acme/${id}`),
+          sharedText,
+          expiresAt: () => node.certificateExpiresAt,
+        },
+        broker.call,
+      );
       if (shardCount > 1) logger.info("shards started", { shards: node.homeSlots.length });
       return broker;
     } catch (error) {

@@ -17,6 +17,8 @@ export interface ClientReport {
   readonly connection: Client | null;
   /** The times, counters and user of the current connection, or of the last connection while the client is offline. */
   readonly lastConnection: LastConnection;
+  /** The certificate of a connected client. Absent if it has none, or if a proxy terminates TLS. */
+  readonly certificate?: { readonly subject: string; readonly serial: string; readonly expires: string };
   /** The `node_id` of the node that has the session. */
   readonly node: string;
   /** The Session Expiry Interval, or null if the session never expires. */
@@ -53,6 +55,8 @@ export interface ClientFilter extends TenantArgs {
   /** A case-insensitive substring of the client ID, user name or address. */
   readonly text?: string;
   readonly userName?: string;
+  /** The user name is one of these. */
+  readonly userNames?: readonly string[];
   readonly protocolVersion?: number;
   readonly node?: string;
   /** The least number of queued messages. */
@@ -100,6 +104,7 @@ export function matcherOf({ context }: Shard, filter: ClientFilter): (session: S
   checkedTenant(tenant);
   if (node !== undefined && node !== context.dependencies.hooks.broker.nodeId) return () => false;
   const clientIds = filter.clientIds === undefined ? null : new Set(filter.clientIds);
+  const userNames = filter.userNames === undefined ? null : new Set<string | null>(filter.userNames);
   const text = filter.text?.toLowerCase() ?? "";
   return (session) => {
     if (session instanceof LocalSession || !isSelected(tenant, session.clientId)) return false;
@@ -109,6 +114,7 @@ export function matcherOf({ context }: Shard, filter: ClientFilter): (session: S
     if (search !== undefined && !name.startsWith(search)) return false;
     if (contains !== undefined && !name.includes(contains)) return false;
     if (session.queued < queuedMin || (slow !== undefined && slow !== isSlow(session))) return false;
+    if (userNames?.has(lastConnectionOf(session).userName) === false) return false;
     return matchesConnection(session, filter) && (text === "" || containsText(session, text));
   };
 }
@@ -153,6 +159,15 @@ function isSlow(session: Session): boolean {
   return session.queued > 0 && session.sendRoom === 0;
 }
 
+function certificateOf(connection: Connection | null): Pick<ClientReport, "certificate"> {
+  if (connection === null) return {};
+  const { listener, channel } = connection;
+  const [serial, expiresAt] = [listener.tlsSerial?.(channel), listener.tlsExpiry?.(channel)];
+  if (serial === undefined || expiresAt === undefined) return {};
+  const subject = channel.peer.certificate?.subject ?? "";
+  return { certificate: { subject, serial, expires: new Date(expiresAt).toISOString() } };
+}
+
 /** Describes a session. */
 export function reportOf({ context }: Shard, session: Session): ClientReport {
   const { clientId, expirySeconds, endsAt } = session;
@@ -162,6 +177,7 @@ export function reportOf({ context }: Shard, session: Session): ClientReport {
     ...clientFields(clientId),
     connection: standing === null ? null : plainClient(standing.client),
     lastConnection: standing === null ? last : { ...last, address: standing.client.remoteAddress },
+    ...certificateOf(connectionOf(session)),
     node: context.dependencies.hooks.broker.nodeId,
     sessionExpirySeconds: expirySeconds === neverExpires ? null : expirySeconds,
     endsInSeconds: endsAt === Infinity ? null : Math.max(0, Math.round((endsAt - context.turn.now) / 1000)),

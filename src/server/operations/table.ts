@@ -213,6 +213,7 @@ import {
   type WatchReport,
   type WatchArgs,
 } from "./watch-args.ts";
+import { type LastLogins, lastLogins } from "./last-logins.ts";
 import { type TenantOperations, tenantOperations } from "./tenant-lifecycle.ts";
 import { joinTenants, listTenants, routedTopicOf, type TenantArgs, type TenantReport } from "./tenants.ts";
 import type { CommandArgs, CommandOutcome, Reachability } from "./commands.ts";
@@ -230,6 +231,8 @@ export interface Operations extends TenantOperations {
   readonly countClients: Operation<ClientFilter, SessionTotals, SessionTotals>;
   /** Deletes the matching sessions whose clients are offline. */
   readonly endOfflineSessions: Operation<EndSessionsArgs, SessionTotals, SessionTotals>;
+  /** Internal: returns when users and certificates have last logged in. */
+  readonly lastLogins: LastLogins;
   /** Lists the clients whose connections were refused in the last hour. */
   readonly refusedClients: Operation<RefusedArgs, RefusedReport["items"], RefusedReport>;
   /** Returns the last connection of a client whose session ended with it, or null if there was none recently. */
@@ -482,6 +485,7 @@ const operations: Operations = {
   endedConnection: onAllShards(null, findEndedConnection, latestConnection),
   clientConflicts: onAllShards(noItems, ({ conflicts }, args) => conflicts.list(args), joinConflicts),
   reportTakeovers,
+  lastLogins,
   client: onClientsShard(findClient),
   disconnectClient: onClientsShard(disconnect),
   // The result may have to wait until an unreachable node is evicted.

@@ -16,6 +16,8 @@ export interface BrokerGauges {
   readonly sharedSubscriptions: number;
   readonly subscriptionBytes: number;
   readonly retainedMessages: number;
+  /** The part of `retainedMessages` that the broker has published under `$SYS`. */
+  readonly retainedSystemMessages?: number;
   readonly retainedBytes: number;
   readonly topicCacheEntries: number;
   /** The listeners, in the order of `Broker.listeners`. */

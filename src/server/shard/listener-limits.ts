@@ -3,6 +3,7 @@ import {
   type ClientListener,
   clientListeners,
   type Config,
+  deviceCaFolderOf,
   type ListenerLimitsConfig,
   type TenantQuotasConfig,
 } from "../../foundation/config/mod.ts";
@@ -119,6 +120,29 @@ export function namespaceOf({
     ...(tenant === null ? {} : { tenant }),
     ...(field === null ? {} : { certificateTenant: (peer: Peer) => tenantIn(peer, field) }),
   };
+}
+
+/** True if the listener or its proxy verifies client certificates. */
+export function seesCertificates({ settings }: ClientListener): boolean {
+  return settings.proxy_mode === "TlsTermination" || ("verify_peer" in settings && settings.verify_peer);
+}
+
+/** Like {@link namespaceOf}, and keeps the devices of the device CA in their tenants. */
+export async function openNamespace(
+  listener: ClientListener,
+  { data_dir }: Config,
+  logger: Logger,
+): Promise<ReturnType<typeof namespaceOf>> {
+  const namespace = namespaceOf(listener);
+  if (!seesCertificates(listener)) return namespace;
+  const { DeviceTenants } = await import("../../network/ca/mod.ts");
+  const devices = new DeviceTenants(deviceCaFolderOf(data_dir), namespace.tenant, logger);
+  const certificateTenant = (peer: Peer): string | null | undefined => {
+    const [ofDevice, ofField] = [devices.of(peer), namespace.certificateTenant?.(peer)];
+    if (ofDevice === undefined) return ofField;
+    return ofField === undefined || ofField === ofDevice ? ofDevice : null;
+  };
+  return { ...namespace, certificateTenant };
 }
 
 function bindsIssuers(settings: ClientListener["settings"]): boolean {

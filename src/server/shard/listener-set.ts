@@ -11,13 +11,19 @@ import {
 } from "../../foundation/config/mod.ts";
 import { type ClientIdRules, type ListenerContext, reserveConnectBytes } from "../../mqtt/connection/mod.ts";
 import { type Accept, MemoryListener, servePort } from "../../network/transport/mod.ts";
-import { loadStreamChannel, openFileMarks, type StreamRequest, tlsExpiry } from "../../network/listener/mod.ts";
+import {
+  loadStreamChannel,
+  openFileMarks,
+  type StreamRequest,
+  tlsExpiry,
+  tlsSerial,
+} from "../../network/listener/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
 import { attachListener, type ListenerDependencies, type OpenListener, openListener } from "./open-listeners.ts";
 import { listenerRuleOptions } from "./rule-options.ts";
 import type { Shard } from "./shard.ts";
-import { namespaceOf } from "./listener-limits.ts";
+import { openNamespace } from "./listener-limits.ts";
 import {
   attachedListenerOf,
   type UpgradeServer,
@@ -282,6 +288,7 @@ export class ListenerSet {
             recheckTls: ({ peer }, tenant) => opened?.recheckTls?.(peer, tenant),
             tlsMarks: () => opened?.tlsMarks,
             tlsExpiry,
+            tlsSerial,
           }
         : {}),
       authenticator: authenticators.chain(client),
@@ -291,7 +298,7 @@ export class ListenerSet {
       limiter: gate.limiter,
       protocolVersions: client.settings.protocol_versions,
       clientIds: clientIdRulesOf(client, config),
-      ...namespaceOf(client),
+      ...(await openNamespace(client, config, others.logger)),
     };
     const open = await listen({
       ...others,

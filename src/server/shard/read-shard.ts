@@ -68,6 +68,7 @@ export function gaugesOf({ shard, listeners, clock }: ShardDependencies): Broker
     sharedSubscriptions: shard.router.sharedSubscriptionCount,
     subscriptionBytes: shard.router.subscriptionBytes,
     retainedMessages: shard.retained.count,
+    retainedSystemMessages: shard.retained.systemCount,
     retainedBytes: shard.retained.bytes,
     topicCacheEntries: shard.router.topics.size,
     storeBytes: journal.statistics.storeBytes,

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Duplex } from "node:stream";
 import type { StreamRequest } from "../../network/listener/mod.ts";
 import { RuleAuthorizer } from "../../security/authorization/mod.ts";
@@ -15,10 +15,12 @@ import {
 } from "../../foundation/base/mod.ts";
 import {
   acmeFilesOf,
+  type ChangedConfig,
   clientListeners,
   type Config,
-  type ChangedConfig,
   type HookReference,
+  managedFolder,
+  namedAuthenticators,
 } from "../../foundation/config/mod.ts";
 import { AuthenticationCounters } from "../../security/authentication/mod.ts";
 import { AccessRechecks, type RecheckSettings } from "../../mqtt/connection/mod.ts";
@@ -53,9 +55,10 @@ import type { CertificateService } from "./certificate-service.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
 import { DeferredFlows, mayHaveFlows } from "./deferred-flows.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
-import { warnOfUnboundIssuers } from "./listener-limits.ts";
+import { seesCertificates, warnOfUnboundIssuers } from "./listener-limits.ts";
 import { ListenerSet } from "./listener-set.ts";
 import { renewedConfig, renewSettings } from "./live-config.ts";
+import type { LoginLog } from "./login-log.ts";
 import { repairFaults } from "./after-repair.ts";
 import { buffersEvents, openJournal } from "./open-journal.ts";
 import { StreamsLoader } from "./open-streams.ts";
@@ -295,6 +298,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.operations.streams = streams.load;
   let stopFlows: StopFlows | null = null;
+  let logins: LoginLog | null = null;
   let bans: OperatorBans | null = null;
   // If the floating address leaves during a handshake, the client waits for its own timeout.
   const followLease = (): Promise<void> => listenerSet.setSuspended("isolation", rechecks.isIsolated);
@@ -309,7 +313,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await shard.stop(timeoutMilliseconds);
     if (buffersEvents(config)) services.onBuffering?.(null);
     actions.operations.stop();
-    await hookSet.stop();
+    await Promise.all([hookSet.stop(), logins?.close()]);
     transport.close();
     accessSources.dispose();
     bans?.close();
@@ -317,6 +321,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   try {
     const plugins = services.loadedPlugins ?? (await openPlugins(config.plugins));
     await openClientEvents(config, shard);
+    shard.context.logins = logins = await openLogins(config, shard, { ...services, clock, logger });
     bans = await openBans(config, shard, { clock, logger });
     await bans?.setOfCluster(services.clusterBans ?? "");
     await shard.mesh?.met();
@@ -389,6 +394,21 @@ async function openClientEvents({ flows_dir: directory, cluster }: Config, { con
   if (directory === null && cluster === null) return;
   const { FlowClientEvents } = await import("./flow-client-events.ts");
   context.events = new FlowClientEvents(context.dependencies, actions.nodeId);
+}
+
+/** Returns null if the broker can have neither passwords nor certificates. */
+async function openLogins(
+  config: Config,
+  { mesh, journal }: Shard,
+  { localShards = 1, clock, logger }: OneShardDependencies & { clock: Clock; logger: Logger },
+): Promise<LoginLog | null> {
+  const hasCertificates = clientListeners(config.listeners).some(seesCertificates);
+  if (!hasCertificates && namedAuthenticators(config).length === 0) return null;
+  const managed = resolve(config.data_dir, managedFolder);
+  // Backups leave hidden folders out.
+  const folder = journal.log !== null || config.managed_files ? join(managed, ".last-logins") : null;
+  const slot = (mesh?.shard ?? 0) % (Number(config.shards) || 1);
+  return new (await import("./login-log.ts")).LoginLog({ folder, slot, localShards, clock, logger });
 }
 
 /** Returns null if there is neither a ban file nor a cluster. */

@@ -8,6 +8,7 @@ import { type BrokerGauges, type BrokerStats, type ListenerStats, noneQueued } f
 /** Values that are identical on all shards or are maxima. They are combined with max instead of summed. */
 const largestCounts = new Set<string>([
   "retainedMessages",
+  "retainedSystemMessages",
   "retainedBytes",
   "storeBytes",
   "lostBytes",
@@ -48,6 +49,7 @@ const noGauges: BrokerGauges = {
   sharedSubscriptions: 0,
   subscriptionBytes: 0,
   retainedMessages: 0,
+  retainedSystemMessages: 0,
   retainedBytes: 0,
   topicCacheEntries: 0,
   storeBytes: 0,

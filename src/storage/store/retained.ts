@@ -231,6 +231,8 @@ const sweptPerStep = 1024;
 export class RetainedStore {
   /** Usage by tenant. Tenants without retained messages are absent. */
   readonly tenants: Map<string, RetainedUsage> = new Map();
+  /** The number of messages that the broker has published under `$SYS`. */
+  systemCount = 0;
   /** The tenants that are not active. Every change replaces the map. */
   lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
   /** Always empty with one shard. */
@@ -393,8 +395,14 @@ export class RetainedStore {
   }
 
   #countForTenant(topic: TopicName, removed: HeldMessage | null, added: HeldMessage | null): void {
+    // The topics of tenants begin with `$` too.
+    if (!topic.startsWith("$")) return;
+    if (isReservedTopic(localName(topic))) {
+      this.systemCount += Number(added !== null) - Number(removed !== null);
+      return;
+    }
     const tenant = tenantOf(topic);
-    if (tenant === undefined || isReservedTopic(localName(topic))) return;
+    if (tenant === undefined) return;
     if (isStateTopic(topic)) {
       const locked = new Map(this.lockedTenants);
       if (added === null) locked.delete(tenant);

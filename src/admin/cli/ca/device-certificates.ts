@@ -1,34 +1,38 @@
 // The commands of `akasa ca` that issue, renew and list device certificates.
 
-import type { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import {
-  deviceNameProblem,
-  type MisplacedUser,
-  misplacedUserProblem,
-  misplacedUsers,
-} from "../../../security/authentication/mod.ts";
-import { AkasaError, systemClock, systemReason } from "../../../foundation/base/mod.ts";
+import { deviceNameProblem } from "../../../security/authentication/mod.ts";
+import { AkasaError, systemClock } from "../../../foundation/base/mod.ts";
 import {
   type Authority,
+  defaultDeviceDays,
   type DeviceRecord,
   DeviceRecords,
-  type IssuedCertificate,
+  deviceRenewalDays,
+  type Holder,
+  isDue,
+  keyOfTemplate,
   type KeyType,
+  keyTypeOf,
   loadSigning,
+  longestLived,
   readAuthority,
   readCertificateFile,
   recordIssued,
+  type RenewalTemplate,
+  templateOf,
 } from "../../../network/ca/mod.ts";
 import { deviceCaFolderOf, deviceListsIn, managedFolder, mutualTlsKeysOf } from "../../../foundation/config/mod.ts";
-import { callApi } from "../api-connection.ts";
+import type { CredentialPlan, RegisteredUser } from "../../http/mod.ts";
+import { callApi, InvalidRequestError, listItems } from "../api-connection.ts";
 import { asOwnerOf } from "../data-owner.ts";
 import { changeCredentials } from "../change-credentials.ts";
 import { digitsInUse, numberedNames } from "../numbered-names.ts";
 import { counted } from "../output/counted.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { type CaOptions, dataDirectoryOf } from "./ca-options.ts";
+import { basePathOf, type PlacedCertificate, recordAt, saveCertificates } from "./device-folder.ts";
 
 /** The flags of `akasa ca issue` and `akasa ca renew`. */
 export interface IssueOptions extends CaOptions {
@@ -36,140 +40,239 @@ export interface IssueOptions extends CaOptions {
   readonly expiring?: boolean;
   readonly newKey?: boolean;
   readonly csr?: string;
-  readonly keyType: KeyType;
-  readonly days: number;
+  readonly tenant?: string;
+  readonly keyType?: KeyType;
+  readonly days?: number;
   readonly output: string;
 }
 
+/** One certificate to sign. */
+interface Order {
+  readonly user: Holder;
+  /** The path of its files, without their extensions. */
+  readonly base: string;
+  /** Null for a first certificate. */
+  readonly template: RenewalTemplate | null;
+}
+
+/** The certificates to sign, and why other devices get no certificate. */
+interface Renewals {
+  readonly orders: Order[];
+  readonly problems: string[];
+}
+
 const batchSize = 250;
+const usersPerRequest = 10_000;
 
 /** `akasa ca issue` */
 export async function issueDevices(given: readonly string[], options: IssueOptions): Promise<void> {
-  const { count, csr, days, output } = options;
-  if ((count ?? csr) !== undefined && given.length > 1)
-    throw new AkasaError("usage", "--count and --csr need exactly one name");
+  const { count, csr, days = defaultDeviceDays, output, tenant } = options;
+  if ((count ?? csr) !== undefined && given.length > 1) throw usage("--count and --csr need exactly one name");
   const records = recordsOf(options);
-  if (count === undefined) return issue({ added: [...new Set(given)], renewed: [] }, records, options);
   const [prefix = ""] = given;
-  const fleet = numberedNames(prefix, count, digitsInUse(prefix, count, [...(records?.byName.keys() ?? [])]));
-  const added = fleet.filter((name) => records?.knows(name) !== true);
+  const names =
+    count === undefined
+      ? [...new Set(given)]
+      : numberedNames(prefix, count, digitsInUse(prefix, count, [...(records?.byName.keys() ?? [])]));
+  const plans = await plan(
+    names.map((userName) => ({ userName, tenant })),
+    { renews: false },
+    options,
+  );
+  const orderOf = (user: CredentialPlan): Order => {
+    if (user.problem !== undefined) throw usage(user.problem);
+    return { user, base: basePathOf(user, output, records), template: null };
+  };
+  if (count === undefined) return issue(plans.map(orderOf), records, options);
+  // Without --tenant, a certificate that names no tenant counts too, as does the tenant of a removed user.
+  const knownAs = (user: Holder): Holder | undefined => {
+    const tenants =
+      tenant === undefined ? [user.tenant, undefined, records?.byName.get(user.userName)?.at(-1)?.tenant] : [tenant];
+    return tenants.map((each) => ({ userName: user.userName, tenant: each })).find((holder) => records?.knows(holder));
+  };
+  const added = plans.filter((user) => knownAs(user) === undefined).map(orderOf);
   // Repeating a command with few --days must not renew the certificates that it has just issued.
-  const [due, limit] = [new Set(records?.dueNames()), systemClock.wallTime() + (days - 0.5) * 86_400_000];
-  const renewed = fleet.filter((name) => due.has(name) && (records?.expiryOf(name) ?? Infinity) < limit);
-  await issue({ added, renewed }, records, options);
-  const written = added.length + renewed.length;
-  const renewals = renewed.length === 0 ? "" : `, including ${counted(renewed.length, "renewal")}`;
+  const limit = systemClock.wallTime() + Math.min(deviceRenewalDays, days - 0.5) * 86_400_000;
+  const due = plans
+    .flatMap((user) => knownAs(user) ?? [])
+    .filter((holder) => Date.parse(longestLived(records?.of(holder) ?? [])?.expires ?? "") < limit);
+  const { orders, problems } = await renewalsOf(due, records, options);
+  await issue([...added, ...orders], records, { ...options, days });
+  const written = added.length + orders.length;
+  const renewals = orders.length === 0 ? "" : `, including ${counted(orders.length, "renewal")}`;
   if (options.json !== true)
     process.stdout.write(
       `Wrote ${written} certificates to ${output}${renewals}; ${count - written} were issued before.\n`,
     );
+  refuse(problems);
 }
 
 /** `akasa ca renew`, with names or `--expiring` */
 export async function renewDevices(given: readonly string[], options: IssueOptions): Promise<void> {
+  const { tenant, expiring, output } = options;
   const records = recordsOf(options);
-  const unknown = given.find((name) => (records?.expiryOf(name) ?? null) === null);
-  if (unknown !== undefined)
-    throw new AkasaError(
-      "usage",
-      `${safeText(unknown)} is revoked or not listed; akasa ca issue gives it a new certificate`,
+  const named = await renewalsOf(
+    Array.from(new Set(given), (userName) => ({ userName, tenant })),
+    records,
+    options,
+  );
+  refuse(named.problems);
+  const holders = expiring === true ? dueHolders(records) : [];
+  // One device with a problem must not keep a fleet from being renewed.
+  const due = await renewalsOf(
+    holders.filter((holder) => holder.tenant === (tenant ?? holder.tenant)),
+    records,
+    options,
+  );
+  const orders = [...new Map([...due.orders, ...named.orders].map((order) => [order.base, order])).values()];
+  if (orders.length > 0) await issue(orders, records, options);
+  if (expiring === true && options.json !== true)
+    process.stdout.write(`Renewed ${counted(orders.length, "certificate")} in ${output}.\n`);
+  if (options.days === undefined && orders.some(({ template }) => (template?.days ?? Infinity) <= deviceRenewalDays))
+    process.stderr.write(
+      `akasa: a lifetime of up to ${deviceRenewalDays} days is always reported as expiring; see --days\n`,
     );
-  const due = options.expiring === true ? (records?.dueNames() ?? []) : [];
-  const renewed = [...new Set([...given, ...due])];
-  if (renewed.length > 0) await issue({ added: [], renewed }, records, options);
-  if (options.expiring === true && options.json !== true)
-    process.stdout.write(`Renewed ${counted(renewed.length, "certificate")} in ${options.output}.\n`);
+  refuse(due.problems);
 }
 
 /** `akasa ca list` */
-export function listDevices(options: CaOptions & Pick<IssueOptions, "expiring">): void {
+export async function listDevices(options: CaOptions & Pick<IssueOptions, "expiring">): Promise<void> {
   const records = recordsOf(options);
-  const due = new Set(records?.dueNames());
-  const isShown = ({ name, state }: DeviceRecord): boolean =>
-    options.expiring !== true || (due.has(name) && state !== "revoked");
-  printCertificates(records?.all.filter(isShown) ?? [], options);
+  if (options.expiring !== true || records === null) return printCertificates(records?.all ?? [], options);
+  const due = dueHolders(records).flatMap((holder) => records.of(holder));
+  try {
+    const users = listItems<RegisteredUser>({ dataDir: dataDirectoryOf(options) }, "/users", { expiring: "true" });
+    for await (const { certificates = [] } of users) due.push(...certificates);
+  } catch {
+    // Only a running broker knows which renewed devices still use their old certificates.
+  }
+  const serials = new Set(due.map(({ serial }) => serial));
+  return printCertificates(
+    records.all.filter(({ serial, state }) => serials.has(serial) && state !== "revoked"),
+    options,
+  );
 }
 
-async function issue(
-  { added, renewed }: Readonly<Record<"added" | "renewed", readonly string[]>>,
+function dueHolders(records: DeviceRecords | null): Holder[] {
+  return records?.holders().filter((holder) => isDue(longestLived(records.of(holder)), systemClock.wallTime())) ?? [];
+}
+
+async function renewalsOf(
+  users: readonly Holder[],
   records: DeviceRecords | null,
   options: IssueOptions,
-): Promise<void> {
-  const { csr, keyType, days, output } = options;
-  const [directory, names] = [dataDirectoryOf(options), [...added, ...renewed]];
-  const kept = options.newKey === true || records === null ? null : keysInUse(renewed, records, output);
-  for (const name of names) if (kept?.has(name) !== true) checkNew(name, options);
-  // A renewal opens no further access, and one reported device must not keep a fleet from being renewed.
-  const [misplaced] = added.length === 0 ? [] : await findMisplaced(directory, added);
-  if (misplaced !== undefined) throw new AkasaError("usage", safeText(misplacedUserProblem(misplaced)));
-  const { issueDevice, keyOfRequest, newKey } = await loadSigning();
-  const requested = csr === undefined ? null : await keyOfRequest(csr);
-  const authority = await deviceAuthority(directory, options);
-  const sign = async (name: string): Promise<IssuedCertificate> => {
-    const old = kept?.get(name);
-    if (old?.verify(authority.certificate.publicKey) === false)
-      throw new AkasaError(
-        "usage",
-        `${basePathOf(name, output)}.crt is from another CA; move it away, or use --output`,
+): Promise<Renewals> {
+  const result: Renewals = { orders: [], problems: [] };
+  for (const user of await plan(users, { renews: true }, options)) {
+    const { userName } = user;
+    // A device that moves into a tenant keeps the key and the files of its certificate without a tenant.
+    const holder = longestLived(records?.of(user) ?? []) === undefined ? { userName } : user;
+    const base = basePathOf(holder, options.output, records);
+    // The file comes first, because its key is beside it. The key of a revoked certificate may be stolen.
+    const hasFile = (recordAt(base, userName, records)?.state ?? "revoked") !== "revoked";
+    const template = hasFile ? templateOf(readCertificateFile(`${base}.crt`)) : (records?.templateFor(holder) ?? null);
+    if (user.problem !== undefined) result.problems.push(user.problem);
+    else if (options.newKey === true) result.orders.push({ user, base, template });
+    else if (!hasFile && existsSync(`${base}.crt`))
+      result.problems.push(`${base}.crt is revoked or not listed; move it away, or use --output`);
+    else if (template === null)
+      result.problems.push(
+        `the key of ${userName} is not recorded; copy its certificate to ${base}.crt, or add --new-key`,
       );
-    const key = requested ?? old?.publicKey ?? (await newKey(keyType));
-    return issueDevice(authority, {
-      name,
-      key,
-      days,
-      now: systemClock.wallTime(),
-      serial: records?.serialFor(name) ?? null,
-    });
-  };
-  for (let start = 0; start < names.length; start += batchSize) {
-    const batch = await Promise.all(names.slice(start, start + batchSize).map(sign));
-    await save(batch, directory, output);
-    for (const { record, key } of batch) {
-      const base = basePathOf(record.name, output);
-      const files = { certFile: `${base}.crt`, ...(key === null ? {} : { keyFile: `${base}.key` }) };
-      if (options.json === true) process.stdout.write(`${JSON.stringify({ ...record, ...files })}\n`);
-      else if ((options.count ?? options.expiring) === undefined)
-        process.stdout.write(`Wrote ${Object.values(files).join(" and ")}.\n`);
-    }
+    else result.orders.push({ user, base, template });
   }
+  return result;
+}
+
+async function issue(orders: readonly Order[], records: DeviceRecords | null, options: IssueOptions): Promise<void> {
+  const directory = dataDirectoryOf(options);
+  const keptKeyOf = ({ template }: Order): RenewalTemplate | null => (options.newKey === true ? null : template);
+  for (const order of orders) if (keptKeyOf(order) === null) checkNew(order, records, options);
+  const { issueDevice, keyOfRequest, newKey } = await loadSigning();
+  const requested = options.csr === undefined ? null : await keyOfRequest(options.csr);
+  const authority = await deviceAuthority(directory, options);
+  const sign = async (order: Order): Promise<PlacedCertificate> => {
+    const [{ user, base, template }, kept] = [order, keptKeyOf(order)];
+    const file = `${base}.crt`;
+    if (kept !== null && existsSync(file) && !readCertificateFile(file).verify(authority.certificate.publicKey))
+      throw usage(`${file} is from another CA; move it away, or use --output`);
+    const key =
+      requested ?? (kept === null ? await newKey(options.keyType ?? keyTypeOf(template)) : keyOfTemplate(kept));
+    const days = options.days ?? template?.days ?? defaultDeviceDays;
+    const subject = { name: user.userName, tenant: user.tenant, key, days, serial: records?.serialFor(user) ?? null };
+    return { ...(await issueDevice(authority, { ...subject, now: systemClock.wallTime() })), base };
+  };
+  const { issued } = deviceListsIn(deviceCaFolderOf(directory));
+  for (let start = 0; start < orders.length; start += batchSize) {
+    const batch = await Promise.all(orders.slice(start, start + batchSize).map(sign));
+    await saveCertificates(batch, () =>
+      asOwnerOf(directory, () => changeCredentials(issued, (file) => recordIssued(file, batch))),
+    );
+    for (const certificate of batch) printIssued(certificate, records, options);
+  }
+}
+
+function printIssued(
+  { record, key, base }: PlacedCertificate,
+  records: DeviceRecords | null,
+  options: IssueOptions,
+): void {
+  const files = { certFile: `${base}.crt`, ...(key === null ? {} : { keyFile: `${base}.key` }) };
+  const isSingle = (options.count ?? options.expiring) === undefined;
+  if (options.json === true) process.stdout.write(`${JSON.stringify({ ...record, ...files })}\n`);
+  else if (isSingle) process.stdout.write(`Wrote ${Object.values(files).join(" and ")}.\n`);
+  if (!isSingle || record.tenant === undefined) return;
+  process.stderr.write(`${safeText(record.name)} logs in as a user of the tenant ${record.tenant}.\n`);
+  const outside = records?.of({ userName: record.name }).filter(({ state }) => state !== "revoked") ?? [];
+  if (outside.length === 0) return;
+  const command = `akasa ca revoke --serial ${outside.map(({ serial }) => serial).join(" ")}`;
+  process.stderr.write(`The name also has a certificate without a tenant. Once that is replaced, run: ${command}\n`);
 }
 
 /** Prefers the running broker, whose configuration can be anywhere. */
-async function findMisplaced(dataDir: string, userNames: readonly string[]): Promise<readonly MisplacedUser[]> {
+async function plan(
+  users: readonly Holder[],
+  { renews }: { renews: boolean },
+  options: CaOptions,
+): Promise<CredentialPlan[]> {
+  const dataDir = dataDirectoryOf(options);
+  const plans: CredentialPlan[] = [];
   try {
-    const response = await callApi({ dataDir }, "/certificates/check", { method: "POST", json: { userNames } });
-    return ((await response.json()) as { readonly items: readonly MisplacedUser[] }).items;
-  } catch {
+    while (plans.length < users.length) {
+      const json = { users: users.slice(plans.length, plans.length + usersPerRequest), renews };
+      const response = await callApi({ dataDir }, "/certificates/check", { method: "POST", json });
+      plans.push(...((await response.json()) as { readonly items: readonly CredentialPlan[] }).items);
+    }
+    return plans;
+  } catch (error) {
+    if (error instanceof InvalidRequestError) throw usage(error.message);
     // The broker is stopped, has not joined its cluster yet, or is of an earlier release.
-    const { configuredSources, sourcesBeside } = await import("../users/local-register.ts");
+    const { configuredSources, fileChanges, sourcesBeside } = await import("../users/local-register.ts");
     const sources = configuredSources(dataDir) ?? sourcesBeside(join(dataDir, managedFolder, "passwords"));
-    return misplacedUsers(sources, userNames);
+    return fileChanges.planCertificates({ sources, users, renews });
   }
 }
 
-/** Finds the certificates in the output folder whose keys a renewal keeps. The key of a revoked one may be stolen. */
-function keysInUse(names: readonly string[], records: DeviceRecords, output: string): Map<string, X509Certificate> {
-  const found = new Map<string, X509Certificate>();
-  for (const name of names) {
-    const file = `${basePathOf(name, output)}.crt`;
-    if (!existsSync(file)) continue;
-    const certificate = readCertificateFile(file);
-    const record = records.byName.get(name)?.find(({ serial }) => serial === certificate.serialNumber.toLowerCase());
-    if (record !== undefined && record.state !== "revoked") found.set(name, certificate);
-  }
-  return found;
+/** Only the files of a revoked device are replaced. */
+function checkNew({ user, base }: Order, records: DeviceRecords | null, { csr }: IssueOptions): void {
+  const { userName } = user;
+  const problem = deviceNameProblem(userName);
+  if (problem !== null) throw usage(`${userName}: ${problem}`);
+  const taken = [`${base}.crt`, ...(csr === undefined ? [`${base}.key`] : [])].find((file) => existsSync(file));
+  if (taken === undefined) return;
+  const isRenewable = longestLived(records?.of(user) ?? []) !== undefined;
+  if (!isRenewable && records?.byName.has(userName) === true && recordAt(base, userName, records)?.state === "revoked")
+    return;
+  const renewal = isRenewable ? ". To keep a key, use akasa ca renew NAME" : "";
+  throw usage(`${taken} exists; move it away, or use --output${renewal}`);
 }
 
-function checkNew(name: string, { csr, output }: IssueOptions): void {
-  const problem = deviceNameProblem(name);
-  if (problem !== null) throw new AkasaError("usage", `${safeText(name)}: ${problem}`);
-  const files = [".crt", ...(csr === undefined ? [".key"] : [])].map((end) => basePathOf(name, output) + end);
-  const taken = files.find((file) => existsSync(file));
-  if (taken !== undefined)
-    throw new AkasaError(
-      "usage",
-      `${taken} exists; move it away, or use --output. To keep a key, use akasa ca renew NAME`,
-    );
+function refuse(problems: readonly string[]): void {
+  if (problems.length > 0) throw new AkasaError("usage", problems.map((problem) => safeText(problem)).join("\n"));
+}
+
+function usage(problem: string): AkasaError {
+  return new AkasaError("usage", safeText(problem));
 }
 
 /** Reads the device CA, or creates it for the first certificate. */
@@ -186,46 +289,23 @@ async function deviceAuthority(directory: string, { caKey }: CaOptions): Promise
   return authority;
 }
 
-/** A certificate gets its file name only after it is recorded, so that every certificate in use is listed. */
-async function save(batch: readonly IssuedCertificate[], directory: string, output: string): Promise<void> {
-  using undo = new DisposableStack();
-  const create = (path: string, text: string, mode: number): void => {
-    writeFileSync(path, text, { flag: "wx", mode });
-    undo.defer(() => rmSync(path, { force: true }));
-  };
-  const stagedPathOf = ({ serial }: DeviceRecord): string => join(output, `.${serial}.tmp`);
-  try {
-    mkdirSync(output, { recursive: true, mode: 0o700 });
-    for (const { record, certificate, key } of batch) {
-      create(stagedPathOf(record), certificate, 0o644);
-      if (key !== null) create(`${basePathOf(record.name, output)}.key`, key, 0o600);
-    }
-  } catch (cause) {
-    throw new AkasaError("file_unwritable", `${output}: cannot be written (${systemReason(cause)})`, { cause });
-  }
-  const records = batch.map(({ record }) => record);
-  const { issued } = deviceListsIn(deviceCaFolderOf(directory));
-  await asOwnerOf(directory, () => changeCredentials(issued, (file) => recordIssued(file, records)));
-  undo.move();
-  for (const record of records) renameSync(stagedPathOf(record), `${basePathOf(record.name, output)}.crt`);
-}
-
-/** Percent-encodes the characters of a name that mean something in a path. */
-function basePathOf(name: string, output: string): string {
-  const encode = (character: string): string => `%${Buffer.from(character).toString("hex").toUpperCase()}`;
-  return join(output, name.replaceAll(/^\.|[%/\\:*?"<>|]/g, encode));
-}
-
 function recordsOf(options: CaOptions): DeviceRecords | null {
   return DeviceRecords.read(deviceCaFolderOf(dataDirectoryOf(options)), systemClock.wallTime());
 }
 
 /** Prints a table, or one line of JSON per certificate. */
 export function printCertificates(records: readonly DeviceRecord[], { json }: CaOptions): void {
-  const rows = records.map(({ name, serial, expires, state }) => [name, serial, expires.slice(0, 10), state]);
+  const width = records.some(({ tenant }) => tenant !== undefined) ? 5 : 4;
+  const rows = records.map(({ name, serial, expires, state, tenant = "" }) => [
+    name,
+    serial,
+    expires.slice(0, 10),
+    state,
+    tenant,
+  ]);
   const lines =
     json === true
       ? records.map((record) => JSON.stringify(record))
-      : tableLines([["NAME", "SERIAL", "EXPIRES", "STATE"], ...rows]);
+      : tableLines([["NAME", "SERIAL", "EXPIRES", "STATE", "TENANT"], ...rows].map((row) => row.slice(0, width)));
   process.stdout.write(lines.map((line) => `${line}\n`).join(""));
 }

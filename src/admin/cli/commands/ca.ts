@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, isTenantName, tenantNameRule } from "../../../foundation/base/mod.ts";
 import { deviceRenewalDays, keyTypes } from "../../../network/ca/mod.ts";
 import type { CaOptions } from "../ca/ca-options.ts";
 import { issueDevices, type IssueOptions, listDevices, renewDevices } from "../ca/device-certificates.ts";
@@ -52,14 +52,20 @@ export function addCa(program: Command): void {
     .action(issueDevices);
   const expiring = `the devices whose last certificate has expired, or expires within ${deviceRenewalDays} days`;
   addDeviceOptions(addSigning("renew", "Renew device certificates or, without names, the server certificate."))
-    .argument("[names...]", "devices; a device keeps its key if its certificate is in the output folder")
+    .argument("[names...]", "devices, which keep their keys and lifetimes")
     .option("--expiring", `renew ${expiring}`)
     .option("--new-key", "replace the keys; for the server, this locks out devices that pin a key")
     .action(renew);
-  add("list", "List the device certificates.").option("--expiring", `only ${expiring}`).action(listDevices);
+  add("list", "List the device certificates.")
+    .option(
+      "--expiring",
+      `only the devices whose certificate in use has expired, or expires within ${deviceRenewalDays} days`,
+    )
+    .action(listDevices);
   add("revoke", "Revoke all certificates and passwords of devices, and disconnect the devices.")
     .argument("<names...>", "user names, as akasa ca list shows them")
     .option("--serial", "the arguments are the serial numbers of single certificates; passwords stay")
+    .addOption(tenantOption().conflicts("serial"))
     .option("--yes", "also revoke names or serial numbers that are not listed, as after a restore")
     .action(revokeDevices);
   addSigning("crl", "Print the revocation list, for a proxy that terminates TLS.")
@@ -69,21 +75,37 @@ export function addCa(program: Command): void {
 
 function addDeviceOptions(command: Command): Command {
   return command
-    .addOption(new Option("--key-type <type>", "the type of the devices' new keys").choices(keyTypes).default("ecdsa"))
+    .addOption(tenantOption())
+    .addOption(
+      new Option("--key-type <type>", "the type of new keys (default: ecdsa; a renewal keeps the type)").choices(
+        keyTypes,
+      ),
+    )
     .option(
       "--days <number>",
-      "the lifetime, which ends with the CA's at the latest",
+      "the lifetime, which ends with the CA's at the latest (default: 3650; renew keeps the lifetime)",
       quantityOption("days", 1, 7305),
-      3650,
     )
     .option("-o, --output <folder>", "where to write the devices' files", "devices");
 }
 
 function renew(names: readonly string[], options: IssueOptions, command: Command): Promise<void> {
   if (names.length > 0 || options.expiring === true) return renewDevices(names, options);
-  if (["keyType", "days", "output"].some((name) => command.getOptionValueSource(name) === "cli"))
-    throw new AkasaError("usage", "--key-type, --days and --output are for devices; name them, or add --expiring");
+  if (["keyType", "days", "output", "tenant"].some((name) => command.getOptionValueSource(name) === "cli"))
+    throw new AkasaError(
+      "usage",
+      "--tenant, --key-type, --days and --output are for devices; name them, or add --expiring",
+    );
   return renewCertificates(options, { replacesKeys: options.newKey === true });
+}
+
+function tenantOption(): Option {
+  return new Option("--tenant <name>", "the tenant of the devices (default: the tenant of each user)").argParser(
+    (name) => {
+      if (isTenantName(name)) return name;
+      throw new InvalidArgumentError(`Expected ${tenantNameRule}.`);
+    },
+  );
 }
 
 function upTo(max: number): (text: string) => number {

@@ -99,7 +99,7 @@ async function showClient(clientId: string, options: ApiOptions): Promise<void> 
     process.stdout.write(`${JSON.stringify(client)}\n`);
     return;
   }
-  const { keepAliveSeconds, disconnectReasonCode: code } = client;
+  const { keepAliveSeconds, certificate, disconnectReasonCode: code } = client;
   const codeText = code === null ? "" : ` (reason code 0x${code.toString(16).padStart(2, "0")})`;
   const disconnect = [
     ["disconnected", timeOf(client.disconnectedAt)],
@@ -123,6 +123,10 @@ async function showClient(clientId: string, options: ApiOptions): Promise<void> 
     ["dropped", String(client.droppedMessages)],
     ["subscriptions", String(client.subscriptions)],
   ];
+  if (certificate !== undefined) {
+    const { subject, serial, expires } = certificate;
+    rows.push(["certificate", `${safeText(subject)}, serial ${serial}, until ${expires.slice(0, 10)}`]);
+  }
   process.stdout.write(`${tableLines(rows).join("\n")}\n`);
 }
 

@@ -9,10 +9,10 @@ import { stringify } from "yaml";
 
 import { importLines } from "../../../storage/archive/mod.ts";
 import { loadConfig } from "../../../foundation/config/mod.ts";
-import { configText, type Conversion, reportLines, startProblems } from "../../migrate/mod.ts";
+import { configText, type Conversion, startProblems } from "../../migrate/mod.ts";
 import { giveToOwnerOf } from "../data-owner.ts";
 import { ExitCode } from "../exit-code.ts";
-import { convertFile, dataSummary, incompleteImport, readData } from "../mosquitto-source.ts";
+import { convertFile, dataSummary, incompleteImport, readData, withReport } from "../mosquitto-source.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -66,7 +66,7 @@ async function runImport(file: string, options: ImportOptions): Promise<void> {
   mkdirSync(dirname(output), { recursive: true });
   accessSync(dirname(output), constants.W_OK);
   const data = options.data ? await readData(file, conversion) : null;
-  const counts = data === null ? null : await importLines(dataDir, data);
+  const counts = data === null ? null : await importLines(dataDir, data.lines);
   writeFlows(flowsDir, conversion.flows);
   // These files may contain password hashes.
   for (const [path, content] of conversion.files) writeFileSync(path, content, { flag: "wx", mode: 0o600 });
@@ -82,7 +82,7 @@ async function runImport(file: string, options: ImportOptions): Promise<void> {
   const messages = [output, ...conversion.files.keys()].map((path) => `${path}: written`);
   if (options.data && conversion.database !== null) messages.push(dataSummary(conversion, dataDir, counts));
   if (conversion.flows.size > 0) messages.push(`${flowsDir}: bridges written as flows`);
-  process.stdout.write(`${[...messages, ...reportLines(conversion)].join("\n")}\n`);
+  process.stdout.write(`${withReport(conversion, messages).join("\n").trimStart()}\n`);
   // Reports values that mosquitto accepts and Akasa does not now, instead of at the first start.
   const problems = conversion.hasListener ? await startProblems(loadConfig({ file: output, env: {} }).config) : [];
   const incomplete = incompleteImport(conversion, options);

@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
+import { shellWord } from "../../../foundation/base/mod.ts";
 import { controlFile } from "../../daemon/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { addInitOptions, checkInitOptions, type InitOptions, withAnswers } from "../init/init-options.ts";
 import type { Initialized, NewAccount } from "../init/initialize.ts";
 import { localDirectories } from "../local-broker.ts";
-import { shellWord } from "../output/shell-word.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { readContext } from "../saved-context.ts";
@@ -35,7 +35,10 @@ export function addInit(program: Command): void {
     // Loaded on demand, so that `akasa --help` does not load the broker.
     const { freeConfigFile, initialize } = await import("../init/initialize.ts");
     const file = freeConfigFile(flags);
-    const options = await withAnswers(flags);
+    const { isLocalMosquitto } = await import("../init/from-mosquitto.ts");
+    const source = command.getOptionValueSource("bind") === "default" ? flags.fromMosquitto : undefined;
+    const isLocal = source !== undefined && (await isLocalMosquitto(source, file));
+    const options = await withAnswers(isLocal ? { ...flags, bind: "127.0.0.1" } : flags);
     const result = await initialize(options, file);
     process.stdout.write(`${options.json === true ? JSON.stringify(result) : summary(result, options)}\n`);
     const error = result.imported?.error ?? null;

@@ -36,6 +36,7 @@ import { Progress } from "../output/progress.ts";
 import { readInput, sourceName } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
+import { reportRemoval, type SessionOptions } from "../users/removal-report.ts";
 
 interface FileOptions extends ApiOptions {
   readonly path?: string;
@@ -61,7 +62,7 @@ Examples:
   akasa users add meter- --count 12000 --generate --skip-existing > more.csv
                                                            add the missing users, and keep all other secrets
   akasa users import passwords.csv                         add users with the passwords that they already have
-  akasa users import emqx-export.tar.gz                    add the users of EMQX
+  akasa users import emqx-export.tar.gz                    add the users, access rules and bans of EMQX
   akasa users add ann                                      prompt for a person's password
   akasa users update ann                                   change a password
   akasa users anonymous deny                               end anonymous access
@@ -74,8 +75,9 @@ ${clusterHelp}
 
 const countMax = 1_000_000;
 
-/** The limit of the API. It is checked first, because hashing takes long. */
+/** The limits of one request to the API. */
 const importedMax = 100_000;
+const importedBytesMax = 16 * 1024 * 1024 - 1024;
 
 /** MD5, SHA-1, SHA-256 or SHA-512 without a marker, which cannot be told from a random token. */
 const hexDigest = /^(?:[\da-f]{32}|[\da-f]{40}|[\da-f]{64}|[\da-f]{128})$/i;
@@ -116,11 +118,12 @@ export function addUsers(program: Command): void {
   const imported = users
     .command("import")
     .description("Add users with their existing passwords or hashes, from CSV or from EMQX.")
-    .argument("<file>", "CSV with the header user_name,password[,tenant], or an export of EMQX; - is standard input")
+    .argument("<file>", "CSV with user_name and password or password_hash, or an export of EMQX; - is standard input")
     .option("--emqx-hash <hash>", "plain or pbkdf2,DIGEST,ITERATIONS, if EMQX used that and the file does not say so");
   addAdditionOptions(addHashOptions(imported)).action(importPasswords);
   ofOne("remove", "Remove a user with its secrets and certificates, and disconnect its clients.")
     .option("--yes", "also remove a user that has only certificates")
+    .addOption(new Option("--end-sessions", "also delete the user's sessions and queued messages").conflicts("path"))
     .action(removeOne);
   const anonymous = users
     .command("anonymous")
@@ -134,9 +137,13 @@ function addSecrets(names: readonly string[], options: AddOptions): Promise<void
 }
 
 async function update(userName: string, options: AddOptions): Promise<void> {
-  const { hasSecret } = await findUser(userName, options);
+  const { hasSecret, tenant } = await findUser(userName, options);
   // The password file takes a name without a tenant for its only user of that name.
-  if (hasSecret === false && (await knownUsers(options)).some((user) => user.userName === userName))
+  if (
+    hasSecret === false &&
+    tenant === undefined &&
+    (await knownUsers(options)).some((user) => user.userName === userName)
+  )
     throw usage(`user "${safeText(userName)}" has no password; for a tenant's user of this name, specify the tenant`);
   await addSecrets([userName], { ...options, overwrite: true });
 }
@@ -155,7 +162,7 @@ function addAdditionOptions(command: Command): Command {
       .option("--tenant <name>", "the tenant of the users")
       .addOption(new Option("--skip-existing", "add only the users that do not exist").conflicts("overwrite"))
       .option("--overwrite", "replace the secrets of users that exist")
-      .option("--yes", "overwrite several users without asking on a terminal"),
+      .option("--yes", "do not ask on a terminal"),
   );
 }
 
@@ -339,10 +346,15 @@ async function store<Given extends WantedUser, Added extends WantedUser>(
     const response = await callApi(withoutTenant(options), target, { method: "POST", json: { users } });
     return ((await response.json()) as { readonly items: readonly Added[] }).items;
   }
-  const addition = { users, overwrite, skipExisting, mode: "create" } as const;
+  const addition = { users: await placedIn(path, users), overwrite, skipExisting, mode: "create" } as const;
   const { result } = await changeCredentials(path, (file) => write(file, addition));
   if (!result.ok) throw existsError(result.existing, users.length);
   return result.users;
+}
+
+async function placedIn<User extends WantedUser>(path: string, users: readonly User[]): Promise<readonly User[]> {
+  const { placeUsers, sourcesOfFile, withRegister } = await import("../users/local-register.ts");
+  return withRegister(sourcesOfFile(path), (register) => placeUsers(register, users));
 }
 
 async function generate(names: readonly string[], options: AddOptions): Promise<void> {
@@ -370,33 +382,52 @@ async function importPasswords(
   const { readEmqxUsers } = await import("../users/emqx-users.ts");
   const bytes = await readInput(file);
   const emqx = await readEmqxUsers(bytes, sourceName(file), options.emqxHash);
+  const given = emqx?.users ?? parsePasswordList(decodeText(bytes), sourceName(file), listOptions(options));
+  // An export may have only rules and bans.
+  const users = emqx !== null && given.length === 0 ? given : checked(given, options);
+  const wanted = await withoutExisting(users, options);
+  if (emqx?.rest !== undefined) {
+    const { importRestrictions } = await import("../users/import-restrictions.ts");
+    await importRestrictions(emqx.rest, emqx.superusers, options);
+  }
   for (const warning of emqx?.warnings ?? []) process.stderr.write(`akasa: warning: ${safeText(warning)}\n`);
-  const users = checked(
-    emqx?.users ?? parsePasswordList(decodeText(bytes), sourceName(file), listOptions(options)),
-    options,
-  );
-  if (users.length > importedMax) throw usage(`one import takes at most ${importedMax} users; split the file`);
-  if (users.every((user) => "password" in user && hexDigest.test(user.password))) {
+  if (users.length > 0 && users.every((user) => "password" in user && hexDigest.test(user.password))) {
     process.stderr.write("akasa: warning: all passwords look like hexadecimal hashes, but are taken as passwords\n");
   }
-  const wanted = await withoutExisting(users, options);
   const hashed: HashedUser[] = [];
   {
     using progress = new Progress(`of ${wanted.length.toLocaleString("en")} passwords hashed`);
     for (let start = 0; start < wanted.length; start += hashesPerBatch) {
-      const batch = wanted.slice(start, start + hashesPerBatch).map(async (given) => {
-        if ("passwordHash" in given) return given;
-        const { password, ...user } = given;
+      const batch = wanted.slice(start, start + hashesPerBatch).map(async (each) => {
+        if ("passwordHash" in each) return each;
+        const { password, ...user } = each;
         return { ...user, passwordHash: formatEntry(await hashPasswordInPool(Buffer.from(password), hashing)) };
       });
       hashed.push(...(await Promise.all(batch)));
       progress.add(batch.length);
     }
   }
-  const added = hashed.length === 0 ? [] : await store(hashed, options, "/user-imports", importUsers);
+  const added = await storeInBatches(hashed, options);
   if (options.json === true) process.stdout.write(added.map((user) => `${JSON.stringify(user)}\n`).join(""));
   else process.stdout.write(`imported ${added.length} ${added.length === 1 ? "user" : "users"}\n`);
   await printNotes(added, users.length, options);
+}
+
+async function storeInBatches(users: readonly HashedUser[], options: AddOptions): Promise<WantedUser[]> {
+  const added: (readonly WantedUser[])[] = [];
+  for (let start = 0, end = 0; start < users.length; start = end) {
+    for (let bytes = 0; end < users.length && end - start < importedMax; end++) {
+      bytes += Buffer.byteLength(JSON.stringify(users[end])) + 1;
+      if (bytes > importedBytesMax && end > start) break;
+    }
+    try {
+      added.push(await store(users.slice(start, end), options, "/user-imports", importUsers));
+    } catch (error) {
+      if (start > 0) process.stderr.write(`imported the first ${start} users; --skip-existing continues the import\n`);
+      throw error;
+    }
+  }
+  return added.flat();
 }
 
 /** Skips or refuses the users that exist, before a prompt or slow hashes. The change itself checks again. */
@@ -453,7 +484,8 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
     const headers = overwrite === true ? {} : { "if-none-match": "*" };
     await callApi(api, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "PUT", json, headers });
   } else {
-    const entry = { ...hashPassword(password, defaultHashing), ...attributes };
+    const tenant = (await placedIn(path, [user]))[0]?.tenant;
+    const entry = { ...hashPassword(password, defaultHashing), ...(tenant !== undefined && { tenant }) };
     const mustExist = overwrite === true ? undefined : false;
     const { result } = await changeCredentials(path, (file) =>
       putUser(file, { userName, entry, mode: "create", mustExist }),
@@ -464,20 +496,37 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
   if (path === undefined) await printNewUserHints(api, { userName, ...attributes });
 }
 
-async function removeOne(userName: string, options: FileOptions & ConfirmOptions): Promise<void> {
-  const { path, json, tenant } = options;
-  if (path === undefined) {
-    await confirmIfNeeded(options, ({ confirm }) => {
-      const target = apiPath(`/users/${nameInProxiedPath(userName)}`, options, confirm ? { confirm: "true" } : {});
-      return callApi(options, target, { method: "DELETE" });
-    });
-  } else {
-    const { removeAccess, sourcesOfFile, withRegister } = await import("../users/local-register.ts");
-    const user = { userName, ...(tenant === undefined ? {} : { tenant }) };
-    const isRemoved = await confirmIfNeeded(options, (confirmation) =>
-      withRegister(sourcesOfFile(path), (register) => removeAccess(register, { ...user, ...confirmation })),
-    );
-    if (!isRemoved) throw missingError(path, userName);
-  }
+async function removeOne(userName: string, options: FileOptions & SessionOptions): Promise<void> {
+  const { path, json } = options;
+  const report = await (path === undefined ? removeByApi(userName, options) : removeInFile(userName, path, options));
   if (json !== true) process.stdout.write(`user "${safeText(userName)}" is removed\n`);
+  await reportRemoval(userName, report, options);
+}
+
+type RemovalReport = Parameters<typeof reportRemoval>[1];
+
+async function removeByApi(userName: string, options: FileOptions & ConfirmOptions): Promise<RemovalReport> {
+  const response = await confirmIfNeeded(options, ({ confirm }) => {
+    const target = apiPath(`/users/${nameInProxiedPath(userName)}`, options, confirm ? { confirm: "true" } : {});
+    return callApi(options, target, { method: "DELETE", headers: { prefer: "return=representation" } });
+  });
+  // A broker of an earlier release sends no report.
+  return response.status === 204
+    ? { remaining: [], sessions: [], incomplete: true }
+    : ((await response.json()) as RemovalReport);
+}
+
+async function removeInFile(
+  userName: string,
+  path: string,
+  options: FileOptions & ConfirmOptions,
+): Promise<RemovalReport> {
+  const { removeAccess, sourcesOfFile, withRegister } = await import("../users/local-register.ts");
+  const sources = sourcesOfFile(path);
+  const { removed, remaining } = await confirmIfNeeded(options, (confirmation) =>
+    withRegister(sources, (register) => removeAccess(register, [{ userName, tenant: options.tenant }], confirmation)),
+  );
+  if (removed.length === 0) throw missingError(path, userName);
+  // Only a managed file is known to belong to a broker.
+  return { remaining, sessions: [], incomplete: sources.deviceCa !== null };
 }

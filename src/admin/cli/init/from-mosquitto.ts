@@ -3,12 +3,21 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stringify } from "yaml";
-import { clientListeners, type Config, installed, managedFolder, valueAt } from "../../../foundation/config/mod.ts";
+import { shellWord } from "../../../foundation/base/mod.ts";
+import {
+  clientListeners,
+  type Config,
+  installed,
+  isLocal,
+  managedFolder,
+  parseListenerAddress,
+  valueAt,
+} from "../../../foundation/config/mod.ts";
 import { emptyFolder, importLines, isDataFolder } from "../../../storage/archive/mod.ts";
 import { configText, type Conversion, reportLines, withCopies } from "../../migrate/mod.ts";
+import { ask } from "../confirm.ts";
 import { ExitCode } from "../exit-code.ts";
-import { convertFile, dataSummary, incompleteImport, readData } from "../mosquitto-source.ts";
-import { shellWord } from "../output/shell-word.ts";
+import { convertFile, dataSummary, incompleteImport, readData, withReport } from "../mosquitto-source.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import type { InitOptions } from "./init-options.ts";
@@ -50,6 +59,13 @@ export async function planImport(file: string, options: InitOptions, target: Tar
   }
   const data = options.data ? await readData(file, conversion) : null;
   if (data !== null && (await isDataFolder(dataDirectory))) throw usedDirectory(dataDirectory);
+  if (data?.losesAcknowledged === true && options.allowMessageLoss !== true) {
+    if (options.yes === true || !(await ask("Import without these messages?")))
+      throw new CommandError(
+        ExitCode.failure,
+        "nothing was written; to import without these messages, add --allow-message-loss",
+      );
+  }
   const managed = join(dataDirectory, managedFolder);
   const listeners = Object.assign({}, conversion.config["listeners"], { http: dashboard });
   const keys = { ...userKeys(conversion, managed), relative_paths: "config_file", managed_files: true };
@@ -58,22 +74,31 @@ export async function planImport(file: string, options: InitOptions, target: Tar
     text: configText(file, withDashboard, { ...keys, data_dir: dataDirectory }),
     async save(config, undo) {
       undo.defer(() => rmSync(folder, { recursive: true, force: true }));
-      for (const { path, content } of conversion.copies.values()) create(path, content, undo);
+      for (const { path, content } of conversion.copies) create(path, content, undo);
       for (const [path, content] of conversion.files) create(path, content, undo);
       for (const [name, content] of conversion.flows)
         create(join(managed, "flows", name), typeof content === "string" ? content : stringify(content), undo);
-      const lines = Array.from(conversion.copies, ([from, { path }]) => safeText(`  ${from} -> ${path}`));
+      const lines = conversion.copies.map(({ original, path }) => safeText(`  ${original} -> ${path}`));
       if (lines.length > 0)
         lines.unshift("", "Copied. Later changes to the originals, such as renewals and revocations, do not apply:");
-      const counts = data === null ? null : await importLines(dataDirectory, data);
+      const counts = data === null ? null : await importLines(dataDirectory, data.lines);
       if (counts !== null) undo.defer(() => emptyFolder(dataDirectory));
       if (options.data && conversion.database !== null) lines.push("", dataSummary(conversion, dataDirectory, counts));
       if (config.anonymous_file !== null) lines.push("", anonymousAdvice(config.anonymous_file));
       lines.push(...ownRulesAdvice(config));
       const error = incompleteImport(conversion, { output: configFile, allowUntranslated });
-      return { lines: [...lines, ...reportLines(conversion)], error };
+      return { lines: withReport(conversion, lines), error };
     },
   };
+}
+
+/** True if all listeners of mosquitto accept only connections from this machine. */
+export async function isLocalMosquitto(file: string, configFile: string): Promise<boolean> {
+  const folder = dirname(configFile);
+  const { config } = await convertFile(file, { configFile, dataDirectory: folder, folder, allowUntranslated: true });
+  const listeners: unknown[] = Object.values(config["listeners"] ?? {}).flat();
+  const addresses = listeners.map((listener) => valueAt(listener, ["addr"])).filter((addr) => typeof addr === "string");
+  return addresses.map((addr) => parseListenerAddress(addr)).every((address) => address !== null && isLocal(address));
 }
 
 function usedDirectory(path: string): CommandError {

@@ -18,6 +18,7 @@ export interface InitOptions {
   readonly fromMosquitto?: string;
   readonly data: boolean;
   readonly allowUntranslated?: boolean;
+  readonly allowMessageLoss?: boolean;
   readonly domain?: readonly string[];
   readonly email?: string;
   readonly acmeDirectory?: string;
@@ -53,6 +54,7 @@ export function addInitOptions(command: Command): Command {
     .addOption(mosquitto)
     .option("--no-data", "with --from-mosquitto: omit sessions and messages; mosquitto can keep running")
     .option("--allow-untranslated", "with --from-mosquitto: enable listeners and bridges that lose a restriction")
+    .option("--allow-message-loss", "with --from-mosquitto: continue although bridges have unsent messages")
     .addOption(domain.argParser(hostList).conflicts(["certFile", "keyFile", "host"]))
     .option("--email <address>", "with --domain: the contact address for the CA")
     .option("--acme-directory <url>", "with --domain: the ACME directory (default: Let's Encrypt)")
@@ -79,8 +81,14 @@ export function checkInitOptions(options: InitOptions): void {
   const { domain, email, acmeDirectory, acmeCaFile, acmeAddr, certFile, keyFile } = options;
   if (domain === undefined && (email ?? acmeDirectory ?? acmeCaFile ?? acmeAddr) !== undefined)
     throw new CommandError(ExitCode.usage, "--email and the --acme options need --domain");
-  if (options.fromMosquitto === undefined && (!options.data || options.allowUntranslated === true))
-    throw new CommandError(ExitCode.usage, "--no-data and --allow-untranslated need --from-mosquitto");
+  if (
+    options.fromMosquitto === undefined &&
+    (!options.data || (options.allowUntranslated ?? options.allowMessageLoss) === true)
+  )
+    throw new CommandError(
+      ExitCode.usage,
+      "--allow-message-loss, --no-data and --allow-untranslated need --from-mosquitto",
+    );
   const local = acmeDirectory === undefined ? domain?.find((name) => !isPublicDomain(name)) : undefined;
   if (local !== undefined)
     throw new CommandError(

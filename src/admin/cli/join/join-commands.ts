@@ -1,9 +1,9 @@
 // The commands that create a cluster and add machines to it: `akasa cluster init`, `token` and `join --token`.
 
 import { type Command, Option } from "commander";
+import { shellWord } from "../../../foundation/base/mod.ts";
 import { callApi, localBrokerOf } from "../api-connection.ts";
 import { hostList } from "../init/init-options.ts";
-import { shellWord } from "../output/shell-word.ts";
 import { quantityOption } from "../quantity.ts";
 import type { FirstNodeOptions } from "./first-node.ts";
 import { awaitKeys, replaceKeys } from "./replace-keys.ts";

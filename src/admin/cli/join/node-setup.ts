@@ -4,10 +4,9 @@ import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname } from "node:path";
-import { cannotListen, replaceFile } from "../../../foundation/base/mod.ts";
+import { cannotListen, replaceFile, shellWord } from "../../../foundation/base/mod.ts";
 import { installed, parseNodeAddress } from "../../../foundation/config/mod.ts";
 import { joinAddressOf } from "../../http/mod.ts";
-import { shellWord } from "../output/shell-word.ts";
 
 /**
  * Checks that this machine can listen on the four ports of a node.

@@ -1,10 +1,15 @@
-import { nameInPath } from "../../../foundation/base/mod.ts";
+import { nameInPath, shellWord } from "../../../foundation/base/mod.ts";
 import type { WantedUser } from "../../../security/authentication/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import type { ApiOptions } from "../api-connection.ts";
 import { readHint } from "../read-hint.ts";
 import { safeText } from "../safe-text.ts";
-import { shellWord } from "./shell-word.ts";
+
+interface UserAccess {
+  readonly mayPublish: boolean;
+  /** Absent in earlier releases. */
+  readonly rules?: { readonly file: string | null; readonly format: string; readonly ofListener: boolean };
+}
 
 /** Prints what an operator probably wants to do after adding a user through the API. */
 export async function printNewUserHints(options: ApiOptions, { userName, tenant }: WantedUser): Promise<void> {
@@ -15,11 +20,26 @@ export async function printNewUserHints(options: ApiOptions, { userName, tenant 
     );
   }
   const ofTenant = tenant === undefined ? options : { ...options, tenant };
-  const access = await readHint<{ readonly mayPublish: boolean }>(ofTenant, `/users/${nameInPath(userName)}/access`);
+  const access = await readHint<UserAccess>(ofTenant, `/users/${nameInPath(userName)}/access`);
   if (access?.mayPublish !== false) return;
-  const conditions = [`user=${userName}`, ...(tenant === undefined ? [] : [`tenant=${tenant}`])].map(shellWord);
-  process.stderr.write(
-    `The access rules do not let "${safeText(userName)}" publish to any topic. akasa access lists them. If no rule denies it, run:\n` +
-      `  akasa access add allow all '#' ${safeText(conditions.join(" "))}\n`,
-  );
+  const problem = `The access rules do not let "${safeText(userName)}" publish to any topic.`;
+  const advice =
+    access.rules?.file === null
+      ? "acl.default denies it, and acl.file is not set."
+      : `If no rule denies it, run:\n  ${safeText(allowCommand(access, userName, tenant))}`;
+  process.stderr.write(`${problem} ${advice}\n`);
+}
+
+function allowCommand({ rules }: UserAccess, userName: string, tenant: string | undefined): string {
+  const ofTenant = tenant === undefined ? "" : ` tenant=${tenant}`;
+  if (rules === undefined || (rules.format === "akasa" && !rules.ofListener))
+    return `akasa access add allow all '#' ${shellWord(`user=${userName}`)}${ofTenant}`;
+  const lines =
+    rules.format === "akasa"
+      ? [`allow all # user=${JSON.stringify(userName)}${ofTenant}`]
+      : [`user ${userName}`, "topic #"];
+  const print = `printf '%s\\n' ${rules.ofListener ? "''" : '"$rules"'} ${lines.map(shellWord).join(" ")}`;
+  return rules.ofListener
+    ? `${print} >> ${shellWord(rules.file ?? "")}`
+    : `rules=$(akasa access show) && ${print} | akasa access upload -`;
 }

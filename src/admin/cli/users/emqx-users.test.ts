@@ -68,7 +68,7 @@ it("an unknown hash of EMQX counts as a password only on request", async () => {
 
 it("an oversized table is refused before it is unpacked", async () => {
   const header = "export/mnesia/emqx_authn_mnesia".padEnd(124, "\0") + (900 * 2 ** 20).toString(8);
-  await assert.rejects(readEmqxUsers(gzipSync(header.padEnd(512, "\0")), "export"), /more than 64 MiB/);
+  await assert.rejects(readEmqxUsers(gzipSync(header.padEnd(512, "\0")), "export"), /more than 256 MiB/);
 });
 
 it("an archive with a wrong checksum is refused", async () => {

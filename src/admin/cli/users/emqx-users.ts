@@ -3,16 +3,30 @@
 
 import { AkasaError, decodeText, exceedsValues, undecodable } from "../../../foundation/base/mod.ts";
 import { isMapping } from "../../../foundation/config/mod.ts";
-import { emqxDigestOf, formatEmqxHash, importedHash } from "../../../security/authentication/mod.ts";
+import { emqxDigestOf, formatEmqxHash, importedHash, type WantedUser } from "../../../security/authentication/mod.ts";
 import { parseTable, type UserWithPassword } from "../../http/mod.ts";
 import { counted } from "../output/counted.ts";
-import { type Term, termsOfBackup } from "./mnesia-backup.ts";
+import { EmqxRestrictions } from "./emqx-restrictions.ts";
+import { hoconSection } from "./emqx-syntax.ts";
+import { countRows, elementsOf, type Term, termsOfBackup } from "./mnesia-backup.ts";
 import { filesOfArchive } from "./tar-archive.ts";
 
 /** The users, and what works differently after the import. */
 export interface EmqxUsers {
   readonly users: readonly UserWithPassword[];
   readonly warnings: readonly string[];
+  /** Absent for a file that has only users. */
+  readonly rest?: ExportRest | undefined;
+  readonly superusers: readonly WantedUser[];
+}
+
+/** What an export has besides its users. */
+export interface ExportRest {
+  readonly restrictions: EmqxRestrictions;
+  /** The acknowledged messages, which are not imported. */
+  readonly messages: string[];
+  /** The other content that is not imported. */
+  readonly others: string[];
 }
 
 interface Export {
@@ -21,13 +35,23 @@ interface Export {
   /** The algorithm, as in `--emqx-hash`, if the file names it. */
   readonly hash?: string | undefined;
   readonly warnings?: readonly string[];
+  readonly rest?: ExportRest;
 }
 
-/** Twice the limit of an import. Parsing more would only use up memory. */
-const usersMax = 200_000;
+/** Parsing more would only use up memory. */
+const usersMax = 1_000_000;
 const valuesMax = 10 * usersMax;
 const settingsPath = /^(?:\.\/)?[^/]*\/?cluster\.hocon$/;
 const usersPath = /mnesia\/emqx_\w*authn_\w+$/;
+const rulesPath = /mnesia\/emqx_acl$/;
+const bansPath = /mnesia\/emqx_banned(?:_rules)?$/;
+const tablePath = /mnesia\/\w+$/;
+const tableContents: Readonly<Record<string, string>> = {
+  emqx_retainer_message: "retained messages",
+  emqx_psk: "pre-shared keys",
+  emqx_app: "API keys",
+  emqx_admin: "dashboard users",
+};
 const byClientId = "EMQX identified users by client ID; these devices must now send their client ID as the user name";
 
 /**
@@ -45,7 +69,7 @@ export async function readEmqxUsers(bytes: Buffer, source: string, given?: strin
     const found =
       bytes[0] === 0x1f && bytes[1] === 0x8b ? await readArchive(bytes) : readText(decodeText(bytes), source);
     if (found === null && given === undefined) return null;
-    if (found === null || found.rows.length === 0)
+    if (found === null || (found.rows.length === 0 && !hasRestrictions(found)))
       throw new RangeError("there are no users of EMQX's built-in database");
     const hash = given ?? found.hash;
     const rows = found.rows.map((row) => (isMapping(row) ? row : {}));
@@ -53,16 +77,23 @@ export async function readEmqxUsers(bytes: Buffer, source: string, given?: strin
     const warnings = [...(found.warnings ?? [])];
     const superusers = users.filter((_, index) => /^(?:true|1)$/i.test(String(rows[index]?.["is_superuser"])));
     const names = superusers.slice(0, 10).map(({ userName }) => userName);
-    if (names.length > 0)
-      warnings.push(`access rules also apply to ${counted(superusers.length, "superuser")}: ${names.join(", ")}`);
+    const effect =
+      (found.rest?.restrictions.rules.length ?? 0) > 0
+        ? "the rules from EMQX allow all topics to"
+        : "access rules also apply to";
+    if (names.length > 0) warnings.push(`${effect} ${counted(superusers.length, "superuser")}: ${names.join(", ")}`);
     if (hash === undefined && users.some((user) => "passwordHash" in user && user.passwordHash.includes(",emqx,")))
       warnings.push(
         "the hashes are taken as MD5 or SHA; if EMQX used pbkdf2 or plain, repeat with --emqx-hash and --overwrite",
       );
-    return { users, warnings };
+    return { users, warnings, superusers, rest: found.rest };
   } catch (error) {
     throw error instanceof RangeError ? new AkasaError("file_malformed", `${source}: ${error.message}`) : error;
   }
+}
+
+function hasRestrictions({ rest }: Export): boolean {
+  return rest !== undefined && rest.restrictions.rules.length + rest.restrictions.bans.length > 0;
 }
 
 function userOf(
@@ -89,7 +120,7 @@ function userOf(
   if (algorithm === "plain") return { ...user, password: withoutSalt(bytesOf("password_hash"), salt).toString() };
   const [, digest = emqxDigestOf(hash) ?? "unknown", iterations = "0"] = algorithm?.split(",") ?? [];
   const stored = importedHash(
-    hash.startsWith("$2") ? hash : formatEmqxHash(digest.replace(/^sha$/, "sha1"), Number(iterations), salt, hash),
+    /[$,]/.test(hash) ? hash : formatEmqxHash(digest.replace(/^sha$/, "sha1"), Number(iterations), salt, hash),
   );
   if (stored === null || "wrong" in stored) throw wrong(`${stored?.wrong ?? "the hash is too short"}; see --emqx-hash`);
   return { ...user, ...stored };
@@ -117,50 +148,97 @@ function readText(text: string, source: string): Export | null {
     throw new RangeError("invalid JSON");
   }
   if (Array.isArray(json)) return { rows: json };
-  const { auth_mnesia: logins, data } = isMapping(json) ? json : {};
+  const { auth_mnesia: logins, acl_mnesia: rules, blacklist, data, ...sections } = isMapping(json) ? json : {};
   if (data !== undefined)
     throw new RangeError("the user list of EMQX's API has no passwords; run emqx ctl data export");
-  const entries = Array.isArray(logins) ? logins.filter(isMapping) : [];
+  const entries = mappingsIn(logins);
+  const restrictions = new EmqxRestrictions();
+  restrictions.addVersion4(mappingsIn(rules), mappingsIn(blacklist));
+  const others = Object.entries(sections).flatMap(([name, list]) =>
+    mappingsIn(list).length > 0 ? [`${name}: ${mappingsIn(list).length}`] : [],
+  );
   const rows = entries.map(({ login, password }) => {
     // EMQX 4 stores four bytes of salt before the hash.
     const stored = Buffer.from(typeof password === "string" ? password : "", "base64");
     return { user_id: login, salt: stored.subarray(0, 4), password_hash: stored.subarray(4) };
   });
-  return { rows, warnings: entries.some(({ type }) => type === "clientid") ? [byClientId] : [] };
+  return {
+    rows,
+    rest: { restrictions, messages: [], others },
+    warnings: entries.some(({ type }) => type === "clientid") ? [byClientId] : [],
+  };
 }
 
 async function readArchive(bytes: Buffer): Promise<Export> {
+  const rest: ExportRest = { restrictions: new EmqxRestrictions(), messages: [], others: [] };
   const rows: object[] = [];
+  let rules: (readonly Term[])[] = [];
   let [skipped, settings] = [0, ""];
-  for await (const [path, content] of filesOfArchive(bytes, [settingsPath, usersPath])) {
-    if (settingsPath.test(path)) settings = authenticatorIn(content.toString());
-    if (!usersPath.test(path)) continue;
-    for (const term of termsOfBackup(content)) {
-      const [table, key, password_hash, salt, is_superuser] = elementsOf(term);
-      if (table === "log_header" || table === "schema") continue;
-      const [user_id, chain, namespace] = elementsOf(key).toReversed();
-      // The users of one listener or gateway would gain access to all listeners.
-      if (chain !== "mqtt:global" || /scram\w*$/.test(path)) skipped++;
-      else if ([user_id, namespace, password_hash, salt, is_superuser].some((value) => elementsOf(value).length > 0))
-        throw new RangeError("a user has a list in place of a string");
-      else rows.push({ user_id, namespace, password_hash, salt, is_superuser });
-      if (rows.length > usersMax) throw new RangeError("the archive has too many users for one import");
-    }
+  for await (const [path, content] of filesOfArchive(
+    bytes,
+    [settingsPath, usersPath, rulesPath, bansPath],
+    tablePath,
+  )) {
+    if (content === null) addTable(rest, path, null);
+    else if (settingsPath.test(path)) settings = content.toString();
+    else if (rulesPath.test(path)) rules = [...rowsOf(content)];
+    else if (bansPath.test(path)) for (const row of rowsOf(content)) rest.restrictions.addBan(row[1], row[5]);
+    else if (usersPath.test(path)) skipped += addUsers(rows, path, content);
+    else addTable(rest, path, countRows(content));
   }
-  const setting = (name: string): string | undefined =>
-    new RegExp(`\\b${name}"?\\s*[=:]\\s*"?(\\w+)`).exec(settings)?.[1];
-  const hash = setting("name") === "pbkdf2" ? `pbkdf2,${setting("mac_fun")},${setting("iterations")}` : setting("name");
-  const warnings = setting("user_id_type") === "clientid" ? [byClientId] : [];
+  rest.restrictions.addSources(hoconSection(settings, "authorization"), rules);
+  const authenticators = mappingsIn([hoconSection(settings, "authentication")].flat());
+  const own = authenticators.find(
+    ({ backend, mechanism }) => backend === "built_in_database" && mechanism === "password_based",
+  );
+  for (const { backend, mechanism } of authenticators.filter((each) => each !== own))
+    rest.others.push(`the authenticator ${String(mechanism === "password_based" ? backend : mechanism)}`);
+  if (own?.["enable"] === "false")
+    rest.restrictions.unenforced.push("the built-in database was disabled, so its users could not log in");
+  if (/^\s*mountpoint = (?!"")/m.test(settings))
+    rest.restrictions.unenforced.push("the mountpoint of a listener or gateway");
+  const sections = settings.match(/^(?!authentication|authorization)\w+/gm) ?? [];
+  if (sections.length > 0) rest.others.push(`the settings ${sections.join(", ")}`);
+  const { name, mac_fun, iterations } = (mappingsIn([own?.["password_hash_algorithm"]])[0] ?? {}) as Record<
+    string,
+    string
+  >;
+  const warnings = own?.["user_id_type"] === "clientid" ? [byClientId] : [];
   if (skipped > 0) warnings.push(`skipped ${counted(skipped, "user")} of SCRAM, of gateways or of single listeners`);
-  return { rows, hash, warnings };
+  return { rows, hash: name === "pbkdf2" ? `pbkdf2,${mac_fun},${iterations}` : name, warnings, rest };
 }
 
-function elementsOf(term: Term | undefined): readonly Term[] {
-  return Array.isArray(term) ? (term as readonly Term[]) : [];
+/** Returns the number of skipped users. */
+function addUsers(rows: object[], path: string, content: Buffer): number {
+  let skipped = 0;
+  for (const [, key, password_hash, salt, is_superuser] of rowsOf(content)) {
+    const [user_id, chain, namespace] = elementsOf(key).toReversed();
+    // The users of one listener or gateway would gain access to all listeners.
+    if (chain !== "mqtt:global" || /scram\w*$/.test(path)) skipped++;
+    else if ([user_id, namespace, password_hash, salt, is_superuser].some((value) => elementsOf(value).length > 0))
+      throw new RangeError("a user has a list in place of a string");
+    else rows.push({ user_id, namespace, password_hash, salt, is_superuser });
+    if (rows.length > usersMax) throw new RangeError(`the archive has more than ${usersMax} users`);
+  }
+  return skipped;
 }
 
-/** Returns the settings of the built-in password database, relying on the indentation with which EMQX writes them. */
-function authenticatorIn(hocon: string): string {
-  const entries = /^authentication\b.*?^[\]}]/ms.exec(hocon)?.[0].split(/^ {2}\{/m) ?? [];
-  return entries.find((entry) => entry.includes("built_in_database") && entry.includes("password_based")) ?? "";
+/** Notes a table that is not imported. @param count null if the table is too large to read */
+function addTable({ restrictions, messages, others }: ExportRest, path: string, count: number | null): void {
+  const table = path.slice(path.lastIndexOf("/") + 1);
+  if (count === 0) return;
+  const text = `${tableContents[table] ?? `rows of the table ${table}`}: ${count ?? "too many to count"}`;
+  if (/acl|authz|banned/.test(table)) restrictions.unenforced.push(text);
+  else if (/message|delayed/.test(table)) messages.push(text);
+  else others.push(text);
+}
+
+function rowsOf(table: Buffer): Iterable<readonly Term[]> {
+  return termsOfBackup(table)
+    .map(elementsOf)
+    .filter(([name]) => name !== "log_header" && name !== "schema");
+}
+
+function mappingsIn(list: unknown): Record<string, unknown>[] {
+  return Array.isArray(list) ? list.filter(isMapping) : [];
 }

@@ -1,6 +1,5 @@
 // The register of users, for commands that change its files without a running broker.
 
-import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { managedFolder } from "../../../foundation/config/mod.ts";
 import { loadSigning } from "../../../network/ca/mod.ts";
@@ -20,7 +19,7 @@ import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 import { configOfStopped } from "../stopped-config.ts";
 
-export { fileChanges, removeAccess, revokeAccess, sourcesBeside } from "../../http/mod.ts";
+export { fileChanges, noSources, placeUsers, removeAccess, revokeAccess, sourcesBeside } from "../../http/mod.ts";
 
 /** Runs the operations of the API's file thread in this process. On a cluster node, changes apply on all nodes. */
 export async function withRegister<Result>(
@@ -53,8 +52,8 @@ export async function withRegister<Result>(
 /** Returns the sources for `--path`. The configured listeners decide which tenants' users own certificates. */
 export function sourcesOfFile(path: string): RegisterSources {
   const sources = sourcesBeside(path);
-  if (sources.deviceCa === null || !existsSync(sources.deviceCa)) return sources;
-  return { ...sources, listeners: configuredSources(resolve(path, "..", ".."))?.listeners ?? [] };
+  const configured = sources.deviceCa === null ? null : configuredSources(resolve(path, "..", ".."));
+  return configured === null ? sources : { ...configured, secrets: sources.secrets, declared: [] };
 }
 
 /** Returns null if the configuration of the data directory is in none of the usual places. */

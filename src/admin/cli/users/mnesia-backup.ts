@@ -1,13 +1,13 @@
 // Reads a Mnesia backup, in which EMQX exports a table: a `disk_log` file of terms in Erlang's external format.
 
-/** An atom is a string, a binary is a buffer, and a tuple, list or map is an array. Numbers are not needed. */
-export type Term = string | Buffer | null | readonly Term[];
+/** An atom is a string, a binary is a buffer, and a tuple, list or map is an array. */
+export type Term = string | Buffer | number | readonly Term[];
 
 const [fileMagic, itemMagic, termVersion] = [0x01_02_03_04, 0x62_57_4c_41, 131];
 /** From this size on, an MD5 digest precedes the term. */
 const digestFromBytes = 65_528;
-/** A user has about ten values, and the schema of a table a few hundred. */
-const valuesPerTermMax = 10_000;
+/** A user has about ten values, and each access rule of a user up to twenty. */
+const valuesPerTermMax = 200_000;
 
 /** @throws RangeError if the file is damaged */
 export function* termsOfBackup(file: Buffer): Generator<Term> {
@@ -24,16 +24,16 @@ export function* termsOfBackup(file: Buffer): Generator<Term> {
     while (terms.length < count) terms.push(term());
     return terms;
   };
-  const skip = (count: number): null => {
-    take(count);
-    return null;
+  const bigInteger = (length: number): number => {
+    const sign = integer(1) === 0 ? 1 : -1;
+    return sign * take(length).reduceRight((sum, byte) => sum * 256 + byte, 0);
   };
   const readers: Readonly<Record<number, () => Term>> = {
     // Numbers
-    70: () => skip(8),
-    97: () => skip(1),
-    98: () => skip(4),
-    110: () => skip(integer(1) + 1),
+    70: () => take(8).readDoubleBE(),
+    97: () => integer(1),
+    98: () => take(4).readInt32BE(),
+    110: () => bigInteger(integer(1)),
     // Atoms and strings
     100: () => take(integer(2)).toString("latin1"),
     107: () => take(integer(2)).toString("latin1"),
@@ -42,10 +42,10 @@ export function* termsOfBackup(file: Buffer): Generator<Term> {
     119: () => take(integer(1)).toString(),
     // A binary
     109: () => take(integer(4)),
-    // A tuple, the empty list, a list with its tail, and a map
+    // A tuple, the empty list, a list without its tail, and a map
     104: () => several(integer(1)),
     106: () => [],
-    108: () => several(integer(4) + 1),
+    108: () => several(integer(4) + 1).slice(0, -1),
     116: () => several(integer(4) * 2),
   };
   const term = (): Term => {
@@ -61,4 +61,19 @@ export function* termsOfBackup(file: Buffer): Generator<Term> {
     values = 0;
     yield term();
   }
+}
+
+/** Counts the rows without decoding them. The first two terms are the header and the schema. */
+export function countRows(file: Buffer): number {
+  let terms = 0;
+  for (let at = 8; at + 8 <= file.length; terms++) {
+    const size = file.readUInt32BE(at);
+    at += 8 + size + (size >= digestFromBytes ? 16 : 0);
+  }
+  return Math.max(0, terms - 2);
+}
+
+/** Returns the elements of a tuple or list, and nothing for another term. */
+export function elementsOf(term: Term | undefined): readonly Term[] {
+  return Array.isArray(term) ? (term as readonly Term[]) : [];
 }

@@ -8,17 +8,19 @@ const mebibyte = 1024 * 1024;
 /** Bounds the time. */
 const unpackedBytesMax = 1024 * mebibyte;
 /** Bounds the memory. */
-const wantedBytesMax = 64 * mebibyte;
+const wantedBytesMax = 256 * mebibyte;
 const incomplete = "expected a complete tar archive";
 
 /**
  * Yields the files whose paths match a pattern.
+ * @param optional further files, whose content is null if they are too large
  * @throws RangeError if the archive is damaged or too large
  */
 export async function* filesOfArchive(
   compressed: Buffer,
   patterns: readonly RegExp[],
-): AsyncGenerator<[path: string, content: Buffer]> {
+  optional: RegExp,
+): AsyncGenerator<[path: string, content: Buffer | null]> {
   await using chunks = unpack(compressed);
   let rest: Buffer = Buffer.alloc(0);
   /** Returns fewer than `count` only at the end of the archive. */
@@ -48,10 +50,10 @@ export async function* filesOfArchive(
     if (isWanted) wantedBytes += size;
     if (wantedBytes > wantedBytesMax)
       throw new RangeError(`the files to import have more than ${wantedBytesMax / mebibyte} MiB`);
-    const content = isWanted ? Buffer.alloc(size) : null;
+    const content = isWanted || (optional.test(path) && size <= wantedBytesMax) ? Buffer.alloc(size) : null;
     if ((await read(size, content)) < size) throw new RangeError(incomplete);
     await read(Math.ceil(size / blockBytes) * blockBytes - size, null);
-    if (content !== null) yield [path, content];
+    if (isWanted || optional.test(path)) yield [path, content];
   }
   // The checksum is at the end.
   await read(Infinity, null);

@@ -78,7 +78,10 @@ describe("/api/v1/users", () => {
     assert.equal(await codeOf("one"), 0);
     assert.equal((await put("two")).status, 204);
     assert.deepEqual([await codeOf("one"), await codeOf("two")], [0x86, 0]);
-    assert.deepEqual((await api.json("/users"))["items"], [{ userName: "ann/é" }]);
+    assert.match(
+      JSON.stringify((await api.json("/users"))["items"]),
+      /^\[\{"userName":"ann\/é","lastConnectedAt":"[^"]+"\}\]$/,
+    );
     assert.equal((await api.request(user, { method: "DELETE" })).status, 204);
     assert.equal(await codeOf("two"), 0x86);
     assert.match(await kindOf(api.request(user, { method: "DELETE" })), /^404 user-not-found: /);

@@ -15,10 +15,20 @@ import {
 } from "../../../security/authentication/mod.ts";
 import { systemClock, AkasaError } from "../../../foundation/base/mod.ts";
 import { addAccount, changeAccount, listAccounts } from "./account-changes.ts";
+import { planCertificates, planSecrets } from "../register/credential-plans.ts";
+import { holdersInTenant, planRemovals, planRevocation } from "../register/removal-plans.ts";
 import { registerFiles } from "../register/register-files.ts";
 import { problemInFile } from "./file-problems.ts";
 import { removeTenantCredentials } from "./tenant-credentials.ts";
-import { hiddenRules, mayPublish, previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
+import {
+  hiddenRules,
+  isMosquittoFile,
+  mayPublish,
+  previewRules,
+  readText,
+  writeRule,
+  writeRules,
+} from "./rule-changes.ts";
 
 /** Arguments for setting a user's password. */
 export interface PasswordArgs extends WantedUser {
@@ -77,11 +87,17 @@ const userAndBanChanges = {
 } as const;
 
 interface OtherChanges {
+  readonly planCertificates: typeof planCertificates;
+  readonly planSecrets: typeof planSecrets;
+  readonly planRemovals: typeof planRemovals;
+  readonly planRevocation: typeof planRevocation;
+  readonly holdersInTenant: typeof holdersInTenant;
   readonly readText: typeof readText;
   readonly writeRules: typeof writeRules;
   readonly writeRule: typeof writeRule;
   readonly previewRules: typeof previewRules;
   readonly hiddenRules: typeof hiddenRules;
+  readonly isMosquittoFile: typeof isMosquittoFile;
   readonly mayPublish: typeof mayPublish;
   readonly listAccounts: typeof listAccounts;
   readonly addAccount: typeof addAccount;
@@ -97,12 +113,18 @@ interface OtherChanges {
 export const fileChanges: typeof userAndBanChanges & typeof registerFiles & OtherChanges = {
   ...userAndBanChanges,
   ...registerFiles,
+  planCertificates,
+  planSecrets,
+  planRemovals,
+  planRevocation,
+  holdersInTenant,
   readText,
   writeRules,
   writeRule,
   previewRules,
   hiddenRules,
   mayPublish,
+  isMosquittoFile,
   listAccounts,
   addAccount,
   changeAccount,

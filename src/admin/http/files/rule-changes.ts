@@ -144,6 +144,11 @@ export function mayPublish({ path, format, fallback, user }: RuleFile & { readon
   return mayPublishAnything(readRuleFile(path, { format, fallback }), user, fallback ?? "deny");
 }
 
+/** True if an access file has the format of mosquitto. */
+export function isMosquittoFile({ file, format }: Pick<RuleFile, "format"> & { readonly file: string }): boolean {
+  return isMosquittoText(readTextFile(file, { bytesMax: Infinity }), format);
+}
+
 function withEdit(text: string, edit: RuleEdit, { path, format }: RuleFile): EditedRules | RefusedEdit {
   if (isMosquittoText(text, format)) return { ok: false, field: "format" };
   const edited = editRules(text, edit);

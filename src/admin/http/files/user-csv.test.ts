@@ -56,7 +56,7 @@ it("a password that could be misread is an error that names its line and does no
   for (const cell of ["", " hunter", "hunter,", 'hunter"2', '"hunter\n2"', "1.23457E+11"]) {
     assert.throws(() => parsePasswordList(`user_name,password\na,${cell}`, "x"), /x: line 2: (?!.*hunter)/);
   }
-  for (const header of ["a,hunter", "user_id,password_hash", "user,password,secret"]) {
+  for (const header of ["a,hunter", "user_id,digest", "user,password,secret"]) {
     assert.throws(() => parsePasswordList(`${header}\nb,c`, "x"), /line 1: the first row must be a header/);
   }
 });
@@ -98,5 +98,17 @@ it("parsing stops in a list that is far too long for an import", () => {
   assert.throws(
     () => parsePasswordList(`user_name,password\n${"a,b\n".repeat(300_000)}`, "x"),
     /line 2\d{5}: too many/,
+  );
+});
+
+it("with a column password_hash, no password is taken for a hash, and no hash for a password", () => {
+  const hash = `$2b$04$${"a".repeat(53)}`;
+  assert.deepEqual(parsePasswordList(`user_name,password,password_hash\na,${hash},\nb,,${hash}\n`, "x"), [
+    { userName: "a", password: hash },
+    { userName: "b", passwordHash: `imported,${hash}` },
+  ]);
+  assert.throws(
+    () => parsePasswordList(`user_name,password_hash\na,${"ab".repeat(32)}`, "x"),
+    /line 2: .*no known hash/,
   );
 });

@@ -13,7 +13,6 @@ const misnamedTenantColumn = new RegExp(
 
 /** A parsed cell needs about a hundred bytes, so a limit on the size of the text does not bound the memory. */
 const cellsMax = 3_000_000;
-/** Twice the limit of an import. */
 const importedRowsMax = 200_000;
 const namesMax = 1_000_000;
 
@@ -77,8 +76,8 @@ export function parseUserList(text: string, source: string, options: UserListOpt
 export type UserWithPassword = WantedUser & ({ readonly password: string } | { readonly passwordHash: string });
 
 /**
- * Parses a table with the columns `user_name`, `password` or `secret`, and optionally `tenant`. A password cell may
- * hold a hash. Errors never quote a password.
+ * Parses a table with the columns `user_name`, `password`, `secret` or `password_hash`, and optionally `tenant`.
+ * Without a column for hashes, a password cell may hold a hash. Errors never quote a password.
  *
  * @throws AkasaError `file_malformed`
  */
@@ -94,8 +93,13 @@ export function parsePasswordList(text: string, source: string, options: UserLis
   };
   // Beside `user_name`, a column `name` describes the device.
   const nameAt = columnOf(/^user[ _-]?name$/, /^user(?:[ _-]?id)?$/, nameColumn);
-  const passwordAt = columnOf(/^(?:password|secret)$/);
-  const problem = headerProblem(header.with(passwordAt, ""), nameAt, options);
+  const passwordAt = columnOf(/^(?:password|secret)$/, /^password_hash$/);
+  const hashAt = header.indexOf("password_hash");
+  const problem = headerProblem(
+    header.map((cell, at) => (at === passwordAt || at === hashAt ? "" : cell)),
+    nameAt,
+    options,
+  );
   if (problem !== null) throw malformed(first?.number ?? 1, problem);
   if (header.includes("salt")) {
     throw malformed(
@@ -109,10 +113,12 @@ export function parsePasswordList(text: string, source: string, options: UserLis
   return rows.map((given) => {
     const row = isPadded ? withoutPadding(given) : given;
     const isHeader = [nameAt, passwordAt].every((at) => row.cells[at]?.toLowerCase() === header[at]);
-    const wrong = isHeader ? "only the first row can be a header" : passwordProblem(row, header, passwordAt);
+    const secretAt = hashAt >= 0 && (row.cells[passwordAt] ?? "") === "" ? hashAt : passwordAt;
+    const wrong = isHeader ? "only the first row can be a header" : passwordProblem(row, header, secretAt);
     if (wrong !== null) throw malformed(row.number, wrong);
-    const password = row.written[passwordAt]?.text ?? "";
-    const hash = importedHash(password);
+    const password = row.written[secretAt]?.text ?? "";
+    const hash = hashAt < 0 || secretAt === hashAt ? importedHash(password) : null;
+    if (hash === null && secretAt === hashAt) throw malformed(row.number, "password_hash has no known hash format");
     if (hash !== null && "wrong" in hash) {
       const advice = "if it is a password, use akasa users add";
       throw malformed(row.number, `the password is a hash that cannot be imported (${hash.wrong}); ${advice}`);

@@ -1,35 +1,41 @@
 // Reads and changes the files of the register. The API runs these functions in its file thread.
 
 import { existsSync } from "node:fs";
-import { basename } from "node:path";
-import { noUsersLine, systemClock } from "../../../foundation/base/mod.ts";
+import { finishNow, noUsersLine, systemClock } from "../../../foundation/base/mod.ts";
 import {
+  certificateInUse,
   currentCrl,
+  defaultDeviceDays,
   type DeviceRecord,
   DeviceRecords,
+  type Holder,
+  isDue,
   type IssuedCertificate,
+  type IssuedEntry,
+  keyOfTemplate,
   type KeyType,
+  keyTypeOf,
   loadSigning,
+  longestLived,
   readAuthority,
   recordIssued,
   type Revocation,
   type RevocationResult,
   updateCrl,
 } from "../../../network/ca/mod.ts";
-import { serialOfLine } from "../../../network/listener/mod.ts";
 import {
   changeUserFile,
   declaredNames,
+  keyOfLine,
   type ListedUser,
   listUsers,
-  keyOfLine,
-  type MisplacedUser,
-  misplacedUsers,
+  parsePasswords,
   type SecretFile,
   splitUserKey,
   userKey,
 } from "../../../security/authentication/mod.ts";
-import { certifiedTenants, type RegisterSources } from "./register-sources.ts";
+import type { RegisterSources } from "./register-sources.ts";
+import { deviceRecordsOf, holdersOf, userOf } from "./user-records.ts";
 
 /** A user with its credentials, but without any secret. */
 export interface RegisteredUser extends ListedUser {
@@ -52,19 +58,18 @@ export interface UserQuery {
   readonly tenant?: string | undefined;
   /** Only the users of exactly this name. */
   readonly userName?: string;
+  /** Only the users whose certificate in use is due for renewal, by these last logins of serial numbers. */
+  readonly expiringBy?: ReadonlyMap<string, number> | undefined;
 }
 
 /** The arguments for a new certificate. */
 interface CertificateOrder {
   readonly folder: string;
-  readonly name: string;
-  readonly days: number;
-  readonly keyType: KeyType;
+  readonly user: Holder;
+  /** The defaults are those of the user's last certificate. */
+  readonly days?: number;
+  readonly keyType?: KeyType;
   readonly csr?: string;
-}
-
-function recordsOf({ deviceCa }: RegisterSources): DeviceRecords | null {
-  return deviceCa === null ? null : DeviceRecords.read(deviceCa, systemClock.wallTime());
 }
 
 /** Returns the key that declares each user. The first key wins, as it does for a login. */
@@ -74,38 +79,43 @@ function declaredUsers({ declared }: RegisterSources): Map<string, string> {
   );
 }
 
-function registeredUsers({ path, sources, ...page }: UserQuery): RegisteredUser[] {
-  const [records, declared, tenants] = [recordsOf(sources), declaredUsers(sources), certifiedTenants(sources)];
-  const users: RegisteredUser[] = path === null ? [] : listUsers(path, page);
-  const owners = new Set(users.filter(({ tenant }) => tenants.includes(tenant)).map(({ userName }) => userName));
-  const [[after], search] = [splitUserKey(page.after ?? ""), page.search?.toLowerCase() ?? ""];
-  // A name whose certificates are all revoked has no access, and is no longer a user.
-  const certified = [...(records?.byName.keys() ?? [])].filter((name) => records?.expiryOf(name) !== null);
-  for (const userName of page.tenant ? [] : new Set([...declared.keys(), ...certified])) {
-    const isWanted =
-      userName > after && userName === (page.userName ?? userName) && userName.toLowerCase().includes(search);
-    if (isWanted && !owners.has(userName))
-      users.push(declared.has(userName) ? { userName } : { userName, hasSecret: false });
+function registeredUsers({ path, sources, expiringBy, ...page }: UserQuery): RegisteredUser[] {
+  const [records, declared] = [deviceRecordsOf(sources), declaredUsers(sources)];
+  const limit = expiringBy === undefined ? page.limit : Infinity;
+  const users: RegisteredUser[] = path === null ? [] : listUsers(path, { ...page, limit });
+  const listed = new Set(users.flatMap((user) => holdersOf(sources, user)).map(keyOf));
+  const others: RegisteredUser[] = [
+    ...Array.from(declared.keys(), (userName) => ({ userName })),
+    ...Array.from(records?.holders() ?? [], (holder) => ({ ...userOf(holder), hasSecret: false as const })),
+  ];
+  for (const user of others) {
+    if (isOnPage(user, page) && !listed.has(keyOf(user))) users.push(user);
+    listed.add(keyOf(user));
   }
-  users.sort((one, other) => (userKey(one.userName, one.tenant) < userKey(other.userName, other.tenant) ? -1 : 1));
-  return Array.from(users.slice(0, page.limit), (user) => {
-    const certificates = tenants.includes(user.tenant) ? records?.byName.get(user.userName) : undefined;
+  users.sort((one, other) => (keyOf(one) < keyOf(other) ? -1 : 1));
+  const withCredentials = (user: RegisteredUser): RegisteredUser => {
+    const certificates = holdersOf(sources, user).flatMap((holder) => records?.of(holder) ?? []);
     const declaredBy = declared.get(user.userName);
-    return { ...user, ...(certificates && { certificates }), ...(declaredBy === undefined ? {} : { declaredBy }) };
-  });
+    return {
+      ...user,
+      ...(certificates.length > 0 && { certificates }),
+      ...(declaredBy !== undefined && { declaredBy }),
+    };
+  };
+  const isWanted = ({ certificates = [] }: RegisteredUser): boolean =>
+    expiringBy === undefined || isDue(certificateInUse(certificates, expiringBy), systemClock.wallTime());
+  return users.values().map(withCredentials).filter(isWanted).take(page.limit).toArray();
 }
 
-/** Recognizes a serial number, a file name or another spelling in place of a device's name. */
-function hintFor(given: string, records: readonly DeviceRecord[]): string {
-  const [asSerial, asName] = [
-    serialOfLine(given),
-    basename(given)
-      .replace(/\.(?:crt|key|pem)$/, "")
-      .toLowerCase(),
-  ];
-  if (records.some(({ serial }) => serial === asSerial)) return " (for a serial number, use --serial)";
-  const similar = records.find(({ name }) => name.toLowerCase() === asName);
-  return similar === undefined ? "" : ` (did you mean ${similar.name}?)`;
+function isOnPage({ userName, tenant = "" }: Holder, page: Omit<UserQuery, "path" | "sources">): boolean {
+  const [afterName, afterTenant] = splitUserKey(page.after ?? "");
+  const isAfter = userName === afterName ? tenant > (afterTenant ?? tenant) : userName > afterName;
+  const isSelected = userName === (page.userName ?? userName) && tenant === (page.tenant ?? tenant);
+  return isAfter && isSelected && userName.toLowerCase().includes(page.search?.toLowerCase() ?? "");
+}
+
+function keyOf({ userName, tenant }: Holder): string {
+  return userKey(userName, tenant);
 }
 
 /** The operations on the register. Each operation that has a `path` reads or changes that file. */
@@ -130,26 +140,11 @@ export const registerFiles = {
     return [...declaredUsers(sources)].find(([name]) => wanted.has(name)) ?? null;
   },
 
-  /** Returns the state of a name's best certificate, or null if the device CA does not know the name. */
-  certificateState: ({ sources, name }: { sources: RegisterSources; name: string }): DeviceRecord["state"] | null => {
-    const records = recordsOf(sources);
-    if (records?.knows(name) !== true) return null;
-    const expiry = records.expiryOf(name);
-    return expiry === null ? "revoked" : expiry < systemClock.wallTime() ? "expired" : "valid";
-  },
-
-  findMisplaced: ({ sources, names }: { sources: RegisterSources; names: readonly string[] }): MisplacedUser[] =>
-    misplacedUsers(sources, names),
-
-  /** Describes the first name or serial number that no listed certificate has. Returns null if all are listed. */
-  findUnlisted: ({ sources, names, serials }: Revocation & { sources: RegisterSources }): string | null => {
-    const all = recordsOf(sources)?.all ?? [];
-    const listedNames = new Set(all.map((record) => record.name));
-    const listedSerials = new Set(all.map((record) => record.serial));
-    const name = names.find((each) => !listedNames.has(each));
-    if (name !== undefined) return `the name ${name}${hintFor(name, all)}`;
-    const serial = serials.find((each) => !listedSerials.has(each));
-    return serial === undefined ? null : `the serial number ${serial}`;
+  /** Returns the state of a user's best certificate, or null if the device CA does not know the user. */
+  certificateState: ({ sources, user }: { sources: RegisterSources; user: Holder }): DeviceRecord["state"] | null => {
+    const [records, holders] = [deviceRecordsOf(sources), holdersOf(sources, user)];
+    if (records === null || !holders.some((holder) => records.knows(holder))) return null;
+    return longestLived(holders.flatMap((holder) => records.of(holder)))?.state ?? "revoked";
   },
 
   /** Returns the keys that the file had. A file without these users is not written, so it may be read-only. */
@@ -166,26 +161,54 @@ export const registerFiles = {
           return !wanted.has(key);
         });
         if (!kept.some((line) => keyOfLine(line, file) !== null)) kept.unshift(`${noUsersLine}\n`);
-        return removed.size === 0 ? null : kept.join("");
+        if (removed.size === 0) return null;
+        // The broker would keep the previous users of an invalid file.
+        if (file.format === "passwords") finishNow(parsePasswords(text, file.path));
+        return kept.join("");
       },
     );
     return [...removed];
   },
 
-  signCertificate: async ({ folder, name, days, keyType, csr }: CertificateOrder): Promise<IssuedCertificate> => {
+  signCertificate: async ({ folder, user, days, keyType, csr }: CertificateOrder): Promise<IssuedCertificate> => {
     const { issueDevice, keyOfRequest, newKey } = await loadSigning();
-    const key = await (csr === undefined ? newKey(keyType) : keyOfRequest("csr", Buffer.from(csr)));
     const now = systemClock.wallTime();
-    return issueDevice(readAuthority(folder), {
-      name,
+    const records = new DeviceRecords(folder, now);
+    const template = records.templateFor(user);
+    const key = await (csr === undefined
+      ? newKey(keyType ?? keyTypeOf(template))
+      : keyOfRequest("csr", Buffer.from(csr)));
+    const subject = {
+      name: user.userName,
+      tenant: user.tenant,
       key,
-      days,
-      now,
-      serial: new DeviceRecords(folder, now).serialFor(name),
-    });
+      days: days ?? template?.days ?? defaultDeviceDays,
+    };
+    return issueDevice(readAuthority(folder), { ...subject, now, serial: records.serialFor(user) });
   },
 
-  recordIssued: ({ path, record }: { path: string; record: DeviceRecord }): void => recordIssued(path, [record]),
+  /** Returns null for each user whose key is not recorded. */
+  signRenewals: async ({
+    folder,
+    users,
+  }: {
+    folder: string;
+    users: readonly Holder[];
+  }): Promise<(IssuedCertificate | null)[]> => {
+    const { issueDevice } = await loadSigning();
+    const now = systemClock.wallTime();
+    const [records, authority] = [new DeviceRecords(folder, now), readAuthority(folder)];
+    const renew = async (user: Holder): Promise<IssuedCertificate | null> => {
+      const template = records.templateFor(user) ?? records.templateFor({ userName: user.userName });
+      if (template === null) return null;
+      const subject = { name: user.userName, tenant: user.tenant, key: keyOfTemplate(template), days: template.days };
+      return issueDevice(authority, { ...subject, now, serial: records.serialFor(user) });
+    };
+    return Promise.all(users.map(renew));
+  },
+
+  recordIssued: ({ path, entries }: { path: string; entries: readonly IssuedEntry[] }): void =>
+    recordIssued(path, entries),
 
   recordRevoked: ({ path, folder, ...wanted }: Revocation & { path: string; folder: string }): RevocationResult =>
     new DeviceRecords(folder, systemClock.wallTime(), path).revoke(path, wanted),

@@ -1,4 +1,4 @@
-// The register of users is not a file. It joins, by name, all places in which the broker keeps credentials of clients.
+// The places in which the broker keeps credentials of clients.
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
@@ -10,6 +10,7 @@ import {
   managedFolder,
   namedAuthenticators,
 } from "../../../foundation/config/mod.ts";
+import { authorityFiles } from "../../../network/ca/mod.ts";
 import {
   type DeclaredUsers,
   loginTenantsOf,
@@ -22,16 +23,32 @@ export interface RegisterSources extends TenantSources {
   readonly declared: readonly DeclaredUsers[];
   /** The folder of the device CA, which may not exist; null if it is unknown. */
   readonly deviceCa: string | null;
-  /**
-   * The listeners that accept the device CA. A certificate names no tenant, so it belongs to the user without a tenant,
-   * and to the users in the tenants of these listeners.
-   */
+  /** The listeners that accept the device CA. */
   readonly listeners: readonly {
     readonly name: string;
     readonly tenant: string | null;
     readonly isRequired: boolean;
   }[];
+  /** The listeners that take user names from certificates of other CAs, or from a proxy. */
+  readonly foreignListeners: readonly {
+    readonly name: string;
+    readonly tenant: string | null;
+    readonly hasTenantField: boolean;
+    readonly isProxied: boolean;
+  }[];
+  readonly canBan: boolean;
 }
+
+/** A register without any source. */
+export const noSources: RegisterSources = {
+  secrets: [],
+  loginTenants: [null],
+  declared: [],
+  deviceCa: null,
+  listeners: [],
+  foreignListeners: [],
+  canBan: false,
+};
 
 /** Returns the sources of a broker. */
 export function registerSourcesOf(config: Config): RegisterSources {
@@ -46,7 +63,19 @@ export function registerSourcesOf(config: Config): RegisterSources {
     const { tenant, revoked_file, fail_if_no_peer_cert: isRequired } = settings;
     if (resolve(revoked_file ?? "") === deviceListsIn(deviceCa).revoked) listeners.push({ name, tenant, isRequired });
   }
-  return { secrets: secretFilesOf(config), loginTenants: loginTenantsOf(config), declared, deviceCa, listeners };
+  const [secrets, loginTenants] = [secretFilesOf(config), loginTenantsOf(config)];
+  const canBan = config.bans_file !== null || config.cluster !== null;
+  return { secrets, loginTenants, declared, deviceCa, listeners, foreignListeners: foreignListenersOf(config), canBan };
+}
+
+function foreignListenersOf({ listeners, data_dir }: Config): RegisterSources["foreignListeners"] {
+  const { certFile } = authorityFiles(deviceCaFolderOf(data_dir));
+  return clientListeners(listeners).flatMap(({ name, settings }) => {
+    const { tenant, use_identity_as_username: identity, tenant_from_certificate: field, proxy_mode } = settings;
+    const isOwn = "ca_file" in settings && resolve(settings.ca_file ?? "") === certFile;
+    if (identity === null || identity === "psk" || isOwn) return [];
+    return [{ name, tenant, hasTenantField: field !== null, isProxied: proxy_mode === "TlsTermination" }];
+  });
 }
 
 /** Returns the sources that are known from a password file alone: a managed file has the device CA beside it. */
@@ -54,12 +83,7 @@ export function sourcesBeside(path: string): RegisterSources {
   const dataDirectory = resolve(path, "..", "..");
   const isManaged = resolve(path) === resolve(dataDirectory, managedFolder, "passwords");
   const deviceCa = isManaged ? deviceCaFolderOf(dataDirectory) : null;
-  return { secrets: [{ path, format: "passwords" }], loginTenants: [null], declared: [], deviceCa, listeners: [] };
-}
-
-/** Returns the tenants whose users own the certificates of their names. Undefined stands for no tenant. */
-export function certifiedTenants({ listeners }: RegisterSources): (string | undefined)[] {
-  return [undefined, ...listeners.flatMap(({ tenant }) => tenant ?? [])];
+  return { ...noSources, secrets: [{ path, format: "passwords" }], deviceCa };
 }
 
 /** True if there are users that no password file has. */

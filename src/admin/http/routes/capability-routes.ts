@@ -14,6 +14,7 @@ import { oneOf } from "../schemas/schema-types.ts";
 import { endsAnonymousAccess, setupSteps } from "../setup-advice.ts";
 import { backupObstacle } from "./backup-routes.ts";
 import { hasOtherUsers, registerSourcesOf } from "../register/register-sources.ts";
+import { trialCommands } from "../trial-commands.ts";
 
 const features = ["users", "access", "bans", "apiKeys", "logins", "flows", "rules"] as const;
 
@@ -47,6 +48,9 @@ const Capabilities = Type.Object(
     backup: Type.Boolean({ description: "This node stores data." }),
     advice: Type.Optional(
       Type.Array(Type.Ref("SetupAdvice"), { description: "For admins: how to enable each missing feature." }),
+    ),
+    trialCommands: Type.Optional(
+      Type.Array(Type.String(), { description: "For admins: shell commands that send and receive a first message." }),
     ),
     initCommand: Type.Optional(
       Type.String({ description: "For admins: the command that writes a first configuration." }),
@@ -89,7 +93,12 @@ export function addCapabilityRoutes(api: FastifyInstance, { broker, control }: C
           steps: setupSteps(control, feature),
           endsAnonymousAccess: endsAnonymousAccess(control, feature),
         }));
-      return { ...capabilities, advice, ...initCommandOf(control) };
+      return {
+        ...capabilities,
+        advice,
+        trialCommands: await trialCommands(control.current, broker),
+        ...initCommandOf(control),
+      };
     },
   );
 }

@@ -91,13 +91,13 @@ async function check(
   };
   const answer = await ask({});
   const listener = register?.sources.listeners.find(
-    (each) => each.name === (question.listener ?? each.name) && (each.tenant ?? undefined) === tenant,
+    (each) => each.name === (question.listener ?? each.name) && (each.tenant ?? tenant) === tenant,
   );
   // The state of a certificate reveals that its user exists.
   if (register === null || listener === undefined || question.checksUser !== true) return answer;
   const { sources, files } = register;
   const userName = question.userName ?? question.clientId;
-  const certificate = await files.call("certificateState", { sources, name: userName });
+  const certificate = await files.call("certificateState", { sources, user: { userName, tenant } });
   if (certificate === null) return answer;
   if (certificate === "valid")
     return answer.cause === "authentication" ? ask({ userName, listener: listener.name }) : answer;

@@ -5,9 +5,10 @@ import { passwordFilesOf } from "../../../security/authentication/mod.ts";
 import { tenantNamePattern } from "../../../foundation/base/mod.ts";
 import { type Config, namedAuthenticators } from "../../../foundation/config/mod.ts";
 import type { ResultOf } from "../../../server/operations/mod.ts";
-import { changingFile } from "../files/configured-files.ts";
+import { changingFile, registerOf } from "../files/configured-files.ts";
 import type { TenantCredentialsArgs } from "../files/tenant-credentials.ts";
 import { Problem } from "../problem.ts";
+import { type Register, revokeUsers } from "../register/remove-access.ts";
 import type { AccountDependencies } from "./account-routes.ts";
 import { endBansOfTenant } from "./ban-routes.ts";
 
@@ -21,7 +22,7 @@ const DeletedTenant = Type.Object(
     delayedMessages: Type.Integer(),
     flowMessages: Type.Integer({ description: "Queued messages and dead letters of flows." }),
     streams: Type.Integer({ description: "Streams and queues." }),
-    credentials: Type.Integer({ description: "Lines removed from the files of users, API keys and dashboard logins." }),
+    credentials: Type.Integer({ description: "Removed users, API keys and dashboard logins, and revoked devices." }),
   },
   { $id: "DeletedTenant" },
 );
@@ -79,7 +80,8 @@ async function deleteTenant(dependencies: AccountDependencies, tenant: string): 
   // The credentials go first, because the end of the deletion admits the tenant's name again.
   const suspension = await broker.call("suspendTenant", { tenant, suspended: true });
   if (!suspension.ok && suspension.cause !== "deleting") checked(suspension);
-  let credentials = 0;
+  // The certificates go before the secrets, which show the owner of a certificate that names no tenant.
+  let credentials = control === null ? 0 : await revokeDevices(registerOf(dependencies), tenant);
   for (const file of control === null ? [] : credentialFilesOf(control.current)) {
     const setting = "the tenant stays suspended until its lines are removed, so the setting";
     credentials += await changingFile(setting, thread.call("removeTenantCredentials", { ...file, tenant }));
@@ -90,6 +92,13 @@ async function deleteTenant(dependencies: AccountDependencies, tenant: string): 
   const deleted = { ...data, credentials };
   if (isKnown || Object.values(deleted).some((count) => count > 0)) return deleted;
   throw new Problem("tenant-not-found", `there is no tenant ${tenant}`);
+}
+
+/** Returns the number of devices. */
+async function revokeDevices(register: Register, tenant: string): Promise<number> {
+  const holders = await register.files.call("holdersInTenant", { sources: register.sources, tenant });
+  await revokeUsers(register, holders);
+  return holders.length;
 }
 
 function credentialFilesOf(config: Config): Omit<TenantCredentialsArgs, "tenant">[] {

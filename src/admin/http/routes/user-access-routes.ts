@@ -1,9 +1,11 @@
+import { resolve } from "node:path";
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import { readAnonymousFile } from "../../../security/authentication/mod.ts";
 import { tenantNamePattern } from "../../../foundation/base/mod.ts";
 import { clientListeners, type Config } from "../../../foundation/config/mod.ts";
 import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import { oneOf, orNull } from "../schemas/schema-types.ts";
 
 const config = { role: "admin" } as const;
 const allowed = Type.Boolean({ description: "Clients can connect without being a known user." });
@@ -16,6 +18,15 @@ const userParameter = Type.Object({ userName: Type.String({ description: "User n
 const userQuery = Type.Object(
   { tenant: Type.Optional(Type.String({ pattern: tenantNamePattern.source, description: "The user's tenant." })) },
   { additionalProperties: false },
+);
+
+const denyingRules = Type.Object(
+  {
+    file: orNull(Type.String(), { description: "Null if only acl.default denies." }),
+    format: oneOf(["akasa", "mosquitto"]),
+    ofListener: Type.Boolean({ description: "True if the routes below /access do not change the file." }),
+  },
+  { description: "If the user may not publish: the rules of the first listener." },
 );
 
 /** Registers the routes about what follows a new user: the end of anonymous access, and the user's rights. */
@@ -64,7 +75,7 @@ export function addUserAccessRoutes(api: FastifyInstance, files: ConfiguredFiles
         description: "Assumes the most favorable client ID, address and listener. Hooks are not evaluated.",
         params: userParameter,
         querystring: userQuery,
-        response: { 200: Type.Object({ mayPublish: Type.Boolean() }) },
+        response: { 200: Type.Object({ mayPublish: Type.Boolean(), rules: Type.Optional(denyingRules) }) },
       },
     },
     async ({ params: { userName }, query: { tenant } }) => {
@@ -77,7 +88,13 @@ export function addUserAccessRoutes(api: FastifyInstance, files: ConfiguredFiles
         )
           return { mayPublish: true };
       }
-      return { mayPublish: false };
+      const rules = clientListeners(listeners)[0]?.settings.acl ?? acl;
+      const file = rules.file === null ? null : resolve(rules.file);
+      const isMosquitto = file !== null && (await files.thread.call("isMosquittoFile", { file, format: rules.format }));
+      return {
+        mayPublish: false,
+        rules: { file, format: isMosquitto ? "mosquitto" : "akasa", ofListener: rules.file !== acl.file },
+      };
     },
   );
 }

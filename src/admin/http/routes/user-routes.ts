@@ -26,7 +26,9 @@ import {
 } from "../files/configured-files.ts";
 import { parseUserList, secretsCsv } from "../files/user-csv.ts";
 import { hasOtherUsers } from "../register/register-sources.ts";
-import { refuseDeclared, removeAccess } from "../register/remove-access.ts";
+import { placeUsers, removeAccess } from "../register/remove-access.ts";
+import { removalReport, withLogins } from "../register/user-activity.ts";
+import { timeField } from "../schemas/client-schema.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 
@@ -46,8 +48,21 @@ const User = Type.Object(
     ),
     declaredBy: Type.Optional(Type.String({ description: "auth.users or auth.users_file, if it has the password." })),
     certificates: Type.Optional(Type.Array(Type.Ref("DeviceCertificate"), { description: "The oldest comes first." })),
+    lastConnectedAt: Type.Optional(timeField("When the last connection began. Absent if none is recorded.")),
   },
   { $id: "User" },
+);
+const UserRemoval = Type.Object(
+  {
+    items: Type.Array(Type.Ref("User"), { description: "The users that existed." }),
+    remaining: Type.Array(Type.String(), { description: "How their devices can still log in, and how to end that." }),
+    sessions: Type.Array(
+      Type.Object({ clientId: Type.String(), tenant: Type.Optional(Type.String()), queuedMessages: Type.Integer() }),
+      { description: "The persistent sessions, which a new user of the same name can resume." },
+    ),
+    incomplete: Type.Boolean({ description: "True if a shard did not report its sessions." }),
+  },
+  { $id: "UserRemoval" },
 );
 
 const authenticator = Type.Optional(
@@ -66,8 +81,11 @@ const ofTenant = Type.Optional(
 const showQuery = Type.Object({ authenticator, tenant: ofTenant }, { additionalProperties: false });
 const confirm = Type.Optional(Type.Boolean({ description: "Must be true if the user has only certificates." }));
 const removeQuery = Type.Object({ ...showQuery.properties, confirm }, { additionalProperties: false });
+const expiring = Type.Optional(
+  Type.Boolean({ description: "Only users whose certificate in use has expired, or expires within 30 days." }),
+);
 const listQuery = Type.Object(
-  { ...pageQuery, authenticator, search, tenant: ofTenant },
+  { ...pageQuery, authenticator, search, tenant: ofTenant, expiring },
   { additionalProperties: false },
 );
 const fileQuery = Type.Object({ authenticator }, { additionalProperties: false });
@@ -88,6 +106,17 @@ const usersBytesMax = 16 * 1024 * 1024;
 const wantedUser = Type.Object({ userName: Type.String(), tenant }, { additionalProperties: false });
 const wantedUsers = Type.Object(
   { users: Type.Array(wantedUser, { minItems: 1, maxItems: usersMax }) },
+  { additionalProperties: false },
+);
+const exactUser = Type.Object(
+  {
+    userName: Type.String(),
+    tenant: Type.Optional(Type.String({ pattern: tenantNamePattern.source, description: "Default: no tenant." })),
+  },
+  { additionalProperties: false },
+);
+const removedUsers = Type.Object(
+  { users: Type.Array(exactUser, { minItems: 1, maxItems: usersMax }) },
   { additionalProperties: false },
 );
 const additionKeys = {
@@ -123,7 +152,7 @@ type OfUser = { Params: Static<typeof userParameter>; Querystring: Static<typeof
 export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valuesMax: number): void {
   const { broker, thread } = files;
   const config = { role: "admin" } as const;
-  api.addSchema(User);
+  for (const schema of [User, UserRemoval]) api.addSchema(schema);
   api.get<{ Querystring: Static<typeof listQuery> }>(
     "/users",
     {
@@ -135,7 +164,11 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
         response: { 200: pageOf(Type.Ref("User")) },
       },
     },
-    async ({ query: { after = null, limit = 100, authenticator: name, search: part = "", tenant: wanted } }) => {
+    async ({
+      query: { after = null, limit = 100, authenticator: name, search: part = "", tenant: wanted, ...filter },
+    }) => {
+      const logins =
+        filter.expiring === true ? await broker.call("lastLogins", { users: [], certificates: "all" }) : null;
       const { items, next } = await thread.call("listUsers", {
         path: optionalFileOf(files, name),
         sources: registerOf(files).sources,
@@ -143,8 +176,9 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
         limit,
         search: part,
         tenant: wanted,
+        expiringBy: logins?.certificates,
       });
-      return { items, next, incomplete: false };
+      return { items: await withLogins(files, items), next, incomplete: false };
     },
   );
   void api.register(async (scope) => addGenerateRoute(scope, files, valuesMax));
@@ -170,8 +204,10 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       if (body.tenant !== undefined && !isTenantName(body.tenant)) throw wrongField("body.tenant", tenantNameRule);
       const path = passwordFileOf(files, query.authenticator);
       const condition = conditionOf(headers);
-      await refuseDeclared(registerOf(files), [userName]);
-      if (!(await changingFile(setting, thread.call("putUser", { path, userName, ...body, ...condition })))) {
+      const [placed] = await placeUsers(registerOf(files), [{ userName, ...body }]);
+      if (
+        !(await changingFile(setting, thread.call("putUser", { path, userName, ...body, ...placed, ...condition })))
+      ) {
         if (condition.mustExist === true) throw new Problem("changed", `user ${userName} does not exist`);
         throw new Problem("already-exists", `user ${userName} already exists; nothing was changed`);
       }
@@ -208,7 +244,7 @@ function addShowAndRemoveRoutes(api: FastifyInstance, files: ConfiguredFiles): v
       }
       if (user.tenant !== undefined && other !== undefined)
         throw wrongField("query.tenant", "a tenant, because several have this user");
-      return user;
+      return (await withLogins(files, [user]))[0];
     },
   );
   api.delete<OfUser & { Querystring: Static<typeof removeQuery> }>(
@@ -219,28 +255,49 @@ function addShowAndRemoveRoutes(api: FastifyInstance, files: ConfiguredFiles): v
         summary: "Remove a user",
         description:
           "Removes the user's secrets, revokes its certificates, and disconnects its clients. With `authenticator`, " +
-          "the secrets in other files stay.",
+          "the secrets in other files stay. With the header `Prefer: return=representation`, reports what remains.",
         params: userParameter,
         querystring: removeQuery,
-        response: { 204: Type.Null({ description: "Removed." }) },
+        response: { 200: Type.Ref("UserRemoval"), 204: Type.Null({ description: "Removed." }) },
       },
     },
-    async ({ params: { userName }, query }, reply) => {
+    async ({ params: { userName }, query, headers }, reply) => {
       const [path, { sources }] = [optionalFileOf(files, query.authenticator), registerOf(files)];
       const secrets = sources.secrets.filter((file) => query.authenticator === undefined || file.path === path);
-      const user = { userName, ...(query.tenant === undefined ? {} : { tenant: query.tenant }) };
-      const removal = removeAccess(
-        { sources: { ...sources, secrets }, files: thread },
-        { ...user, confirm: query.confirm === true },
-      );
-      if (!(await changingFile(setting, removal))) {
+      const register = { sources: { ...sources, secrets }, files: thread };
+      const result = await changingFile(setting, removeAccess(register, [{ userName, tenant: query.tenant }], query));
+      if (result.removed.length === 0) {
         const advice = existsSync(sources.deviceCa ?? "")
-          ? "; akasa ca revoke --yes also revokes unlisted certificates"
-          : "";
-        throw new Problem("user-not-found", `${path ?? "the broker"} has no user ${userName}${advice}`);
+          ? ["akasa ca revoke --yes also revokes unlisted certificates"]
+          : [];
+        const parts = [`${path ?? "the broker"} has no user ${userName}`, ...advice, ...result.remaining];
+        throw new Problem("user-not-found", parts.join("; "));
       }
       await broker.reload();
-      return reply.code(204).send();
+      return headers["prefer"]?.includes("return=representation") === true
+        ? removalReport(files, result)
+        : reply.code(204).send();
+    },
+  );
+  api.post<{ Body: Static<typeof removedUsers> }>(
+    "/user-removals",
+    {
+      config,
+      bodyLimit: usersBytesMax,
+      schema: {
+        summary: "Remove several users",
+        description: "Like DELETE /users/{userName} with `confirm`, but skips the users that do not exist.",
+        body: removedUsers,
+        response: { 200: Type.Ref("UserRemoval") },
+      },
+    },
+    async ({ body: { users } }) => {
+      const result = await changingFile(
+        setting,
+        removeAccess(registerOf(files), users, { confirm: true, isExact: true }),
+      );
+      await broker.reload();
+      return removalReport(files, result);
     },
   );
 }
@@ -329,11 +386,8 @@ async function addUsers<Given extends WantedUser, Added extends WantedUser>(
   if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
   if (overwrite && skipExisting) throw wrongField("query.skipExisting", "no value, because overwrite is set");
   const path = passwordFileOf(files, name);
-  await refuseDeclared(
-    registerOf(files),
-    users.map(({ userName }) => userName),
-  );
-  const result = await changingFile(setting, write({ path, users, overwrite, skipExisting }));
+  const placed = await placeUsers(registerOf(files), users);
+  const result = await changingFile(setting, write({ path, users: placed, overwrite, skipExisting }));
   if (!result.ok) {
     const advice =
       users.length > 1 ? "--skip-existing (API: skipExisting) adds only the missing users" : "see overwrite";

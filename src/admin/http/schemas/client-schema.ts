@@ -30,6 +30,12 @@ export const clientSchema: TObject = Type.Object(
     address: orNull(Type.String(), { description: "Such as 192.0.2.7:51234. Null while the client is offline." }),
     protocolVersion: orNull(Type.Integer(), { description: "3 (MQTT 3.1), 4 (3.1.1) or 5." }),
     tls: Type.Boolean(),
+    certificate: Type.Optional(
+      Type.Object(
+        { subject: Type.String(), serial: Type.String(), expires: timeField("The end of the validity.") },
+        { description: "The certificate of a connected client, unless a proxy terminates TLS." },
+      ),
+    ),
     sessionExpirySeconds: orNull(Type.Integer(), {
       description: "Session Expiry Interval. Null if the session never expires.",
     }),

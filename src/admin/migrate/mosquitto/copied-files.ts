@@ -14,9 +14,17 @@ import type { Finding } from "./findings.ts";
 
 /** A conversion that refers to copies. */
 export interface CopiedConversion extends Conversion {
-  /** By the path of the original. */
-  readonly copies: ReadonlyMap<string, { readonly path: string; readonly content: string | Buffer }>;
+  readonly copies: readonly Copy[];
 }
+
+interface Copy {
+  readonly original: string;
+  readonly path: string;
+  readonly content: string | Buffer;
+}
+
+/** The copies for a listener have certbot's names, so that the same command always renews them. */
+const listenerFileNames: Readonly<Record<string, string>> = { cert_file: "fullchain.pem", key_file: "privkey.pem" };
 
 /** The public CAs, which the system updates and every user can read. */
 const systemAuthorities = /^\/etc\/(?:ssl|pki\/tls)\/certs(?:\/ca-(?:certificates|bundle)\.crt)?$/;
@@ -25,20 +33,24 @@ const systemAuthorities = /^\/etc\/(?:ssl|pki\/tls)\/certs(?:\/ca-(?:certificate
 export function withCopies(conversion: Conversion, folder: string): CopiedConversion {
   const { config, disabledListeners, flows } = conversion;
   const documents = structuredClone({ config, disabledListeners, flows });
-  const copies = new Map<string, { path: string; content: string | Buffer }>();
+  const copies = new Map<string, Copy>();
   const taken = new Set(conversion.files.keys());
   const notes: Finding[] = [...conversion.notes];
   const copyOf = (reference: FileReference): string | undefined => {
     const { file, role } = reference;
-    const content = copies.has(file) ? null : contentOf(reference);
+    const fixedName = reference.key[0] === "listeners" ? listenerFileNames[role] : undefined;
+    const id = `${fixedName} ${file}`;
+    const content = copies.has(id) ? null : contentOf(reference);
     if (content !== null) {
-      const name = basename(file).replaceAll(/[^\w.-]/g, "_");
+      const name = fixedName ?? basename(file).replaceAll(/[^\w.-]/g, "_");
       let path = join(folder, name);
+      if (fixedName === undefined && Object.values(listenerFileNames).includes(name))
+        path = join(folder, `${role}-${name}`);
       for (let number = 2; taken.has(path); number++) path = join(folder, `${number}-${name}`);
       taken.add(path);
-      copies.set(file, { path: role === "ca_dir" ? join(path, "authorities.pem") : path, content });
+      copies.set(id, { original: file, path: role === "ca_dir" ? join(path, "authorities.pem") : path, content });
     }
-    const path = copies.get(file)?.path;
+    const path = copies.get(id)?.path;
     return path !== undefined && role === "ca_dir" ? join(path, "..") : path;
   };
   const replace = (values: unknown, references: readonly FileReference[]): void => {
@@ -52,7 +64,7 @@ export function withCopies(conversion: Conversion, folder: string): CopiedConver
   };
   for (const values of [documents.config, documents.disabledListeners]) replace(values, configFileReferences(values));
   for (const values of documents.flows.values()) replace(values, connectionFileReferences(values));
-  return { ...conversion, ...documents, notes, copies };
+  return { ...conversion, ...documents, notes, copies: [...copies.values()] };
 }
 
 function contentOf({ file, role }: FileReference): string | Buffer | null {

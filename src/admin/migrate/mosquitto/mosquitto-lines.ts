@@ -40,8 +40,7 @@ export function* mosquittoLines(
   yield { kind: "akasa-export", version: archiveVersion };
   const messages = new Map<bigint, MessageLine>();
   for (const [number, message] of database.messages) {
-    const expired = message.expiresAt !== 0 && message.expiresAt * 1000 <= now;
-    if (!expired) messages.set(number, messageLine(message, now));
+    if (!hasExpired(message, now)) messages.set(number, messageLine(message, now));
   }
   const queues = new Map<string, Queue>();
   for (const client of database.clients)
@@ -63,6 +62,37 @@ export function* mosquittoLines(
     }
   }
   yield { kind: "end" };
+}
+
+/** The queued messages that {@link mosquittoLines} omits. */
+export interface OmittedMessages {
+  /** Messages with QoS 1 or 2, by the client identifier of their bridge. */
+  readonly acknowledged: ReadonlyMap<string, number>;
+  readonly qos0: number;
+  readonly expired: number;
+}
+
+/** @param now milliseconds since 1970 */
+export function omittedMessages(
+  database: MosquittoDatabase,
+  now: number,
+  { without = new Set(), queuesQos0 = false }: MosquittoImportOptions,
+): OmittedMessages {
+  const imported = new Set(database.clients.map(({ clientId }) => clientId)).difference(without);
+  const omitted = { acknowledged: new Map<string, number>(), qos0: 0, expired: 0 };
+  for (const { clientId, qos, state, message: number } of database.queued) {
+    const message = database.messages.get(number);
+    const isDelivered = state === State.resendsPubrel || state === State.awaitsPubcomp;
+    if (message === undefined || isDelivered || message.topic.startsWith("$SYS/")) continue;
+    if (hasExpired(message, now)) omitted.expired++;
+    else if (qos === 0) omitted.qos0 += Number(!queuesQos0 || !imported.has(clientId));
+    else if (!imported.has(clientId)) omitted.acknowledged.set(clientId, (omitted.acknowledged.get(clientId) ?? 0) + 1);
+  }
+  return omitted;
+}
+
+function hasExpired({ expiresAt }: MosquittoMessage, now: number): boolean {
+  return expiresAt !== 0 && expiresAt * 1000 <= now;
 }
 
 /** A message that mosquitto withholds because of `check_retain_source` must not reappear after the import. */

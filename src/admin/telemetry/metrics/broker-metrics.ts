@@ -87,6 +87,12 @@ export const brokerMetrics: readonly ReadMetric[] = [
   ),
   gauge("akasa_retained_messages", "messages", "Retained messages.", (r) => r.gauges.retainedMessages),
   gauge(
+    "akasa_retained_system_messages",
+    "messages",
+    "Retained messages that the broker has published under $SYS.",
+    (r) => r.gauges.retainedSystemMessages ?? 0,
+  ),
+  gauge(
     "akasa_retained_bytes",
     "bytes",
     "Size of all retained messages, including topics.",

@@ -1,0 +1,64 @@
+// The folder in which `akasa ca` hands out the certificates and keys of devices.
+
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { AkasaError, systemReason } from "../../../foundation/base/mod.ts";
+import {
+  type DeviceRecord,
+  type DeviceRecords,
+  type Holder,
+  type IssuedCertificate,
+  readCertificateFile,
+} from "../../../network/ca/mod.ts";
+
+/** A new certificate, and the path of its files without their extensions. */
+export type PlacedCertificate = IssuedCertificate & { readonly base: string };
+
+/** Returns the record of the certificate in `BASE.crt`, if that file exists and is listed. */
+export function recordAt(base: string, userName: string, records: DeviceRecords | null): DeviceRecord | undefined {
+  if (!existsSync(`${base}.crt`)) return undefined;
+  const serial = readCertificateFile(`${base}.crt`).serialNumber.toLowerCase();
+  return records?.byName.get(userName)?.find((record) => record.serial === serial);
+}
+
+/** Returns `OUTPUT/NAME`, or `OUTPUT/TENANT/NAME` if another tenant's device has had the name first. */
+export function basePathOf({ userName, tenant }: Holder, output: string, records: DeviceRecords | null): string {
+  const encode = (character: string): string => `%${Buffer.from(character).toString("hex").toUpperCase()}`;
+  const name = userName.replaceAll(/^\.|[%/\\:*?"<>|]/g, encode);
+  const [plain, nested] = [join(output, name), join(output, tenant ?? "_", name)];
+  if (existsSync(`${nested}.crt`)) return nested;
+  const current = records?.byName.get(userName)?.filter(({ state }) => state !== "revoked") ?? [];
+  if (current.every((record) => record.tenant === tenant)) return plain;
+  return (recordAt(plain, userName, records) ?? current[0])?.tenant === tenant ? plain : nested;
+}
+
+/**
+ * Writes the files. A certificate gets its file name only after `record`, so that every certificate in use is listed.
+ * A key that is replaced gets the extension `.revoked`.
+ */
+export async function saveCertificates(
+  batch: readonly PlacedCertificate[],
+  record: () => Promise<unknown>,
+): Promise<void> {
+  using undo = new DisposableStack();
+  const create = (path: string, text: string, mode: number): void => {
+    writeFileSync(path, text, { flag: "wx", mode });
+    undo.defer(() => rmSync(path, { force: true }));
+  };
+  const stagedPathOf = (each: PlacedCertificate): string => join(dirname(each.base), `.${each.record.serial}.tmp`);
+  for (const each of batch) {
+    const [folder, keyFile] = [dirname(each.base), `${each.base}.key`];
+    try {
+      mkdirSync(folder, { recursive: true, mode: 0o700 });
+      create(stagedPathOf(each), each.certificate, 0o644);
+      if (each.key === null) continue;
+      if (existsSync(keyFile)) renameSync(keyFile, `${keyFile}.revoked`);
+      create(keyFile, each.key, 0o600);
+    } catch (cause) {
+      throw new AkasaError("file_unwritable", `${folder}: cannot be written (${systemReason(cause)})`, { cause });
+    }
+  }
+  await record();
+  undo.move();
+  for (const each of batch) renameSync(stagedPathOf(each), `${each.base}.crt`);
+}
