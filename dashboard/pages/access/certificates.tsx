@@ -9,6 +9,7 @@ import { Button } from "../../ui/button.tsx";
 import { Code, CodeBlock } from "../../ui/code.tsx";
 import { confirm, Dialog } from "../../ui/dialog.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
+import { ago } from "../../ui/format.ts";
 import { Notice } from "../../ui/problem.tsx";
 import { saveFile } from "../../ui/save-file.ts";
 import { type Column, Table } from "../../ui/table.tsx";
@@ -33,14 +34,27 @@ function latestOf(user: User | null): Certificate | undefined {
   return current?.toSorted((one, other) => Date.parse(other.expires) - Date.parse(one.expires))[0];
 }
 
-/** Shows when the last certificate of a user expires. */
+/** Shows when the certificate that the device uses expires. */
 export function CertificateBadge({ user }: { user: User }) {
   const [labels, latest] = [texts().certificates, latestOf(user)];
   if (latest === undefined) return null;
-  const date = latest.expires.slice(0, 10);
-  if (latest.state === "expired") return <Badge tone="danger">{labels.expiredOn(date)}</Badge>;
-  const isDue = Date.parse(latest.expires) - Date.now() < renewalMilliseconds;
-  return <Badge tone={isDue ? "warning" : "neutral"}>{labels.until(date)}</Badge>;
+  const used =
+    user.certificates?.filter(({ state, lastUsedAt }) => state !== "revoked" && lastUsedAt !== undefined) ?? [];
+  const [inUse = latest] = used.toSorted(
+    (one, other) => Date.parse(other.lastUsedAt ?? "") - Date.parse(one.lastUsedAt ?? ""),
+  );
+  const date = inUse.expires.slice(0, 10);
+  const isDue = Date.parse(inUse.expires) - Date.now() < renewalMilliseconds;
+  return (
+    <>
+      {inUse.state === "expired" ? (
+        <Badge tone="danger">{labels.expiredOn(date)}</Badge>
+      ) : (
+        <Badge tone={isDue ? "warning" : "neutral"}>{labels.until(date)}</Badge>
+      )}{" "}
+      {isDue && inUse !== latest && <Badge>{labels.notInstalled}</Badge>}
+    </>
+  );
 }
 
 /** Offers to revoke a name that the list does not have, as after a restore. */
@@ -59,9 +73,10 @@ export function CertificatesDialog({
   user,
   ca,
   onIssue,
+  onRenew,
   onRevoked,
   onClose,
-}: DialogProps & { user: User; onIssue: () => void; onRevoked: () => void }) {
+}: DialogProps & { user: User; onIssue: () => void; onRenew: () => Promise<void>; onRevoked: () => void }) {
   const labels = texts().certificates;
   const revoke = async ({ serial }: Certificate): Promise<void> => {
     if (!(await confirm({ title: labels.reallyRevoke, message: labels.revokeEffect, action: labels.revoke }))) return;
@@ -78,16 +93,30 @@ export function CertificatesDialog({
     { key: "serial", title: labels.serial, kind: "name", cell: ({ serial }) => <Code>{serial}</Code> },
     { key: "expires", title: labels.expires, cell: ({ expires }) => expires.slice(0, 10) },
     {
+      key: "used",
+      title: texts().lastConnection,
+      isSecondary: true,
+      cell: ({ lastUsedAt }) => lastUsedAt && ago(lastUsedAt),
+    },
+    {
       key: "state",
       title: labels.state,
       cell: ({ state }) => <Badge tone={tones[state]}>{labels.states[state]}</Badge>,
     },
     { key: "actions", title: commonTexts().actions, kind: "actions", cell: actionOf },
   ];
+  const isRenewable = latestOf(user) !== undefined;
   const issue = (
-    <Button variant="primary" disabled={!ca.canIssue} onClick={onIssue}>
-      {latestOf(user) === undefined ? labels.issue : labels.renew}
-    </Button>
+    <>
+      {isRenewable && (
+        <Button disabled={!ca.canIssue} onClick={onIssue}>
+          {labels.replaceKey}
+        </Button>
+      )}
+      <Button variant="primary" disabled={!ca.canIssue} onClick={isRenewable ? onRenew : onIssue}>
+        {isRenewable ? labels.renew : labels.issue}
+      </Button>
+    </>
   );
   const title = labels.of(user.userName);
   const empty = <EmptyState icon={FileBadge} title={labels.none} />;
@@ -111,18 +140,14 @@ export function IssueDialog({
   ca,
   onIssued,
   onClose,
-}: DialogProps & { user: User | null; onIssued: (userName: string) => void }) {
+}: DialogProps & { user: User | null; onIssued: (user: User) => void }) {
   const labels = texts().certificates;
   const [issued, setIssued] = useState<ApiSchemas["IssuedCertificate"] | null>(null);
   const submit = async ({ userName = user?.userName, ...order }: Values): Promise<void> => {
-    setIssued(
-      await call<ApiSchemas["IssuedCertificate"]>(
-        `users/${nameInPath(userName as string)}/certificates`,
-        "POST",
-        order,
-      ),
-    );
-    onIssued(userName as string);
+    const path = `users/${nameInPath(userName as string)}/certificates`;
+    const result = await call<ApiSchemas["IssuedCertificate"]>(path, "POST", { tenant: user?.tenant, ...order });
+    setIssued(result);
+    onIssued({ userName: result.name, ...(result.tenant !== undefined && { tenant: result.tenant }) });
   };
   if (issued !== null) {
     const done = (
@@ -146,19 +171,20 @@ export function IssueDialog({
     <RequestDialog
       title={user === null ? labels.issue : labels.issued(user.userName)}
       operation="POST /users/{userName}/certificates"
-      initial={{ days: 3650, keyType: "ecdsa" }}
+      initial={isRenewal ? {} : { days: 3650, keyType: "ecdsa" }}
       fields={({ csr }) => ({
         userName: user === null && { title: texts().userName, type: "string", isRequired: true },
-        days: { title: labels.days, description: isRenewal ? labels.renewHelp : "", isRequired: true },
+        tenant: user === null && { title: texts().tenant, description: texts().userTenantHelp },
+        days: { title: labels.days, description: isRenewal ? labels.renewHelp : "", isRequired: !isRenewal },
         keyType: !csr && {
           title: labels.keyType,
           description: "",
           enumTitles: { ecdsa: "ECDSA", rsa: "RSA" },
-          isRequired: true,
+          isRequired: !isRenewal,
         },
         csr: { title: labels.csr, description: labels.csrHelp, format: "multiline", isAdvanced: true },
       })}
-      action={isRenewal ? labels.renew : labels.issue}
+      action={isRenewal ? labels.replaceKey : labels.issue}
       onSubmit={submit}
       onClose={onClose}
     />

@@ -1,7 +1,7 @@
 import { FileBadge, KeyRound, Plus, Trash2, Users } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
-import { ApiError, call, nameInPath, putIf } from "../../api/client.ts";
+import { ApiError, call, nameInPath, putIf, withTenant } from "../../api/client.ts";
 import { useList } from "../../api/list.ts";
 import { usePoll } from "../../api/poll.ts";
 import { queryParameter, setQuery } from "../../app/router.ts";
@@ -12,14 +12,14 @@ import { Button } from "../../ui/button.tsx";
 import { Card } from "../../ui/card.tsx";
 import { Code } from "../../ui/code.tsx";
 import { useDebounced } from "../../ui/debounce.ts";
-import { confirm } from "../../ui/dialog.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
 import { SearchInput } from "../../ui/field.tsx";
+import { ago, dateTime } from "../../ui/format.ts";
 import { Problem } from "../../ui/problem.tsx";
 import { SecretDialog } from "../../ui/secret-dialog.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
-import { perform, toast } from "../../ui/toast.tsx";
+import { toast } from "../../ui/toast.tsx";
 import {
   AuthoritiesDialog,
   CertificateBadge,
@@ -29,6 +29,8 @@ import {
 } from "./certificates.tsx";
 import { texts } from "./texts.ts";
 import { AnonymousAccess, PublishHint } from "./user-notices.tsx";
+import { removeUsers, renewUsers } from "./user-actions.tsx";
+import { UserSelection, UserWarnings } from "./user-selection.tsx";
 
 type User = ApiSchemas["User"];
 
@@ -50,16 +52,32 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
   const list = useList<User>();
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const [added, setAdded] = useState<User | null>(null);
-  const load = (): void => list.load(`users?${query}&${new URLSearchParams({ search })}`);
-  useEffect(load, [query, search]);
+  const [selected, setSelected] = useState<readonly User[]>([]);
+  const [warnings, setWarnings] = useState<readonly string[]>([]);
+  const isExpiring = queryParameter("expiring") === "true";
+  const isFiltered = search !== "" || isExpiring;
+  const path = `users?${query}&${new URLSearchParams({ search })}${isExpiring ? "&expiring=true" : ""}`;
+  const load = (): void => {
+    setSelected([]);
+    list.load(path);
+  };
+  const select = (keys: ReadonlySet<string>): void => {
+    const known = new Map([...selected, ...(list.items ?? [])].map((user) => [keyOf(user), user]));
+    // Clearing the table's checkboxes must not leave users selected that the table does not show.
+    setSelected(
+      list.items?.some((user) => keys.has(keyOf(user))) ? [...keys].flatMap((key) => known.get(key) ?? []) : [],
+    );
+  };
+  useEffect(load, [path]);
   useEffect(() => {
     // The Overview page links to the form.
     if (queryParameter("new") === "") return;
     setQuery({ new: null }, { replace: true });
     setDialog({ kind: "form", user: null });
   }, []);
-  const remove = async (user: User): Promise<void> => {
-    if (!(await removeUser(user))) return;
+  const changed = (remaining: readonly string[]): void => {
+    setWarnings(remaining);
+    setDialog(null);
     setAdded(null);
     load();
   };
@@ -73,60 +91,37 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
     hasDeviceCa,
     hasFile: authenticator !== undefined,
     open: setDialog,
-    remove,
+    remove: (user) => removeUsers([user], changed),
   });
   const empty = (
-    <EmptyState icon={Users} title={search === "" ? labels.noUsers : labels.noMatch}>
-      {search === "" ? labels.noUsersHelp : hasDeviceCa && <RevokeUnlisted userName={search.trim()} />}
+    <EmptyState icon={Users} title={isFiltered ? labels.noMatch : labels.noUsers}>
+      {isFiltered ? hasDeviceCa && !isExpiring && <RevokeUnlisted userName={search.trim()} /> : labels.noUsersHelp}
     </EmptyState>
   );
   return (
     <>
       <Problem text={list.problem} />
-      <AnonymousAccess hasUsers={search !== "" || (list.items?.length ?? 0) > 0} />
+      <AnonymousAccess hasUsers={isFiltered || (list.items?.length ?? 0) > 0} />
       {added !== null && <PublishHint key={`${added.tenant}/${added.userName}`} user={added} />}
+      <UserWarnings warnings={warnings} />
       <Card isFlush>
-        <div class="toolbar">
-          <SearchInput
-            label={labels.searchUsers}
-            value={queryParameter("q")}
-            onInput={(q) => setQuery({ q }, { replace: true })}
-          />
-          {authenticators.length > 1 && (
-            <select
-              aria-label={labels.authenticator}
-              value={authenticator}
-              onChange={({ currentTarget }) => setQuery({ authenticator: currentTarget.value })}
-            >
-              {authenticators.map((name) => (
-                <option key={name}>{name}</option>
-              ))}
-            </select>
-          )}
-          <span class="spacer" />
-          {(ca?.serverCa ?? ca?.deviceCa) && (
-            <Button onClick={() => setDialog({ kind: "authorities" })}>{labels.certificates.authorities}</Button>
-          )}
-          {ca?.canIssue && (
-            <Button icon={FileBadge} onClick={() => setDialog({ kind: "issue", user: null })}>
-              {labels.certificates.issue}
-            </Button>
-          )}
-          <Button
-            variant="primary"
-            disabled={authenticator === undefined}
-            icon={Plus}
-            onClick={() => setDialog({ kind: "form", user: null })}
-          >
-            {labels.addUser}
-          </Button>
-        </div>
+        <UsersToolbar authenticators={authenticators} authenticator={authenticator} ca={ca} open={setDialog} />
+        <UserSelection
+          users={selected}
+          morePath={list.hasMore ? path : null}
+          canIssue={ca?.canIssue === true}
+          onSelect={setSelected}
+          onChanged={changed}
+        />
         {(list.items !== null || list.problem === null) && (
           <Table
             label={labels.users}
             columns={columns}
             rows={list.items}
-            rowKey={({ userName, tenant = "" }) => `${tenant}/${userName}`}
+            rowKey={keyOf}
+            rowName={({ userName, tenant }) => withTenant(userName, tenant)}
+            selected={new Set(selected.map(keyOf))}
+            onSelect={select}
             empty={empty}
           />
         )}
@@ -142,13 +137,14 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
       )}
       {ca !== null && dialog?.kind === "authorities" && <AuthoritiesDialog ca={ca} onClose={close} />}
       {ca !== null && dialog?.kind === "issue" && (
-        <IssueDialog user={dialog.user} ca={ca} onIssued={(userName) => saved({ userName }, dialog)} onClose={close} />
+        <IssueDialog user={dialog.user} ca={ca} onIssued={(user) => saved(user, dialog)} onClose={close} />
       )}
       {ca !== null && dialog?.kind === "certificates" && (
         <CertificatesDialog
           user={dialog.user}
           ca={ca}
           onIssue={() => setDialog({ ...dialog, kind: "issue" })}
+          onRenew={() => renewUsers([dialog.user], changed)}
           onRevoked={() => saved(dialog.user, null)}
           onClose={close}
         />
@@ -157,18 +153,66 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
   );
 }
 
-/** Returns false if the operator cancels. */
-async function removeUser({ userName, tenant, hasSecret }: User): Promise<boolean> {
+function keyOf({ userName, tenant = "" }: User): string {
+  return `${tenant}/${userName}`;
+}
+
+interface ToolbarProps {
+  readonly authenticators: readonly string[];
+  readonly authenticator: string | undefined;
+  readonly ca: ApiSchemas["Authorities"] | null;
+  readonly open: (dialog: OpenDialog) => void;
+}
+
+function UsersToolbar({ authenticators, authenticator, ca, open }: ToolbarProps) {
   const labels = texts();
-  const question = { title: labels.reallyDeleteUser(userName), message: labels.removalEffect };
-  if (!(await confirm({ ...question, action: commonTexts().delete }))) return false;
-  // Without a tenant, DELETE would fall back to a tenant's user of the same name.
-  const request =
-    hasSecret === false
-      ? call("certificates/revoke", "POST", { userNames: [userName] })
-      : call(`users/${nameInPath(userName)}${tenant === undefined ? "" : `?tenant=${tenant}`}`, "DELETE");
-  await perform(request, labels.userDeleted(userName));
-  return true;
+  return (
+    <div class="toolbar">
+      <SearchInput
+        label={labels.searchUsers}
+        value={queryParameter("q")}
+        onInput={(q) => setQuery({ q }, { replace: true })}
+      />
+      {authenticators.length > 1 && (
+        <select
+          aria-label={labels.authenticator}
+          value={authenticator}
+          onChange={({ currentTarget }) => setQuery({ authenticator: currentTarget.value })}
+        >
+          {authenticators.map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+      )}
+      {typeof ca?.deviceCa === "string" && (
+        <select
+          aria-label={labels.expiry}
+          value={queryParameter("expiring")}
+          onChange={({ currentTarget }) => setQuery({ expiring: currentTarget.value || null })}
+        >
+          <option value="">{labels.anyExpiry}</option>
+          <option value="true">{labels.expiring}</option>
+        </select>
+      )}
+      <span class="spacer" />
+      {(ca?.serverCa ?? ca?.deviceCa) && (
+        <Button onClick={() => open({ kind: "authorities" })}>{labels.certificates.authorities}</Button>
+      )}
+      {ca?.canIssue && (
+        <Button icon={FileBadge} onClick={() => open({ kind: "issue", user: null })}>
+          {labels.certificates.issue}
+        </Button>
+      )}
+      <Button
+        variant="primary"
+        disabled={authenticator === undefined}
+        icon={Plus}
+        onClick={() => open({ kind: "form", user: null })}
+      >
+        {labels.addUser}
+      </Button>
+    </div>
+  );
 }
 
 interface RowActions {
@@ -188,12 +232,17 @@ function columnsOf(users: readonly User[], { hasDeviceCa, hasFile, open, remove 
       {user.hasSecret !== false && <Badge>{secretOf(user)}</Badge>} <CertificateBadge user={user} />
     </>
   );
-  // A certificate names no tenant, so a new certificate could let a tenant's device in outside its tenant.
-  const mayCertify = ({ tenant, certificates }: User): boolean =>
-    hasDeviceCa && (tenant === undefined || certificates !== undefined);
+  const lastConnectionOf = ({ lastConnectedAt: time }: User) =>
+    time === undefined ? (
+      <span class="quiet">{labels.noConnection}</span>
+    ) : (
+      <time dateTime={time} title={dateTime(time)}>
+        {ago(time)}
+      </time>
+    );
   const actionsOf = (user: User) => (
     <>
-      {mayCertify(user) && (
+      {hasDeviceCa && (
         <Button
           size="small"
           icon={FileBadge}
@@ -224,6 +273,7 @@ function columnsOf(users: readonly User[], { hasDeviceCa, hasFile, open, remove 
     ...(users.some(({ tenant }) => tenant !== undefined)
       ? [{ key: "tenant", title: labels.tenant, cell: ({ tenant }: User) => tenant }]
       : []),
+    { key: "connected", title: labels.lastConnection, isSecondary: true, cell: lastConnectionOf },
     { key: "actions", title: commonTexts().actions, kind: "actions", cell: actionsOf },
   ];
 }

@@ -137,12 +137,19 @@ function Session({ client }: { client: Client }) {
 function factsOf(client: Client): readonly KeyValue[] {
   const labels = texts();
   const { userName, lastAddress, lastListener, keepAliveSeconds, connectedAt, disconnectedAt, node } = client;
+  const { certificate } = client;
   const traffic = (messages: number, size: number): string =>
     messages === 0 ? "0" : `${exact(messages)} (${bytes(size)})`;
   return [
     [labels.user, userName === null ? null : <a href={links.clients({ user: userName })}>{userName}</a>],
     [labels.groups, client.groups.length > 0 && client.groups.join(", ")],
     [labels.address, lastAddress === null ? null : <span class="mono">{lastAddress}</span>],
+    [
+      labels.certificate,
+      certificate === undefined
+        ? null
+        : labels.certificateOf(certificate.subject, certificate.serial, certificate.expires.slice(0, 10)),
+    ],
     [labels.listener, lastListener === null ? null : `${lastListener}${client.tls ? " (TLS)" : ""}`],
     [
       labels.node,

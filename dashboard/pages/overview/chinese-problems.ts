@@ -95,7 +95,7 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   ],
   deviceOutsideTenant: [
     "某租户的用户持有设备证书，而该证书会在租户之外登录。",
-    "请运行 `akasa ca revoke NAME`，并让设备使用密码。暂停或删除租户不会终止这种访问。",
+    "请运行 `akasa ca renew NAME --tenant TENANT`，安装新证书，再按命令的提示吊销旧证书。暂停租户不会终止这种访问。",
   ],
   deviceCrlOutdated: [
     "设备 CA 的 CRL 无法更新，代理可能会接受已吊销的设备。",

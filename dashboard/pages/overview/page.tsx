@@ -136,14 +136,20 @@ function Resources({ metrics: { times, seconds, gauge, rate } }: { metrics: Metr
 /** Shown until the first client connects. */
 function FirstSteps({ node }: { node: Node }) {
   const labels = texts();
+  const load = () => call<ApiSchemas["Capabilities"]>("capabilities");
+  const commands = usePoll(isLimitedToTenant() ? null : load, null).data?.trialCommands ?? [];
   return (
     <Card title={labels.noneConnected} class="overview-first-steps">
       <p>
         {labels.clientsConnectTo} <Code>{addressesOf(node).join(", ")}</Code>
       </p>
-      <p>{labels.tryIt}</p>
-      <CodeBlock text={"akasa sub -t 'greetings/#' -v\nakasa pub -t greetings/all -m hello"} />
-      <p class="quiet">{labels.inClone}</p>
+      {commands.length > 0 && (
+        <>
+          <p>{labels.tryIt}</p>
+          <CodeBlock text={commands.join("\n")} />
+          <p class="quiet">{labels.inClone}</p>
+        </>
+      )}
     </Card>
   );
 }

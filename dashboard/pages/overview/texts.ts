@@ -67,7 +67,7 @@ export const texts = defineTexts({
     lost: "Lost",
     noneConnected: "No clients connected yet.",
     clientsConnectTo: "MQTT clients connect to",
-    tryIt: "To try it, run these commands in two terminals, or publish from the Messages page:",
+    tryIt: "To try it, run these commands on the broker's machine, or publish from the Messages page:",
     inClone:
       "In a clone of the repository, akasa stands for npx node bin/akasa.js, and npm run demo simulates devices.",
     broker: "Broker",
@@ -140,7 +140,7 @@ export const texts = defineTexts({
     lost: "丢失",
     noneConnected: "还没有客户端连接。",
     clientsConnectTo: "MQTT 客户端的连接地址：",
-    tryIt: "可以在两个终端中分别运行以下命令，或在“消息”页面发布：",
+    tryIt: "可以在服务器所在的机器上运行以下命令，或在“消息”页面发布：",
     inClone: "在仓库的克隆中，请用 npx node bin/akasa.js 代替 akasa；npm run demo 可以模拟设备。",
     broker: "服务器",
     node: "节点",

@@ -49,7 +49,7 @@ export function Tiles({ metrics, status }: { metrics: Metrics; status: ApiSchema
       name: labels.messagesIn,
       icon: ArrowDownToLine,
       value: perSecond(rate("akasa_messages_received_total") ?? status?.messagesInPerSecond ?? 0),
-      note: labels.retained(short(now("akasa_retained_messages"))),
+      note: labels.retained(short(now("akasa_retained_messages") - now("akasa_retained_system_messages"))),
       line: metrics.rate("akasa_messages_received_total"),
       color: 1,
     },

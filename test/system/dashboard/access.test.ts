@@ -7,6 +7,8 @@ import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { startDeviceSite } from "../device-site.ts";
 import { scenario } from "../scenario.ts";
+import { CommandFolder } from "../command-folder.ts";
+import { freePorts } from "../user-folder.ts";
 
 const browser = dashboardBrowser();
 
@@ -134,7 +136,7 @@ scenario("what is typed while a text is being saved is not taken for saved", asy
 });
 
 scenario(
-  "an admin issues, renews and revokes the certificate of a device",
+  "an admin issues, replaces and revokes the certificate of a device",
   async () => {
     await using site = await startDeviceSite();
     await using dashboard = await browser.open(site.admin.url);
@@ -156,9 +158,9 @@ scenario(
     await confirmDialog(page, "Issue certificate");
     await using old = await install();
     await page.getByRole("button", { name: "Certificates of pump" }).click();
-    await page.getByRole("button", { name: "Renew certificate" }).click();
+    await page.getByRole("button", { name: "Replace key" }).click();
     await page.getByLabel("Lifetime in days").fill("90");
-    await confirmDialog(page, "Renew certificate");
+    await confirmDialog(page, "Replace key");
     await using renewed = await install();
     await page.getByRole("button", { name: "Certificates of pump" }).click();
     assert.deepEqual(await dashboard.faults(), []);
@@ -166,6 +168,56 @@ scenario(
     const question = page.getByRole("dialog", { name: "Revoke this certificate?" });
     await Promise.all([old.closed(), question.getByRole("button", { name: "Revoke" }).click()]);
     await renewed.client.publishAsync("t", "still connected", { qos: 1 });
+  },
+  { within: 120_000 },
+);
+
+scenario(
+  "an admin renews the expiring devices, and removes all matches with their sessions",
+  async () => {
+    await using site = await startDeviceSite();
+    const users = Array.from({ length: 150 }, (_, index) => ({ userName: `meter-${index}` }));
+    await site.request("/users", { method: "POST", body: { users } });
+    const { key, certificate } = await site.issue("meter-7", { days: 5 });
+    await using bystander = await site.connect(await site.issue("pump"));
+    const session = { clientId: "m7", clean: false, properties: { sessionExpiryInterval: 3600 } };
+    await using _old = await site.connect({ key, certificate }, session);
+    await using dashboard = await browser.open(site.admin.url);
+    const { page } = dashboard;
+    await logIn(page, site.keys.admin);
+    await goTo(page, "Access");
+    await page.getByLabel("Certificate expiry").selectOption("true");
+    await page.getByRole("rowheader", { name: "meter-0" }).waitFor({ state: "detached" });
+    await page.getByRole("row", { name: "meter-7" }).locator("time").waitFor();
+    await page.getByRole("checkbox", { name: "meter-7" }).check();
+    await page.getByRole("button", { name: "Renew selected" }).click();
+    const [file] = await Promise.all([page.waitForEvent("download"), confirmDialog(page, "Renew and download")]);
+    await using renewed = await site.connect({ key, certificate: readFileSync(await file.path(), "utf8") }, session);
+    await Promise.all([page.waitForResponse(/search=meter/), page.goto(`${site.admin.url}/#/access/users?q=meter`)]);
+    await page.getByRole("checkbox", { name: "meter-0" }).check();
+    await page.getByRole("button", { name: "Select all matches" }).click();
+    await page.getByText("150 selected").waitFor();
+    await page.getByRole("button", { name: "Delete selected" }).click();
+    await Promise.all([renewed.closed(), page.getByRole("dialog").getByRole("button", { name: "Delete" }).click()]);
+    await confirmDialog(page, "End sessions");
+    await page.getByText("Ended the sessions.").waitFor();
+    assert.equal((await site.request("/clients/m7")).status, 404);
+    assert.equal(((await site.json("/users"))["items"] as unknown[]).length, 1);
+    await bystander.client.publishAsync("t", "still connected", { qos: 1 });
+  },
+  { within: 120_000 },
+);
+
+scenario(
+  "the first screen of a broker that needs a login counts no $SYS topics, and its commands work",
+  async () => {
+    using folder = new CommandFolder();
+    await using broker = await folder.start([], [...freePorts, "AKASA_AUTH_ENABLE=true"]);
+    await using dashboard = await browser.open(await broker.link());
+    const { page } = dashboard;
+    const commands = await page.locator(".overview-first-steps pre").innerText();
+    assert.equal(await folder.shell(commands), "greetings/all hello\n");
+    await page.getByText("1 retained", { exact: true }).waitFor();
   },
   { within: 120_000 },
 );
