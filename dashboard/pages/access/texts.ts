@@ -90,7 +90,7 @@ export const texts = defineTexts({
     noConnection: "None recorded",
     expiry: "Certificate expiry",
     anyExpiry: "Any expiry",
-    expiring: "Expired or within 30 days",
+    expiring: "Due in 30 days",
     selection: {
       count: (count: string) => `${count} selected`,
       all: "Select all matches",

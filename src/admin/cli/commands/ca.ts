@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { AkasaError, isTenantName, tenantNameRule } from "../../../foundation/base/mod.ts";
-import { deviceRenewalDays, keyTypes } from "../../../network/ca/mod.ts";
+import { defaultDeviceDays, deviceRenewalDays, keyTypes } from "../../../network/ca/mod.ts";
 import type { CaOptions } from "../ca/ca-options.ts";
 import { issueDevices, type IssueOptions, listDevices, renewDevices } from "../ca/device-certificates.ts";
 import { revokeDevices, writeCrl } from "../ca/revocations.ts";
@@ -74,18 +74,14 @@ export function addCa(program: Command): void {
 }
 
 function addDeviceOptions(command: Command): Command {
+  const isRenewal = command.name() === "renew";
+  const kept = isRenewal ? " (default: as before)" : "";
+  const keyType = new Option("--key-type <type>", `the type of the devices' new keys${kept}`).choices(keyTypes);
+  const days = new Option("--days <number>", `the lifetime, which ends with the CA's at the latest${kept}`);
   return command
     .addOption(tenantOption())
-    .addOption(
-      new Option("--key-type <type>", "the type of new keys (default: ecdsa; a renewal keeps the type)").choices(
-        keyTypes,
-      ),
-    )
-    .option(
-      "--days <number>",
-      "the lifetime, which ends with the CA's at the latest (default: 3650; renew keeps the lifetime)",
-      quantityOption("days", 1, 7305),
-    )
+    .addOption(keyType.default(isRenewal ? undefined : "ecdsa"))
+    .addOption(days.argParser(quantityOption("days", 1, 7305)).default(isRenewal ? undefined : defaultDeviceDays))
     .option("-o, --output <folder>", "where to write the devices' files", "devices");
 }
 

@@ -38,7 +38,7 @@ export class EmqxRestrictions {
   fallback: "allow" | "deny" | null = null;
   /** The restrictions that have no equivalent. */
   readonly unenforced: string[] = [];
-  /** The rules that are left behind, but that restrict nothing. */
+  /** The rules and bans that are left behind, but that restrict nothing. */
   readonly omitted: string[] = [];
 
   /**
@@ -86,12 +86,13 @@ export class EmqxRestrictions {
   /** @param end seconds since 1970, or an atom for a permanent ban */
   addBan(who: Term | undefined, end: Term | undefined): void {
     const until = typeof end === "number" ? end * 1000 : null;
-    if (until !== null && until <= systemClock.wallTime()) return;
     const [type, value] = elementsOf(who);
     const kind = subjects.get(type);
     const name =
       kind === undefined ? null : banName(kind, Buffer.isBuffer(value) ? value.toString() : addressOf(value));
-    if (kind !== undefined && name !== null) this.bans.push({ kind, name, until });
+    if (until !== null && until <= systemClock.wallTime())
+      this.omitted.push(`the expired ban of ${describe(type)} ${name ?? ""}`);
+    else if (kind !== undefined && name !== null) this.bans.push({ kind, name, until });
     // A pattern is stored after its compiled form.
     else this.unenforced.push(`the ban of ${describe(type)} ${describe(elementsOf(value).at(-1) ?? value)}`);
   }

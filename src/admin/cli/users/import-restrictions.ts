@@ -56,6 +56,8 @@ export async function importRestrictions(
       left.map(({ kind, name }) => `${kind} ${name}`),
     ) +
     printList("warning: acknowledged data that stays in EMQX", messages);
+  const general = change.ok ? lines.filter((line) => line.startsWith("allow") && !line.includes(" user=")) : [];
+  printList("warning: imported rules that allow topics to any user", general);
   printList("also not imported", [...restrictions.omitted, ...others]);
   await confirmOnTerminal(options, () =>
     lost === 0 ? null : "the import leaves these restrictions or messages behind",
