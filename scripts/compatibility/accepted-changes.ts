@@ -70,4 +70,8 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     ...webSocketPaths,
     ...httpHandshakeTimeout,
   },
+  d57727ec: {
+    'command akasa ca renew --key-type: lost default "ecdsa"': "a renewal gave an RSA device a key that it cannot use",
+    "command akasa ca renew --days: lost default 3650": "a renewal extended a short lifetime to ten years",
+  },
 };
