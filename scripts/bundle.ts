@@ -12,6 +12,9 @@ const made = join(dist, ".bundle");
 /** Entry points: files that are run directly or imported from the package. Other code goes into a few shared chunks. */
 const entries = { main: "admin/cli/main.js", library: "mod.js", sink: "sink.js" };
 
+/** This library has over 500 files, which took a fifth of the start of a broker with an HTTP listener. */
+const bundledLibrary = "typebox";
+
 /** Worker thread entry points, by name. Callers locate them with new URL(`./NAME-thread.${...}`). */
 function threadPrograms(): [name: string, file: string][] {
   return globSync("**/*.js", { cwd: dist }).flatMap((file) => {
@@ -30,8 +33,10 @@ async function buildChunks(names: ReadonlyMap<string, string> | null): Promise<R
     publicDir: false,
     logLevel: "warn",
     plugins: isDraft ? [] : [ordinaryMethods(), constantBindings()],
+    ssr: { noExternal: [bundledLibrary] },
     build: {
       ssr: true,
+      license: { fileName: "licenses.md" },
       write: !isDraft,
       outDir: made,
       emptyOutDir: true,
@@ -39,7 +44,7 @@ async function buildChunks(names: ReadonlyMap<string, string> | null): Promise<R
       target: "node24",
       rolldownOptions: {
         input: Object.fromEntries(inputs.map(([name, file]) => [name, join(dist, file)])),
-        external: (id) => !id.startsWith(".") && !isAbsolute(id),
+        external: (id) => !id.startsWith(".") && !isAbsolute(id) && id.split("/")[0] !== bundledLibrary,
         output: {
           entryFileNames: "[name].js",
           chunkFileNames: "[name]-[hash].js",
