@@ -73,7 +73,9 @@ export function typeBreaks(released: Declarations, current: Declarations): strin
     types: ["node"],
   };
   write("tsconfig.json", JSON.stringify({ compilerOptions, files: ["check.ts"] }));
-  const { stdout, stderr, status } = spawnSync(process.execPath, [tsc, "--pretty", "false"], {
+  const { stdout, stderr, status } = spawnSync(process.execPath, [tsc, "--pretty", "false", "--checkers", "1"], {
+    // One file has all the work, and the compiler would spend much of its time collecting garbage.
+    env: { ...process.env, GOGC: "800", GOMEMLIMIT: "2GiB" },
     cwd: folder.path,
     encoding: "utf8",
     maxBuffer: 2 ** 28,

@@ -1,7 +1,8 @@
 // Installs the package in a minimal Debian without a running systemd. extended/ has the test with systemd.
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { copyFileSync, existsSync, globSync, readFileSync, readlinkSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { etcdName, etcdReleases } from "../../scripts/release/etcd-programs.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "../system/scenario.ts";
@@ -13,14 +14,15 @@ import { builtOnce, debianBase, outputOf, released, succeed, withBuild } from ".
 /** A Debian that has only the dependencies that the package declares. */
 async function newDebian(): Promise<IsolatedRoot> {
   const [base, file] = await Promise.all([debianBase(), released(/\.deb$/)]);
-  const prepared = await builtOnce("debian-with-dependencies", async (folder) => {
+  const depends = await succeed("dpkg-deb", "--field", file, "Depends");
+  const prepare = async (folder: string): Promise<void> => {
     await succeed("tar", "-xf", base, "-C", folder, "--numeric-owner");
     for (const path of ["/etc/hosts", "/etc/resolv.conf"]) copyFileSync(path, join(folder, path));
-    const depends = await succeed("dpkg-deb", "--field", file, "Depends");
     const apt = [folder, "env", "-u", "TMPDIR", "apt-get", "--yes", "--no-install-recommends"];
     await succeed("chroot", ...apt, "update");
     await succeed("chroot", ...apt, "satisfy", depends);
-  });
+  };
+  const prepared = await builtOnce(`with-${hash("sha256", depends).slice(0, 12)}`, prepare, dirname(base));
   const folder = temporaryFolder("debian");
   await succeed("cp", "--archive", `${prepared}/.`, folder);
   return IsolatedRoot.open(folder);
