@@ -40,6 +40,11 @@ export class QueueReader implements Reader {
     return pageBytes + writer.outputBytes + (outbox === null ? 0 : outbox.sentBytes + outbox.memoryBytes);
   }
 
+  get needsMemory(): boolean {
+    const { writer, context } = this.#target.mailbox;
+    return writer?.outputBytes !== undefined && this.#queue.bytes > context.statistics.memory.allowanceBytes;
+  }
+
   disconnect(): void {
     this.#writer?.closeStalled?.();
   }

@@ -7,6 +7,7 @@ import { Statistics } from "./statistics.ts";
 class Queue {
   turns = 0;
   heldBytes = 0;
+  needsMemory = true;
 
   disconnect(): void {
     this.heldBytes = 0;
@@ -89,10 +90,10 @@ describe("when unacknowledged messages use up the memory for reads", () => {
     const time = { now: 0 };
     const statistics = new Statistics(new MemoryLedger({ heapBytes: 1000, totalBytes: 1000 }));
     const shared = new ReadAhead(100, statistics, () => time.now);
-    const queues = [50, 400, 0].map((heldBytes) => Object.assign(new Queue(), { heldBytes }));
+    const queues = [50, 500, 0].map((heldBytes) => Object.assign(new Queue(), { heldBytes }));
     for (const queue of queues) shared.enter(queue);
     const [small, large, next] = queues as [Queue, Queue, Queue];
-    return { small, large, next, tick: (now: number) => shared.onTick((time.now = now)) };
+    return { shared, small, large, next, tick: (now: number) => shared.onTick((time.now = now)) };
   }
 
   it("the next session waits for acknowledgements", () => {
@@ -102,6 +103,19 @@ describe("when unacknowledged messages use up the memory for reads", () => {
     large.heldBytes = 0;
     tick(1100);
     assert.equal(next.turns, 1);
+  });
+
+  it("a flow or a client with a short queue does not wait", () => {
+    const short = Object.assign(new Queue(), { needsMemory: false });
+    exhausted().shared.enter(short);
+    assert.equal(short.turns, 1);
+  });
+
+  it("new messages for a stalled client are no progress", () => {
+    const { large, tick } = exhausted();
+    large.heldBytes++;
+    tick(60_000);
+    assert.equal(large.heldBytes, 0);
   });
 
   it("only the largest stalled client is disconnected", () => {

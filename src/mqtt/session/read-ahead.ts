@@ -12,13 +12,24 @@ const slotTimeoutMilliseconds = 100;
 /** Longer than the interval of clients that acknowledge in batches. */
 const stalledMilliseconds = 15_000;
 
-/** The memory per byte that was read. A read makes several copies, which remain until a full garbage collection. */
-const memoryFactor = 4;
+/** The memory per byte that a session holds. A read makes several copies, which remain as garbage for a while. */
+const memoryFactor = { recent: 4, settled: 1.25 } as const;
+const settledMilliseconds = 1000;
+
+interface Holding {
+  bytes: number;
+  /** The part of `MemoryLedger.readBytes`. */
+  chargedBytes: number;
+  /** When the session last read, or its client last took something. */
+  movedAt: number;
+}
 
 /** A session that reads its queue. */
 export interface Reader {
   /** What the session has read or is reading, and its client has not acknowledged. */
   readonly heldBytes: number;
+  /** False if the session's queue is too small to matter, or has a bound of its own. */
+  readonly needsMemory: boolean;
   /** Called when a waiting reader gets a slot. */
   onTurn(): void;
   /** Frees {@link heldBytes}. The messages stay in the store. */
@@ -40,8 +51,10 @@ export class ReadAhead {
   /** Readers that lost their slot but still hold a page. */
   readonly #slow = new Set<Reader>();
   readonly #waiting = new Set<Reader>();
-  /** The last known `heldBytes` of each reader, and since when. Polling keeps this work out of acknowledgements. */
-  readonly #holders = new Map<Reader, { readonly bytes: number; readonly since: number }>();
+  /** The part of {@link #waiting} that needs only a slot. */
+  readonly #small = new Set<Reader>();
+  /** Polling keeps this work out of the acknowledgements. */
+  readonly #holders = new Map<Reader, Holding>();
 
   constructor(bytesMax: number, statistics: Statistics, now: () => number) {
     this.#bytesMax = bytesMax;
@@ -58,12 +71,14 @@ export class ReadAhead {
   /** Calls `onTurn` now, or when the reader's turn comes. */
   enter(reader: Reader): void {
     this.#waiting.add(reader);
+    if (!reader.needsMemory) this.#small.add(reader);
     this.#freeSlots(this.#now());
     if (this.#waiting.size > 0 || this.pageBytes < pageBytesMax) this.#statistics.reached(Limit.readAhead);
   }
 
   /** The session's page is used up, or it has stopped reading. */
   leave(reader: Reader): void {
+    this.#small.delete(reader);
     if (this.#waiting.delete(reader) || this.#slow.delete(reader)) return;
     if (this.#active.delete(reader)) this.#admit();
   }
@@ -71,7 +86,7 @@ export class ReadAhead {
   /** Called several times a second. @param now monotonic milliseconds */
   onTick(now: number): void {
     if (this.#holders.size + this.#waiting.size === 0) return;
-    for (const reader of this.#holders.keys()) this.#count(reader);
+    for (const [reader, holding] of this.#holders) this.#count(reader, holding);
     if (this.#waiting.size > 0 && !this.#hasMemory) this.#disconnectStalled(now);
     this.#freeSlots(now);
   }
@@ -81,24 +96,28 @@ export class ReadAhead {
     return memory.readBytes < this.#bytesMax || memory.hasRoomForReads;
   }
 
-  #count(reader: Reader): void {
-    const bytes = reader.heldBytes;
-    const change = bytes - (this.#holders.get(reader)?.bytes ?? 0);
-    if (change === 0) return;
-    this.#statistics.memory.readBytes += change * memoryFactor;
+  #count(reader: Reader, holding: Holding): void {
+    const [bytes, now] = [reader.heldBytes, this.#now()];
+    if (bytes < holding.bytes) holding.movedAt = now;
+    const factor = now - holding.movedAt < settledMilliseconds ? memoryFactor.recent : memoryFactor.settled;
+    const chargedBytes = Math.ceil(bytes * factor);
+    this.#statistics.memory.readBytes += chargedBytes - holding.chargedBytes;
+    holding.bytes = bytes;
+    holding.chargedBytes = chargedBytes;
     if (bytes === 0) this.#holders.delete(reader);
-    else this.#holders.set(reader, { bytes, since: this.#now() });
   }
 
   /** Takes a quarter of the memory from stalled clients, the largest first, so that the others do not wait forever. */
   #disconnectStalled(now: number): void {
-    const stalled = [...this.#holders].filter(([, { since }]) => now - since >= stalledMilliseconds);
-    let wanted = this.#statistics.memory.readBytes / memoryFactor / 4;
-    for (const [reader, { bytes }] of stalled.toSorted(([, one], [, other]) => other.bytes - one.bytes)) {
+    const { memory } = this.#statistics;
+    const stalled = [...this.#holders].filter(([, { movedAt }]) => now - movedAt >= stalledMilliseconds);
+    // While most of the memory is moving, the waiting sessions get their turns.
+    if (2 * stalled.reduce((sum, [, { chargedBytes }]) => sum + chargedBytes, 0) < memory.readBytes) return;
+    const target = memory.readBytes * 0.75;
+    for (const [reader, holding] of stalled.toSorted(([, one], [, other]) => other.bytes - one.bytes)) {
       reader.disconnect();
-      this.#count(reader);
-      wanted -= bytes;
-      if (wanted <= 0) return;
+      this.#count(reader, holding);
+      if (memory.readBytes <= target) return;
     }
   }
 
@@ -113,12 +132,16 @@ export class ReadAhead {
   }
 
   #admit(): void {
-    for (const reader of this.#waiting) {
-      if (this.#active.size >= slotsMax || !this.#hasMemory) return;
+    while (this.#active.size < slotsMax) {
+      const [reader] = this.#hasMemory ? this.#waiting : this.#small;
+      if (reader === undefined) return;
       this.#waiting.delete(reader);
-      this.#active.set(reader, this.#now());
+      this.#small.delete(reader);
+      const holding = { bytes: 0, chargedBytes: 0, ...this.#holders.get(reader), movedAt: this.#now() };
+      this.#active.set(reader, holding.movedAt);
+      this.#holders.set(reader, holding);
       reader.onTurn();
-      this.#count(reader);
+      this.#count(reader, holding);
     }
   }
 }
