@@ -29,6 +29,7 @@ const targetSeconds = 5;
 const help = `node test/system/failover/main.ts [options], as root
   --steps LIST     or none; default: ${allSteps.join(",")}
   --year SEED      instead of the steps: the events of a year, from the last release to a rebuild from a backup
+  --short          with --year: one long outage instead of three, and no rebuild
   --keep-alive N   seconds, for mosquitto_sub (default: 60)
   --overloaded     the machine is busy: do not fail on times, or on the wills and address changes that stalls cause
   --footprint MB   first measure the third machine under this load
@@ -41,6 +42,7 @@ const { values: options } = parseArgs({
     "keep-alive": { type: "string", default: "60" },
     overloaded: { type: "boolean", default: false },
     year: { type: "string" },
+    short: { type: "boolean", default: false },
     footprint: { type: "string" },
     "third-node": { type: "boolean", default: false },
     help: { type: "boolean", default: false },
@@ -138,7 +140,7 @@ async function runSteps(site: Site): Promise<void> {
   const take = async (step: string, fault?: Fault): Promise<void> =>
     void missed.push(...(await runStep(site, devices, step, fault)));
   if (options.year === undefined) for (const step of options.steps.split(",")) await take(step);
-  else await new Year(site, devices, take).live(Number(options.year));
+  else await new Year(site, devices, take).live(Number(options.year), { isShort: options.short });
   if (site.active.isUpgraded && site.standby.isUpgraded)
     await until("the versions are raised", async () => (await site.status(site.active)).wireVersion > wireVersion);
   const acknowledged = [...devices.acknowledged];

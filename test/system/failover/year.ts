@@ -49,12 +49,14 @@ export class Year {
   }
 
   /** The seed orders the events between the upgrade and the rebuild, and chooses the machine that is replaced. */
-  async live(seed: number): Promise<void> {
+  async live(seed: number, { isShort }: { readonly isShort: boolean }): Promise<void> {
     const random = new SeededRandom(seed);
+    const failing = isShort ? ["active"] : roles;
+    const replaced = isShort ? "witness" : roles[seed % roles.length];
     const events = [
-      ...roles.map((role) => () => this.#step(`outage:${role}`, this.#outage)),
+      ...failing.map((role) => () => this.#step(`outage:${role}`, this.#outage)),
       () => this.#step("isolation:active"),
-      () => this.#step(`loss:${roles[random.below(roles.length)]}`),
+      () => this.#step(`loss:${replaced}`),
       () => this.#renewCertificates(),
     ];
     const shuffled = Array.from({ length: events.length }, () => events.splice(random.below(events.length), 1)).flat();
@@ -63,7 +65,7 @@ export class Year {
       .map((role) => this.#site[role])
       .map((machine) => () => this.#step(`upgrade:${roles.find((role) => this.#site[role] === machine)}`, upgrade));
     const earlier = await this.#begin();
-    for (const event of [...upgrades, ...shuffled, () => this.#rebuild()]) {
+    for (const event of [...upgrades, ...shuffled, ...(isShort ? [] : [() => this.#rebuild()])]) {
       await event();
       await this.#checkNodes();
     }
