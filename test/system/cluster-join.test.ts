@@ -241,7 +241,8 @@ test("ca update changes the certificates of all nodes", slow, async () => {
   await second.akasa("ca", "update", "--add-name", "added.example.test", "--remove-name", "localhost");
   for (const { mqtts: port } of [first, second]) {
     await nextCertificate({ port, ca, servername: "added.example.test" });
-    assert.equal(await presentedCertificate({ port, ca, servername: "localhost" }), null);
+    // The ECDSA and the RSA certificate are written in turn, so a listener may load them in two steps.
+    await eventually(async () => assert.equal(await presentedCertificate({ port, ca, servername: "localhost" }), null));
   }
 });
 
