@@ -34,8 +34,8 @@ function plainObject(value: object): unknown {
     const plain = plainValue(inner);
     if (plain === inner) continue;
     changed ??= mapOf(entries);
-    // An assignment would not create a key named __proto__.
-    Object.defineProperty(changed, key, { value: plain, enumerable: true, writable: true, configurable: true });
+    // The copy already has the key, so an assignment works even for __proto__.
+    changed[key] = plain;
   }
   return changed ?? value;
 }

@@ -3,7 +3,6 @@ import type { Clock } from "../../../foundation/base/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import type { ModelOutput } from "./model-call.ts";
 import type { ModelSession } from "./model-session.ts";
-import { rowsMax } from "./row-independence.ts";
 import type { ModelInput } from "./tensors.ts";
 
 /** A message that needs the model. */
@@ -14,6 +13,9 @@ export interface ModelJob<Outcome> {
 
 /** Returns the job for a message, or the outcome of a message that does not reach the model. */
 export type PrepareJob<Message, Outcome> = (message: Message) => ModelJob<Outcome> | { readonly outcome: Outcome };
+
+/** The most rows in one call. For a flow step, each call is a round trip between two threads. */
+const rowsMax = 256;
 
 /** The thread responds about this often, so the time limit applies to one slow message and not to its neighbors. */
 const sliceMilliseconds = 20;

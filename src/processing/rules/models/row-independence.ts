@@ -8,8 +8,8 @@ import type { ModelSession } from "./model-session.ts";
 import { sizeOf, type TensorSpec } from "./signature.ts";
 import { type Element, elementOf, type ModelInput } from "./tensors.ts";
 
-/** The most rows in one call. Larger batches are not faster per row. */
-export const rowsMax = 64;
+/** The size of the largest test batch. */
+const rowsMax = 64;
 
 /** A larger row, such as a photo, costs far more than the call. */
 const rowValuesMax = 16_384;
