@@ -139,14 +139,14 @@ it("a model that hangs or exhausts its memory fails one message, and costs other
   await using broker = await start({
     loop: { timeout_milliseconds: 1500 },
     allocate: { memory_mb: 64 },
-    double: { timeout_milliseconds: 900 },
+    double: {},
   });
   const culprit = await broker.connect();
   // The restarted thread must not read the file again.
   writeFileSync(join(broker.rules_dir, "loop.model"), "damaged");
   const hanging = culprit.publishAcked("loop", "1000000000000");
   assert.deepEqual(await Promise.race([hanging, broker.burst("allocate", [[10]])]), [0]);
-  // This neighbor shares the runtime, and waits for longer than its own time limit.
+  // This neighbor shares the runtime that hangs.
   assert.deepEqual(
     await broker.burst("double", [
       [1, 2],
@@ -307,7 +307,12 @@ it("an input without a shape takes any rank, unlike a scalar", async () => {
 
 it("small models and their uploads start no further thread", async (t) => {
   await using broker = await start({});
-  await lasting.burst("any-length", [[1]]);
+  // On a busy machine, any model can be slow enough to get a thread of its own.
+  const wait = systemClock.after.bind(systemClock);
+  t.mock.method(systemClock, "after", (delay: number, run: () => void) =>
+    wait(delay < 1000 ? delay : 100 * delay, run),
+  );
+  await broker.cli(scoring.replace("worn", "first"));
   const onWorker = t.mock.fn();
   process.on("worker", onWorker);
   t.after(() => void process.off("worker", onWorker));

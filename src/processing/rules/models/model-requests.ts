@@ -18,6 +18,7 @@ export type ModelRequest =
   | { readonly kind: "load"; readonly bytes: Uint8Array }
   | { readonly kind: "signature" | "testRows" | "unload" }
   | { readonly kind: "infer"; readonly feeds: readonly WholeTensor[] }
+  | { readonly kind: "compileRule"; readonly rule: string; readonly rows: RowRelation }
   | { readonly kind: "forgetRule"; readonly rule: string }
   | {
       readonly kind: "rule";
@@ -28,7 +29,7 @@ export type ModelRequest =
     };
 
 /** The result for each kind of request. */
-export interface ModelResults extends Readonly<Record<"load" | "unload" | "forgetRule", null>> {
+export interface ModelResults extends Readonly<Record<"load" | "unload" | "compileRule" | "forgetRule", null>> {
   readonly signature: Signature;
   readonly testRows: RowRelation;
   readonly infer: { readonly outputs: readonly WholeTensor[]; readonly milliseconds: number };

@@ -39,7 +39,8 @@ const shared = new Map<number, ModelRuntime>();
 /** Runs the requests of its models one at a time. The thread starts, and loads each model, on demand. */
 export class ModelRuntime {
   readonly #residents = new Set<Resident>();
-  readonly #loaded = new Set<Resident>();
+  /** The models in the thread, with their compiled rules. */
+  readonly #loaded = new Map<Resident, Set<string>>();
   /** The first call is in flight. */
   #calls: Call[] = [];
   #worker: TaskWorker<[model: number, ModelRequest], ModelResponse> | null = null;
@@ -111,8 +112,14 @@ export class ModelRuntime {
     if (!this.#loaded.has(model)) {
       const response = await this.#send(model, { kind: "load", bytes: model.bytes }, loadMilliseconds);
       if (!response.ok) return response;
-      this.#loaded.add(model);
+      this.#loaded.set(model, new Set());
     }
+    const rules = this.#loaded.get(model);
+    if (request.kind === "rule" && rules?.has(request.rule) === false) {
+      await this.#send(model, { kind: "compileRule", rule: request.rule, rows: request.rows }, loadMilliseconds);
+      rules.add(request.rule);
+    }
+    if (request.kind === "forgetRule") rules?.delete(request.rule);
     if (request.kind === "unload") this.#loaded.delete(model);
     return this.#send(model, request, limitMilliseconds);
   }

@@ -32,10 +32,13 @@ async function handle(id: number, request: ModelRequest): Promise<ModelResults[k
       const begin = systemClock.now();
       return { outputs: await session.infer(request.feeds), milliseconds: systemClock.now() - begin };
     }
+    case "compileRule":
+      rules.set(request.rule, new RuleJobs(JSON.parse(request.rule) as RuleSource, session, request.rows));
+      return null;
     case "rule": {
-      const { rule, rows, batch, logsTensors } = request;
-      const jobs = rules.get(rule) ?? new RuleJobs(JSON.parse(rule) as RuleSource, session, rows);
-      rules.set(rule, jobs);
+      const { rule, batch, logsTensors } = request;
+      const jobs = rules.get(rule);
+      assert(jobs !== undefined, "a rule is compiled before its first batch");
       const tensors: string[] = [];
       return {
         ...(await respondToBatch(batch, (messages) => jobs.run(messages, logsTensors ? tensors : null))),
