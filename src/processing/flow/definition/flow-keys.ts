@@ -90,7 +90,7 @@ export const flowSchema: KeySchema = section("A flow.", {
               ...positiveInteger,
               minimum: 10_000,
               maximum: 2_000_000_000,
-              description: "Memory for all windows of the step. Default: 200,000,000.",
+              description: "Memory for all windows of the step. Default: 1/32 of the memory, up to 200 MB.",
             },
             max_idle_seconds: {
               ...positiveInteger,

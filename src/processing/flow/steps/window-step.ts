@@ -1,7 +1,7 @@
 // The `window` step, which gives later steps the last readings of a device.
 import { hash } from "node:crypto";
 
-import { parseJson, withSummary } from "../../../foundation/base/mod.ts";
+import { memoryFraction, parseJson, withSummary } from "../../../foundation/base/mod.ts";
 import { qualified } from "../../../foundation/protocol/mod.ts";
 import { type Expression, plainValue, UnreadablePayload } from "../../rules/mod.ts";
 import type { BatchMessage } from "../batch.ts";
@@ -12,7 +12,8 @@ import type { StepMessage } from "./step-message.ts";
 import { isMissingKey, problemIn } from "./unparsable.ts";
 import type { WindowReading, WindowTable } from "./window-table.ts";
 
-const defaults = { bytesMax: 200_000_000, idleSecondsMax: 7 * 86_400 } as const;
+/** The shard holds the log of the windows too, and a start copies it, so the windows get only a small share. */
+const defaults = { memoryDivisor: 32, bytesMax: 200_000_000, idleSecondsMax: 7 * 86_400 } as const;
 
 /** Limits of one window and of a key or id, in JSON, so that one device cannot evict the windows of all others. */
 const [windowCharactersMax, nameCharactersMax] = [1_000_000, 1000];
@@ -35,8 +36,10 @@ export class WindowStep {
     compile: (key: string, text: ExpressionText) => Expression,
   ) {
     const { length, stride = 1, key = "topic", value = "payload", id } = definition;
-    const { max_bytes: bytesMax = defaults.bytesMax, max_idle_seconds: idleSeconds = defaults.idleSecondsMax } =
-      definition;
+    const {
+      max_bytes: bytesMax = memoryFraction(defaults.memoryDivisor, defaults.bytesMax),
+      max_idle_seconds: idleSeconds = defaults.idleSecondsMax,
+    } = definition;
     this.#table = table;
     this.#key = compile("key", key);
     this.#value = compile("value", value);
