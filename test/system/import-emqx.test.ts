@@ -156,3 +156,23 @@ scenario(
   },
   within,
 );
+
+for (const [effect, rules] of [
+  ["allow", "deny all #\n"],
+  ["deny", ""],
+] as const) {
+  scenario(
+    `a script needs --yes for rules that ${effect} more topics to the existing users`,
+    async () => {
+      await using site = await startSite(exported, rules);
+      await site.request("/users", { method: "POST", body: { users: [{ userName: "bystander" }] } });
+      assert.match(
+        (await site.importFile()).errors,
+        new RegExp(`rules of EMQX ${effect} .* existing users; add --yes`),
+      );
+      assert.equal(site.read("access.acl"), rules);
+      assert.equal((await site.importFile("--yes")).output, "imported 3 users\n");
+    },
+    within,
+  );
+}

@@ -162,7 +162,7 @@ function addAdditionOptions(command: Command): Command {
       .option("--tenant <name>", "the tenant of the users")
       .addOption(new Option("--skip-existing", "add only the users that do not exist").conflicts("overwrite"))
       .option("--overwrite", "replace the secrets of users that exist")
-      .option("--yes", "do not ask on a terminal"),
+      .option("--yes", "overwrite several users, or import rules that affect other users, without asking"),
   );
 }
 

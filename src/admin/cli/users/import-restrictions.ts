@@ -6,7 +6,7 @@ import type { WantedUser } from "../../../security/authentication/mod.ts";
 import { isMosquittoText } from "../../../security/authorization/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, callApi, listItems } from "../api-connection.ts";
-import { confirmOnTerminal, type ConfirmOptions } from "../confirm.ts";
+import { confirm, confirmOnTerminal, type ConfirmOptions } from "../confirm.ts";
 import { counted } from "../output/counted.ts";
 import { safeText } from "../safe-text.ts";
 import { ruleWord } from "./emqx-restrictions.ts";
@@ -19,13 +19,13 @@ interface Rules {
 }
 
 type RuleChange =
-  | { readonly ok: true; readonly text: string; readonly tag: string }
+  | { readonly ok: true; readonly text: string; readonly tag: string; readonly risk: string | null }
   | { readonly ok: false; readonly error: string };
 
 const heading = "# Imported from EMQX";
 const secondsMax = 0xffff_ffff;
 
-/** @throws CommandError if the operator declines on a terminal, or if a change fails */
+/** @throws CommandError if the operator does not agree, or if a change fails */
 export async function importRestrictions(
   rest: ExportRest,
   superusers: readonly WantedUser[],
@@ -59,9 +59,11 @@ export async function importRestrictions(
   const general = change.ok ? lines.filter((line) => line.startsWith("allow") && !line.includes(" user=")) : [];
   printList("warning: imported rules that allow topics to any user", general);
   printList("also not imported", [...restrictions.omitted, ...others]);
-  await confirmOnTerminal(options, () =>
-    lost === 0 ? null : "the import leaves these restrictions or messages behind",
-  );
+  if (change.ok && change.risk !== null && options.yes !== true) await confirm(change.risk);
+  else
+    await confirmOnTerminal(options, () =>
+      lost === 0 ? null : "the import leaves these restrictions or messages behind",
+    );
   if (change.ok) {
     const file = { type: "text/plain", content: new TextEncoder().encode(change.text) };
     await callApi(options, "/access", { method: "PUT", file, headers: { "if-match": change.tag } });
@@ -106,7 +108,24 @@ async function ruleChange({ first, last }: Rules, options: ApiOptions): Promise<
     return { ok: false, error: "they could override deny rules of acl.file; merge them by hand" };
   if (blockOf(last) !== "" && /^\s*allow\s(?!.*\s(?:user|group|tenant)=)/m.test(after))
     printList("warning: restrictions of EMQX that the allow rules of acl.file override", last);
-  return { ok: true, text: before + blockOf(first) + after + blockOf(last), tag };
+  const risk = await riskOf({ first: blockOf(first), after, last: blockOf(last) }, options);
+  return { ok: true, text: before + blockOf(first) + after + blockOf(last), tag, risk };
+}
+
+/** Describes a change for the broker's own users to which even a script has to agree, or returns null. */
+async function riskOf(
+  { first, after, last }: Readonly<Record<"first" | "after" | "last", string>>,
+  options: ApiOptions,
+): Promise<string | null> {
+  const response = await callApi(options, "/access/try", { method: "POST", json: {} });
+  const preview = (await response.json()) as ApiSchemas["AccessPreview"];
+  const isClosed = preview.default === "deny" || /^\s*deny\s+all\s/m.test(after);
+  if (isClosed)
+    return /^allow/m.test(first)
+      ? "the rules of EMQX allow topics that this broker denies, also to its existing users"
+      : null;
+  const hasUsers = last !== "" && (await listItems(options, "/users", {}).next()).done !== true;
+  return hasUsers ? "the rules of EMQX deny all other topics, also to the existing users" : null;
 }
 
 async function addBans(bans: readonly OperatorBan[], options: ApiOptions): Promise<void> {
