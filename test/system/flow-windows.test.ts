@@ -115,3 +115,8 @@ it("the model of a flow is shadowed, promoted, rolled back and removed like the 
     [],
   );
 });
+
+it("a flow with a model is refused in a container that cannot hold the runtime", async (t) => {
+  t.mock.method(process, "constrainedMemory", () => 256 * 2 ** 20);
+  await assert.rejects(create("small", "--window 2 --model double.onnx --select y=output"), /too little memory/);
+});

@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { parse } from "node:path";
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
+import { memoryAvailable } from "../../../foundation/base/mod.ts";
 import { moduleFileProblem, type ModuleOption, modulePathOf } from "../../../foundation/config/mod.ts";
 import { newName } from "../definitions/definition-body.ts";
 import type { ModuleUploads } from "../definitions/module-uploads.ts";
@@ -11,6 +12,9 @@ import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { oneOf } from "../schemas/schema-types.ts";
+
+/** With less, the runtime would get the broker killed, and a queued message would repeat that at each start. */
+const modelFlowBytesMin = 400_000_000;
 
 /** Registers the route. The scope must accept file uploads. */
 export function addModuleFileRoute(api: FastifyInstance, uploads: ModuleUploads): void {
@@ -33,6 +37,9 @@ export function addModuleFileRoute(api: FastifyInstance, uploads: ModuleUploads)
     },
     async ({ params: { [noun]: name, option }, body }, reply) => {
       const content = fileIn(body);
+      if (noun === "flow" && memoryAvailable() < modelFlowBytesMin) {
+        throw new Problem("file-rejected", "the broker has too little memory for a model; raise its limit to 512 MiB");
+      }
       const definition = await kind.fileOf(name);
       if (definition === null || !kind.ownsFiles(definition)) {
         throw new Problem("name-taken", `the ${noun} ${name} is defined under \`hooks\``);
