@@ -310,11 +310,13 @@ test("replace-keys ends the access of the machines that a recovery has dropped",
 
 test("a recovered node stops the lost machines that have revived the old cluster", slow, async () => {
   await successor.program?.stop();
+  // The lost machines accept only the keys from before the first recovery.
+  await successor.akasa("cluster", "recover", "-c", "akasa.yaml", "--confirm", successor.name);
   witness.program = witness.spawn(["start", "-c", "akasa.yaml"]);
   await spare.run();
   await successor.run();
   for (const { program } of [spare, witness]) {
-    await program?.line(/which recovery 1 on/);
+    await program?.line(/which recovery 2 on/);
     await program?.finished;
   }
   await expectQueued(successor, "five");
@@ -322,7 +324,7 @@ test("a recovered node stops the lost machines that have revived the old cluster
 
 test("the lost machines remember the recovery while the recovered node is down", slow, async () => {
   await successor.kill();
-  for (const lost of [spare, witness]) await lost.refuses(/which recovery 1 on/, "start", "-c", "akasa.yaml");
+  for (const lost of [spare, witness]) await lost.refuses(/which recovery 2 on/, "start", "-c", "akasa.yaml");
 });
 
 test("a first node that has only its certificates never bootstraps a second cluster", slow, async () => {

@@ -266,8 +266,11 @@ async function leaveNode(node: string, options: ApiOptions): Promise<void> {
   const response = await callApi(options, `/cluster/nodes/${nameInProxiedPath(name)}`, { method: "DELETE" });
   const { nodes, etcd, heir } = (await response.json()) as AddressesResponse;
   // A node that has removed itself stops responding.
-  const stalled = await awaitKeys(options).catch(() => null);
-  if (stalled !== null) process.stderr.write(`akasa: warning: ${pendingKeysText(stalled)}\n`);
+  const warning = await awaitKeys(options).then(
+    (stalled) => stalled && pendingKeysText(stalled),
+    () => "cannot check for a pending key replacement; run akasa cluster status on a remaining node",
+  );
+  if (warning !== null) process.stderr.write(`akasa: warning: ${warning}\n`);
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd, heir })}\n`);
   const outcome = heir === null ? `${name} leaves the cluster` : `${name} was removed; ${heir} took over its sessions`;
   process.stdout.write(`${safeText(outcome)}\n`);

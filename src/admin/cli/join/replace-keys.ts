@@ -25,17 +25,22 @@ export function pendingKeysText({ step, waitsFor }: Progress): string {
 
 /** Waits while a replacement makes progress. Returns null when none is pending, and otherwise where it has stalled. */
 export async function awaitKeys(options: ApiOptions): Promise<Progress | null> {
-  for (let seen = "", until = 0; ; await pollDelay(pollMilliseconds)) {
+  const read = async (): Promise<Progress | null> => {
     // Older versions replace no keys.
     const status = (await (await callApi(options, "/cluster")).json()) as Partial<ApiSchemas["Cluster"]>;
-    const { keyReplacement: progress = null } = status;
-    if (progress === null) return null;
-    if (seen === "") process.stderr.write("waiting for the cluster to replace its keys\n");
-    if (JSON.stringify(progress) !== seen)
-      until = systemClock.now() + stepMilliseconds[progress.step === 1 ? "first" : "later"];
-    if (systemClock.now() > until) return progress;
-    seen = JSON.stringify(progress);
+    return status.keyReplacement ?? null;
+  };
+  let progress = await read();
+  if (progress !== null) process.stderr.write("waiting for the cluster to replace its keys\n");
+  for (let since = systemClock.now(); progress !== null;) {
+    const last: Progress = progress;
+    if (systemClock.now() - since > stepMilliseconds[last.step === 1 ? "first" : "later"]) break;
+    await pollDelay(pollMilliseconds);
+    // A failed request is no sign that the replacement is complete.
+    progress = await read().catch(() => last);
+    if (JSON.stringify(progress) !== JSON.stringify(last)) since = systemClock.now();
   }
+  return progress;
 }
 
 /** @throws CommandError if the replacement stalls */

@@ -170,7 +170,8 @@ async function startNewLog(
     removedWitnesses: [...(state?.removedWitnesses ?? []), ...(state?.witness ? [state.witness.name] : [])],
     recovery,
   });
-  if (config.cluster.etcd.length === 0) await saveLineage(options, { log: `${log}`, recovery, oldTls: options.tls });
+  const oldTls = [...((await readLineage(options))?.oldTls ?? []), options.tls].filter((tls) => tls !== null);
+  if (config.cluster.etcd.length === 0) await saveLineage(options, { log: `${log}`, recovery, oldTls });
   await using store = await DiskStore.open(config.data_dir);
   // The lost part of the log may have reserved numbers that flows have used.
   await skipFlowNumbers(store.database);

@@ -17,7 +17,7 @@ type Identity = Pick<NodeList, "log" | "recovery" | "supersededBy">;
 /** The cluster to which the data of the local etcd member belongs. */
 interface Lineage extends Identity {
   /** The keys that the lost machines accept, even after the cluster has replaced its keys. */
-  readonly oldTls?: NodeTls | null;
+  readonly oldTls?: readonly NodeTls[];
 }
 
 type Place = Pick<MemberOptions, "config" | "name">;
@@ -96,7 +96,7 @@ export class RecoveryWatch {
 
   /** Never rejects. */
   async check(): Promise<void> {
-    const { config, name, logger } = this.#options;
+    const { config, name, tls, logger } = this.#options;
     if (this.rejection !== null) return;
     try {
       const hasQuorum =
@@ -106,9 +106,10 @@ export class RecoveryWatch {
           () => false,
         ));
       const peers = hasQuorum ? [] : [name, ...config.cluster.nodes.map(nodeName)];
+      const keys = [tls, ...(this.#own?.oldTls ?? []).filter(({ ca }) => ca !== tls?.ca)];
       await Promise.all([
         ...peers.map((peer) => this.#compareWith(peer)),
-        ...this.lost.map((lost) => this.#retire(lost)),
+        ...this.lost.flatMap((lost) => keys.map((each) => this.#retire(lost, each))),
       ]);
     } catch (error) {
       logger.debug("check for other recoveries failed", { reason: errorDetail(error) });
@@ -127,7 +128,7 @@ export class RecoveryWatch {
     const { log, recovery, supersededBy } = await changeNodeList(client, () => null);
     if (supersededBy !== undefined) return this.#reject(log, supersededBy);
     if (this.rejection !== null) return undefined;
-    const oldTls = recovery?.lost.length ? (this.#own?.oldTls ?? null) : null;
+    const oldTls = recovery?.lost.length ? (this.#own?.oldTls ?? []) : [];
     this.#own = { log, recovery, oldTls };
     await saveLineage(this.#options, this.#own);
     if (recovery?.lost.includes(name) !== true) return undefined;
@@ -143,11 +144,11 @@ export class RecoveryWatch {
     else if (list?.recovery !== undefined && supersedes(list, own)) await this.#reject(own.log, list.recovery);
   }
 
-  async #retire(lost: string): Promise<void> {
-    const { tls, logger } = this.#options;
+  async #retire(lost: string, tls: NodeTls | null): Promise<void> {
+    const { logger } = this.#options;
     const own = this.#own;
     if (own === null) return;
-    using client = this.#clientOf(lost, own.oldTls?.ca === tls?.ca ? tls : (own.oldTls ?? tls));
+    using client = this.#clientOf(lost, tls);
     const isOutdated = (list: NodeList | null): list is NodeList =>
       list !== null && list.supersededBy === undefined && supersedes(own, list);
     if (!isOutdated(await listAt(client))) return;
