@@ -6,7 +6,7 @@ import { Semaphore, type WatchedFile } from "../../../foundation/base/mod.ts";
 import type { CallOutConfig } from "../../../foundation/config/mod.ts";
 import { readTls, SetupError, withSecrets } from "../../../foundation/outbound/mod.ts";
 import { type Expiring, ExpiringCache } from "../external/expiring-cache.ts";
-import { type LookupDependencies, rightsEnd } from "../external/lookups.ts";
+import { lookupFailed, type LookupDependencies, rightsEnd } from "../external/lookups.ts";
 import { fetchText, serverOf, type TextAnswer } from "../fetch-text.ts";
 import { Outage } from "../outage.ts";
 
@@ -156,8 +156,12 @@ export class HttpService {
     const { counters, logger } = this.#services;
     counters.callOutFailures++;
     // Logged once per outage.
-    if (!this.#outages.has(endpoint))
-      logger.error("authentication call-out failed", { server: serverOf(this.settings[endpoint] ?? ""), reason });
+    if (!this.#outages.has(endpoint)) {
+      const fields = { server: serverOf(this.settings[endpoint] ?? ""), reason };
+      // Operators alert on either message.
+      if (this.settings.format === "go_auth") logger.error(lookupFailed, { authenticator: "go_auth_http", ...fields });
+      else logger.error("authentication call-out failed", fields);
+    }
     const outage = this.#outages.get(endpoint) ?? new Outage("failingServices", this.#services);
     this.#outages.set(endpoint, outage);
     outage.extend();

@@ -5,6 +5,9 @@ import type { AuthenticationCounters } from "../authentication-counters.ts";
 import type { Refused } from "../authenticator.ts";
 import { Outage } from "../outage.ts";
 
+/** The log message at the start of an outage. */
+export const lookupFailed = "user lookup failed; refusing the requests that depend on it";
+
 /** Dependencies of the authenticators that look up users and access rights. */
 export interface LookupDependencies {
   readonly clock: Clock;
@@ -58,6 +61,6 @@ export class LookupFailures {
     this.#outage.extend();
     if (clock.now() - this.#loggedAt < logIntervalMilliseconds) return;
     this.#loggedAt = clock.now();
-    logger.error("user lookup failed; refusing the requests that depend on it", { authenticator: this.#kind, reason });
+    logger.error(lookupFailed, { authenticator: this.#kind, reason });
   }
 }
