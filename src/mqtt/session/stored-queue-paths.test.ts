@@ -122,7 +122,7 @@ it("an idle client gets no outbox and no list of backlogs", async () => {
 
 /** A reader with a window of two, and a function that sends it a message as a stream does. */
 async function withStream(pool: Pool, text: string) {
-  await pool.publish([text], { topic: "source" as TopicName, retain: true });
+  await pool.publish([text], { topic: "source", retain: true });
   const client = await pool.connect("reader", 0, { properties: { receiveMaximum: 2, maximumPacketSize: 500 } }, ["t"]);
   const { queue, subscriptions } = readerOf(pool);
   const message = pool.shards[0]?.retained.get("source" as TopicName) ?? assert.fail();
@@ -152,7 +152,7 @@ it("a stream's message passes the queue, which keeps its order", async () => {
 
 it("a stored QoS 2 message wakes its connection once, after the commit", async () => {
   await using pool = await Pool.start(stored);
-  await pool.publish(["state"], { topic: "source" as TopicName, retain: true });
+  await pool.publish(["state"], { topic: "source", retain: true });
   await pool.connect("reader", 0, slow, ["t"]);
   const { queue, subscriptions, writer } = readerOf(pool);
   const message = pool.shards[0]?.retained.get("source" as TopicName) ?? assert.fail();

@@ -218,7 +218,9 @@ export class StoreTime {
     const until = Math.floor(this.now() + Math.min(propagationMilliseconds, milliseconds / 2));
     const corrections = (gap.corrections ?? []).concat(isLate ? { until, milliseconds } : []);
     this.#openGap = null;
-    this.followGaps(this.gaps.with(-1, { ...gap, from: isSynchronized ? undefined : gap.from, corrections }));
+    this.followGaps(
+      this.gaps.with(this.gaps.length - 1, { ...gap, from: isSynchronized ? undefined : gap.from, corrections }),
+    );
     return true;
   }
 
