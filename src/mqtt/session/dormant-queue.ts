@@ -9,7 +9,7 @@ import { DropReason } from "./statistics.ts";
 
 /** Returns true for the stored session of an offline network client, unless publishers wait for the client. */
 export function mayBeDormant(session: Session): boolean {
-  return !session.online && session.durable?.awaitedAcks === null && session.qosMin === 0 && session.outlivesConnection;
+  return !session.online && session.durable?.awaitedAcks === null && !session.isInProcess && session.outlivesConnection;
 }
 
 /** A send queue reports to other shards that it refuses messages, and leaves places for the jobs of groups. */

@@ -64,9 +64,9 @@ export class JobTurns {
 
   /** Returns the position of the own message that the next job passes; -1 if the job has to join the end. */
   place(waiting: WaitingQos0 | null): number {
-    const { outbox, qosMin, sendRoom } = this.#mailbox;
+    const { outbox, isInProcess, sendRoom } = this.#mailbox;
     // An in-process client relies on the order of its sequence numbers.
-    if (!this.isDue || qosMin > 0 || (waiting?.jobs ?? 0) > 0 || !outbox?.queued) return -1;
+    if (!this.isDue || isInProcess || (waiting?.jobs ?? 0) > 0 || !outbox?.queued) return -1;
     for (let at = outbox.next, last = Math.min(outbox.last, at + sendRoom); at <= last; at++) {
       if (outbox.state(at) !== OutState.queued || outbox.subscription(at).group !== null) continue;
       return outbox.sequence(at) > this.#lastJob && this.#backlog.hasPlaceBefore(at) ? at : -1;

@@ -2,7 +2,6 @@ import {
   eventTopicOf,
   isEventRoute,
   localName,
-  type Qos,
   qualified,
   spansTenants,
   tenantOf,
@@ -40,9 +39,8 @@ export function isReservedClientId(clientId: string): boolean {
  * never reuses a sequence number, even after a crash.
  */
 export class LocalSession extends Session {
-  /** QoS 0 messages would be dropped while the client is offline, and most sensors publish at QoS 0. */
-  override get qosMin(): Qos {
-    return 1;
+  override get isInProcess(): boolean {
+    return true;
   }
 
   /** See `Subscriber.isInternal`. */

@@ -82,9 +82,14 @@ export class Mailbox {
     return this.writer !== null;
   }
 
-  /** Minimum delivery QoS: 0 for a network client, and 1 for an in-process client. */
+  /** True for a client without a network connection, such as a flow. */
+  get isInProcess(): boolean {
+    return false;
+  }
+
+  /** Minimum delivery QoS. An offline flow would miss QoS 0 messages, which most sensors publish. */
   get qosMin(): Qos {
-    return 0;
+    return this.isInProcess ? 1 : 0;
   }
 
   get load(): number {
@@ -106,7 +111,7 @@ export class Mailbox {
   isWindowFull(): boolean {
     const outbox = this.#outbox;
     if (outbox === null || outbox.sentBytes <= this.context.statistics.memory.allowanceBytes) return false;
-    return this.qosMin === 0 && this.usage.isWindowFull(outbox.sentBytes);
+    return !this.isInProcess && this.usage.isWindowFull(outbox.sentBytes);
   }
 
   /** The filters whose QoS 1 and 2 messages wait in this session's queue. */
@@ -167,7 +172,7 @@ export class Mailbox {
 
   /** True for a network client whose messages end with its connection. */
   get isClean(): boolean {
-    return this.expirySeconds === 0 && this.qosMin === 0 && !this.persistent && this.online;
+    return this.expirySeconds === 0 && !this.isInProcess && !this.persistent && this.online;
   }
 
   mayReceive(topic: TopicName): boolean {

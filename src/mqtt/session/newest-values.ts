@@ -33,7 +33,7 @@ export function newestValueKey(
 ): string | null {
   const { newestValueFilters } = mailbox.context.settings;
   // An in-process client, which raises the QoS, must get every message.
-  if (group !== null || newestValueFilters === undefined || mailbox.qosMin > 0) return null;
+  if (group !== null || newestValueFilters === undefined || mailbox.isInProcess) return null;
   const name = localName(topic.name);
   // Each subscription may get its own copy of a message.
   for (const filter of newestValueFilters)

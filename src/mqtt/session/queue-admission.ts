@@ -41,8 +41,8 @@ export function exceededLimit(mailbox: Mailbox, moreMessages: number, moreBytes:
 }
 
 /** Messages in flight take no room in the queue, even on disk: no policy could free that room. */
-function sentPartOf({ durable, qosMin }: Mailbox): { readonly messages: number; readonly bytes: number } {
-  return (qosMin === 0 ? durable?.sent : null) ?? nothing;
+function sentPartOf({ durable, isInProcess }: Mailbox): { readonly messages: number; readonly bytes: number } {
+  return (isInProcess ? null : durable?.sent) ?? nothing;
 }
 
 function exceededByteLimit(mailbox: Mailbox, moreBytes: number): QueueLimit | null {
@@ -52,7 +52,7 @@ function exceededByteLimit(mailbox: Mailbox, moreBytes: number): QueueLimit | nu
   // A stored session keeps the message on disk instead.
   if (mailbox.persistent || mailbox.hasMemoryFor(moreBytes)) return null;
   // The publishers of an in-process client are refused instead, so its queue needs no share.
-  return mailbox.qosMin === 0 && mailbox.usage.fitsMemoryShare(moreBytes) ? null : "memory";
+  return !mailbox.isInProcess && mailbox.usage.fitsMemoryShare(moreBytes) ? null : "memory";
 }
 
 /**
@@ -76,7 +76,7 @@ export function admit(mailbox: Mailbox, queue: Queue, offer: Offer, key: string 
   }
   if (limit === null) return "fits";
   // An in-process client has its own `when_full`.
-  if (mailbox.qosMin > 0) return limit;
+  if (mailbox.isInProcess) return limit;
   const couldFit = bytes <= mailbox.queueLimits.queuedBytesMax;
   const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(mailbox.tenant));
   if (couldFit && isUndecided && isBelowCeiling(mailbox, bytes, mayReplace ? burst : nothing)) return "provisional";

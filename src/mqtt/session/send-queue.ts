@@ -86,7 +86,7 @@ export class SendQueue {
     }
     const outbox = this.mailbox.openOutbox();
     // An in-process client reads each message from the outbox, so packing it would only add a copy.
-    const isLocal = mailbox.qosMin > 0;
+    const isLocal = mailbox.isInProcess;
     const kept = this.#mustKeep(subscription) ? (isLocal ? mailbox.keep(publication) : publication.pack()) : null;
     if (durable !== null) {
       // The store briefly delays the write if no publisher waits for it, or if the client may acknowledge the message
@@ -215,7 +215,7 @@ export class SendQueue {
     if (!isAdded) return mailbox.drop(DropReason.storeRefused, publication);
     mailbox.usage.noteTopic(publication.topic.name);
     if (subscription.group !== null) this.turns.appendedJob(this.backlog.last);
-    const isWill = mailbox.qosMin === 0 && this.#context.sessions.wills.mayBeWill(publication);
+    const isWill = !mailbox.isInProcess && this.#context.sessions.wills.mayBeWill(publication);
     if (isWill || (Math.min(publication.qos, subscription.qos) === 0 && this.followsWill(publication)))
       this.#noteWill(publication, isWill ? "will" : "follower", this.backlog.last);
     return this.account();
@@ -237,7 +237,7 @@ export class SendQueue {
 
   #refusesAll(): boolean {
     const { mailbox } = this;
-    if (!this.#context.overflow.mayRefuse || mailbox.qosMin > 0) return false;
+    if (!this.#context.overflow.mayRefuse || mailbox.isInProcess) return false;
     return mailbox.queued > 0 && exceededLimit(mailbox, 1, 1) !== null;
   }
 
@@ -520,11 +520,11 @@ export class SendQueue {
     const ownBytes = isFree ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
     const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
     mailbox.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
-    if (mailbox.qosMin === 0) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
+    if (!mailbox.isInProcess) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
     if (mailbox.queued === 0) mailbox.forgetWills();
     mailbox.queuedWills = Math.min(mailbox.queuedWills, mailbox.queued);
     if (this.#isInherited && mailbox.queued === 0) this.#isInherited = false;
-    const isLong = mailbox.qosMin === 0 && this.#context.statistics.memory.stopsQueue(mailbox.usage.memoryBytes);
+    const isLong = !mailbox.isInProcess && this.#context.statistics.memory.stopsQueue(mailbox.usage.memoryBytes);
     const isFull = this.#refusesAll() || (isLong && heapForMessage(mailbox) > 0);
     this.#context.dispatcher.fullSessions.note(this, isFull ? "full" : "open");
   }

@@ -325,7 +325,7 @@ export class Session extends Mailbox implements Receiver {
     if (outbox === null && this.unloaded === 0) this.#dropQueue();
     else this.queue.reset();
     // Expired messages must not use up a limit that other queues share.
-    const delay = !this.persistent || this.tenant !== null ? 0 : this.qosMin > 0 ? Infinity : handoffSweepMilliseconds;
+    const delay = !this.persistent || this.tenant !== null ? 0 : this.isInProcess ? Infinity : handoffSweepMilliseconds;
     if (this.queued > 0) this.sweepAt(this.context.now() + delay);
   }
 

@@ -17,9 +17,9 @@ export const onlineMessagesMax: number = 1024;
 
 /** Returns how many queued messages a stored session may have for a message of this kind to stay in memory. */
 export function windowOf(
-  session: { readonly online: boolean; readonly qosMin: number; readonly queueLimits: QueueLimits },
+  session: { readonly online: boolean; readonly isInProcess: boolean; readonly queueLimits: QueueLimits },
   kind: "stored" | "transient",
 ): number {
   if (session.online) return Math.min(onlineMessagesMax, session.queueLimits.queuedMessagesMax);
-  return kind === "transient" || session.qosMin > 0 ? offlineMessagesMax : 0;
+  return kind === "transient" || session.isInProcess ? offlineMessagesMax : 0;
 }

@@ -124,7 +124,7 @@ export class Departure implements Receiver, ClaimName {
       this.#session.deliver(publication, subscription, retain);
       return;
     }
-    const isQueued = publication.qos > 0 || sessions.settings.queuesQos0 === true || this.#session.qosMin > 0;
+    const isQueued = publication.qos > 0 || sessions.settings.queuesQos0 === true || this.#session.isInProcess;
     if (!isQueued || this.#held.size >= this.#session.queuedMessagesMax) return;
     this.#held.add({ publication: publication.keep(), subscription, retain }, "both shards");
   }
@@ -169,7 +169,7 @@ export class Departure implements Receiver, ClaimName {
   get #queuesMeshMessages(): boolean {
     const { sessions, dispatcher, journal, links } = this.#mesh;
     if ([...links.values()].some((link) => link.mayBypassInbox)) return true;
-    if (!this.persistent || sessions.settings.queuesQos0 === true || this.#session.qosMin > 0) return true;
+    if (!this.persistent || sessions.settings.queuesQos0 === true || this.#session.isInProcess) return true;
     return dispatcher.levels.hasMemoryTopics || journal.admit("replace") !== "admitted";
   }
 
