@@ -314,10 +314,10 @@ export function corruptRun(last: Buffer): Error {
   return damaged(`checksum mismatch or unreadable page in ${spaceName(last[0] ?? 0)} entries`);
 }
 
-const freedBytesMin = 16 * 1024;
+const freedBytesMin = 4096;
 
 /** The checkpoint's thread creates few objects, so V8 would let tens of megabytes of rows pile up. */
-function freeRun({ buffer, length }: Buffer): void {
+export function freeRun({ buffer, length }: Buffer): void {
   if (!isMainThread && length >= freedBytesMin && length === buffer.byteLength) freeBuffer(buffer as ArrayBuffer);
 }
 

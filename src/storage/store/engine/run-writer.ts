@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { assert } from "../../../foundation/base/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { compareEntries, compareKey, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
-import { type CheckpointHeader, corruptRun, type Run, type RunReader } from "./run-reader.ts";
+import { type CheckpointHeader, corruptRun, freeRun, type Run, type RunReader } from "./run-reader.ts";
 import { cutIntoRuns, groupOf, isInGroup, runChecksum } from "./runs.ts";
 import type { SegmentWriter } from "./segment-files.ts";
 import type { TotalsWriter } from "./totals-table.ts";
@@ -73,6 +73,7 @@ export class RunWriter {
     }
     this.#following = isTarget && isChanged ? "unknown" : following;
     this.#merged.clear(stepBytesMax * 4);
+    freeRun(stored);
     return end;
   }
 
