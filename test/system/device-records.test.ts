@@ -97,6 +97,21 @@ scenario(
 );
 
 scenario(
+  "the renewal of a replaced key warns, and its advice renews the new key",
+  async () => {
+    const read = (folder: string): X509Certificate => new X509Certificate(site.read(`${folder}/rotated.crt`));
+    await akasa("ca issue rotated -o stale");
+    await akasa("ca renew rotated --new-key -o fresh");
+    assert.match((await run("ca renew rotated -o stale")).errors, /newest certificate of rotated has another key/);
+    await akasa(`ca revoke --serial ${read("stale").serialNumber}`);
+    rmSync(site.at("stale"), { recursive: true });
+    assert.doesNotMatch((await run("ca renew rotated -o stale")).errors, /warning/);
+    assert.ok(read("stale").publicKey.equals(read("fresh").publicKey));
+  },
+  within,
+);
+
+scenario(
   "a certificate of an earlier release is renewed from its file, and gets no new key unasked",
   async () => {
     await akasa("ca issue early --days 77 -o early");

@@ -179,9 +179,19 @@ async function renewalsOf(
       result.problems.push(
         `the key of ${userName} is not recorded; copy its certificate to ${base}.crt, or add --new-key`,
       );
-    else result.orders.push({ user, base, template });
+    else {
+      if ((records?.templateFor(holder) ?? template).publicKey !== template.publicKey) warnOfEarlierKey(userName, base);
+      result.orders.push({ user, base, template });
+    }
   }
   return result;
+}
+
+/** Only the operator knows whether the device has received its new key. */
+function warnOfEarlierKey(userName: string, base: string): void {
+  const problem = `renewing the key in ${base}.crt, but the newest certificate of ${userName} has another key`;
+  const advice = "if the device uses that key, revoke this renewal with --serial, move its files away, and renew again";
+  process.stderr.write(`akasa: warning: ${safeText(problem)}; ${advice}\n`);
 }
 
 async function issue(orders: readonly Order[], records: DeviceRecords | null, options: IssueOptions): Promise<void> {
