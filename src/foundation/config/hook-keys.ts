@@ -35,7 +35,7 @@ export const hookKeys = {
   timeout_verdict: {
     enum: ["refuse", "accept"],
     default: "refuse",
-    description: "Result of a hook that takes too long: refuse (0x83 Implementation specific error) or accept.",
+    description: "Result of a hook that takes too long: refuse the request, or accept it.",
   },
   max_parked_packets: {
     type: "integer",

@@ -399,7 +399,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Maximum size of the durable store. Above it, requests that would add data are refused (0x97 Quota exceeded;",
-      "a disconnect before 5.0).",
+      "before 5.0, the acknowledgement is withheld).",
     ],
   },
   max_queued_bytes_per_session: {
@@ -415,7 +415,7 @@ export const limitKeys = {
     default: "drop_newest",
     description: [
       "The policy of a session whose queue is full. drop_newest: further messages are dropped. drop_oldest: the oldest",
-      "unsent messages make room. refuse: publishers at QoS 1 and 2 get 0x97 Quota exceeded (a disconnect before",
+      "unsent messages make room. refuse: publishers at QoS 1 and 2 get 0x97 Quota exceeded (no acknowledgement before",
       "5.0), and no subscriber gets the message.",
     ],
   },

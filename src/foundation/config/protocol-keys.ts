@@ -201,7 +201,7 @@ export const protocolKeys = {
     description: [
       "What happens to a refused message of a 3.1 or 3.1.1 client (these versions cannot report an error): ignore",
       "(drop it without an acknowledgement, so many clients send it again when they reconnect), acknowledge (and drop it),",
-      "or disconnect. A message that is refused only for now always closes the connection.",
+      "or disconnect. A message that is refused only for now is never acknowledged.",
     ],
   },
   temporary_refusals: {
