@@ -3,8 +3,7 @@ import type { RuleOptions } from "../../../mqtt/hooks/mod.ts";
 import type { BatchResponse, Packed } from "../thread/batch.ts";
 import type { TrapReason } from "../wasm/guest.ts";
 import type { WholeTensor } from "./model-call.ts";
-import type { RowRelation } from "./row-independence.ts";
-import type { Signature } from "./signature.ts";
+import type { RowRelation, Signature } from "./signature.ts";
 
 /** The source of a rule, which the model's thread compiles again. */
 export interface RuleSource {

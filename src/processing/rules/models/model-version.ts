@@ -9,8 +9,7 @@ import { modelFileProblem, savedModelProblem } from "../../../foundation/config/
 import { missingLibraryText, missingPackage } from "../../../foundation/outbound/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import { ModelRuntime, type Resident } from "./model-runtime.ts";
-import type { RowRelation } from "./row-independence.ts";
-import type { Signature } from "./signature.ts";
+import type { RowRelation, Signature } from "./signature.ts";
 
 const rowTestMilliseconds = 10_000;
 

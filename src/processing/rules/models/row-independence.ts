@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { SeededRandom } from "../../../foundation/base/mod.ts";
 import type { ModelOutput } from "./model-call.ts";
 import type { ModelSession } from "./model-session.ts";
-import { sizeOf, type TensorSpec } from "./signature.ts";
+import { type RowRelation, sizeOf, type TensorSpec } from "./signature.ts";
 import { type Element, elementOf, type ModelInput } from "./tensors.ts";
 
 /** The size of the largest test batch. */
@@ -34,9 +34,6 @@ const extremes = [0, 1, -1, 1e4, -1e4, 1e30, -1e30, Number.NaN];
 
 /** The runtime adds in another order for a single row. */
 const tolerance = 1e-4;
-
-/** `independent`: no test row's result depends on its neighbors, its position or the batch size. */
-export type RowRelation = "independent" | "interacting" | "unknown";
 
 /** Runs test rows alone and in batches. Rejects if the model fails on them. */
 export async function testRows(session: ModelSession): Promise<RowRelation> {

@@ -19,8 +19,7 @@ import type { ModelOutput } from "./model-call.ts";
 import { isResultNaN, modelInputOf, NaNResult, outputsByName } from "./model-expressions.ts";
 import type { RuleSource } from "./model-requests.ts";
 import type { ModelSession } from "./model-session.ts";
-import type { RowRelation } from "./row-independence.ts";
-import { type Signature, specText } from "./signature.ts";
+import { type RowRelation, type Signature, specText } from "./signature.ts";
 import { type InputTensor, type ModelInput, valueOf } from "./tensors.ts";
 
 /** A message of a batch, as expressions read it. */

@@ -1,5 +1,8 @@
 // The inputs and outputs that a model declares.
 
+/** `independent`: no test row's result depends on its neighbors, its position or the batch size. */
+export type RowRelation = "independent" | "interacting" | "unknown";
+
 /** The size of each dimension. Null: any size. */
 export type Shape = readonly (number | null)[];
 
