@@ -40,7 +40,7 @@ function expectedScores(): readonly number[] {
 }
 
 scenario(
-  `the scores of ${devices} devices equal those of Keras, although the broker is killed twice`,
+  `the scores of ${devices} devices equal Keras's scores, although the broker is killed twice`,
   async (t) => {
     const expected = expectedScores();
     using folder = new UserFolder();

@@ -1,4 +1,4 @@
-// Decides when a device needs a renewal. The certificates are those of one user, the oldest first.
+// Decides when a device needs a renewal. The certificates belong to one user, the oldest first.
 
 /** How long before its expiry a device certificate is reported and renewed. */
 export const deviceRenewalDays = 30;

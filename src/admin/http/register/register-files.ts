@@ -66,7 +66,7 @@ export interface UserQuery {
 interface CertificateOrder {
   readonly folder: string;
   readonly user: Holder;
-  /** The defaults are those of the user's last certificate. */
+  /** The defaults come from the user's last certificate. */
   readonly days?: number;
   readonly keyType?: KeyType;
   readonly csr?: string;

@@ -1,4 +1,4 @@
-// Runs a model for a flow step. The batches are those of a rule, but they are formed in the flow thread, because the
+// Runs a model for a flow step. It forms the same batches as a rule, but does so in the flow thread, because the
 // expressions read the variables of earlier steps. Only the joined tensors of each call travel.
 import { errorDetail } from "../../../foundation/base/mod.ts";
 import type { MessageNames } from "../expressions/message-names.ts";
