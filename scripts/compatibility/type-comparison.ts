@@ -6,7 +6,13 @@
 export type Direction = "input" | "output";
 
 /** The union of all incompatibilities, each as a path and a description; `never` if there are none. */
-export type Breaks<Old, New, Way extends Direction, Depth extends unknown[] = []> = Depth["length"] extends 7
+export type Breaks<Old, New, Way extends Direction, Depth extends unknown[] = []> =
+  Probe<Old> extends <Value>(value: Value) => Value extends New ? 1 : 2 ? never : Differences<Old, New, Way, Depth>;
+
+/** Two such functions are assignable only if their types are identical, which the compiler decides quickly. */
+type Probe<Type> = <Value>(value: Value) => Value extends Type ? 1 : 2;
+
+type Differences<Old, New, Way extends Direction, Depth extends unknown[]> = Depth["length"] extends 7
   ? never
   : 0 extends 1 & (Old | New)
     ? never

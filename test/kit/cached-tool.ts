@@ -1,16 +1,17 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { homedir } from "node:os";
 import { basename, delimiter, join } from "node:path";
 import { run } from "./real-clients.ts";
 
-const cache = join(import.meta.dirname, "../../node_modules/.cache/tools");
+const cache = join(homedir(), ".cache/akasa-tests/tools");
 
 /** The folder of an installed package, or the reason why it could not be installed. */
 export type CachedTool =
   | { readonly ok: true; readonly folder: string }
   | { readonly ok: false; readonly error: string };
 
-/** Installs one version of an npm package into node_modules/.cache, unless it is there. Runs no install scripts. */
+/** Installs one version of an npm package into the user's cache, unless it is there. Runs no install scripts. */
 export async function cachedTool(name: string, version: string): Promise<CachedTool> {
   const prefix = join(cache, `${name}-${version}`);
   const folder = join(prefix, "node_modules", name);
@@ -33,7 +34,7 @@ export async function cachedTool(name: string, version: string): Promise<CachedT
   }
 }
 
-/** Installs a conda-forge package into node_modules/.cache with micromamba, unless it is there. */
+/** Installs a conda-forge package into the user's cache with micromamba, unless it is there. */
 export async function cachedCondaTool(name: string): Promise<CachedTool> {
   const folder = join(cache, `conda-${name}`);
   if (existsSync(folder)) return { ok: true, folder };

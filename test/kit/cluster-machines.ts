@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { akasaMain, sourceMain } from "./akasa-main.ts";
+import { akasaMain } from "./akasa-main.ts";
 import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { askEtcd, etcdArguments, etcdOf, needEtcd } from "./etcd.ts";
 import { freePort, freePortRow } from "./free-ports.ts";
@@ -71,7 +71,7 @@ export interface ProgramStart {
 }
 
 const installed = fileURLToPath(new URL("../../bin/akasa.js", import.meta.url));
-const nextRelease = new URL("next-release.ts", import.meta.url).href;
+const nextRelease = new URL("pretend-release.ts", import.meta.url).href;
 const aheadClock = new URL("ahead-clock.ts", import.meta.url).href;
 const savedCompileCache = new URL("saved-compile-cache.ts", import.meta.url).href;
 
@@ -179,7 +179,11 @@ export class ClusterMachines implements AsyncDisposable {
     const log = openSync(join(this.#options.logs, `${name}.log`), "a");
     // Other tests want nothing stored; here the file says what is.
     const { AKASA_DURABILITY: _, ...others } = process.env;
-    const env = { ...others, TEST_AHEAD_MILLISECONDS: `${start.aheadMilliseconds ?? 0}`, TEST_RELEASE: start.release };
+    const env = {
+      ...others,
+      TEST_AHEAD_MILLISECONDS: `${start.aheadMilliseconds ?? 0}`,
+      TEST_NODE_RELEASE: start.release,
+    };
     const child = spawn(command, words, { stdio: ["ignore", log, log], env });
     closeSync(log);
     this.#running.set(name, child);
@@ -257,7 +261,7 @@ export class ClusterMachines implements AsyncDisposable {
     writeFileSync(file, JSON.stringify(config));
     const clock = aheadMilliseconds === 0 ? [] : ["--import", aheadClock];
     const preloads = release === undefined ? clock : [...clock, "--import", nextRelease];
-    const entry = main ?? (release === undefined ? akasaMain : sourceMain);
+    const entry = main ?? akasaMain;
     const program = asInstalled
       ? [...installedFlags, ...preloads, main ?? installed]
       : ["--import", savedCompileCache, ...preloads, entry];

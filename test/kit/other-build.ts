@@ -6,18 +6,19 @@ import { type ListenOptions, Server } from "node:net";
 
 const about = process.env["TEST_NODE_ABOUT"] ?? "{}";
 
-registerHooks({
-  load(url, context, next) {
-    const loaded = next(url, context);
-    if (!url.endsWith("/cluster/node/node-info.ts")) return loaded;
-    const source = readFileSync(new URL(url), "utf8").replace(
-      "export function localNodeInfo",
-      "function aboutThisBuild",
-    );
-    const changed = `export const localNodeInfo = (clock) => ({ ...aboutThisBuild(clock), ...${about} });`;
-    return { ...loaded, source: `${source}\n${changed}\n` };
-  },
-});
+/** The start of the function, in the sources and in the build. */
+const head = /function localNodeInfo\(.*\{$/m;
+
+if (about !== "{}") {
+  registerHooks({
+    load(url, context, next) {
+      const loaded = next(url, context);
+      if (!/\/node-info\.ts$|\/cluster-[\w-]+\.js$/.test(url)) return loaded;
+      const override = `if (arguments.length === 1) return { ...localNodeInfo(clock, "unchanged"), ...${about} };`;
+      return { ...loaded, source: readFileSync(new URL(url), "utf8").replace(head, `$& ${override}`) };
+    },
+  });
+}
 
 if ("machine" in (JSON.parse(about) as object)) {
   const listen = Reflect.get(Server.prototype, "listen") as (options: ListenOptions, ...more: unknown[]) => Server;

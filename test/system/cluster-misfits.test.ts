@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { sourceMain } from "../kit/akasa-main.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 
-const preloads = ["ahead-clock.ts", "other-build.ts", "next-release.ts"].map(
+const preloads = ["ahead-clock.ts", "other-build.ts", "pretend-release.ts"].map(
   (name) => new URL(`../kit/${name}`, import.meta.url).href,
 );
 
@@ -22,7 +21,7 @@ describe("a node that does not fit to the others", () => {
 
   before(async () => {
     try {
-      cluster = await TestCluster.start({ ...(await oneMachine(3)), at, main: sourceMain }, 10);
+      cluster = await TestCluster.start({ ...(await oneMachine(3)), at }, 10);
       await using away = await cluster.client(0, { clientId: "away" });
       await away.client.subscribeAsync("news", { qos: 2 });
     } catch (error) {
@@ -82,7 +81,7 @@ describe("a node that does not fit to the others", () => {
   });
 
   test("waits if it speaks a newer format, until the others are upgraded too", async (nodes) => {
-    variables = ["TEST_RELEASE=later"];
+    variables = ["TEST_NODE_RELEASE=later"];
     const why = /the cluster uses wire version \d+, but this node supports \d+; first upgrade all nodes/;
     for (const node of [0, 1]) {
       await nodes.node(node).process.stop();

@@ -27,8 +27,6 @@ export interface ClusterSite {
   readonly http: string;
   readonly etcd: string;
   readonly etcdPeer: string;
-  /** The entry point of the nodes. Default: {@link akasaMain}. */
-  readonly main?: string;
   /** Has a program, which `argv` begins with, run where a node is; null: where etcd and the clients are. */
   at(node: number | null, argv: readonly string[]): readonly string[];
 }
@@ -101,7 +99,7 @@ export class TestCluster implements AsyncDisposable {
           etcd: [`http://${site.etcd}`],
           lease_seconds: leaseSeconds,
           trusted_network: true,
-          ...(site.main === undefined ? { drain_delay_seconds: 0 } : {}),
+          drain_delay_seconds: 0,
         },
         ...transportUnderTest(),
       };
@@ -161,7 +159,7 @@ export class TestCluster implements AsyncDisposable {
     const { site, files } = this.#parts;
     const process = start(site, index, [
       globalThis.process.execPath,
-      site.main ?? akasaMain,
+      akasaMain,
       "start",
       "--config",
       files[index] as string,

@@ -87,7 +87,9 @@ for (const fault of ["signal=KILL", "error=EIO"]) {
         for (let when = 1; ; when++, faults++) {
           const path = temporaryFolder("migration");
           cpSync(original, path, { recursive: true });
-          const trace = ["-f", "-e", `trace=${call}`, "-e", `inject=${call}:${fault}:when=${when}`];
+          // The filter lets other calls pass at full speed, but strace cannot inject a signal through it.
+          const filter = fault.startsWith("error") ? ["--seccomp-bpf"] : [];
+          const trace = ["-f", ...filter, "-e", `trace=${call}`, "-e", `inject=${call}:${fault}:when=${when}`];
           const command = [process.execPath, "--input-type=module", "-e", openStore, storeModule, path];
           const env = { ...process.env, UV_THREADPOOL_SIZE: "1" };
           const { stderr } = spawnSync("strace", [...trace, ...command], { env, encoding: "utf8" });

@@ -7,10 +7,11 @@ import {
   Protocol,
   raise,
   supportedBy,
+  encodings as currentEncodings,
 } from "../../../src/server/cluster/mod.ts";
 import { drainShard } from "../../fixtures/shard/joining-shard.ts";
 import type { DrainStep } from "../../../src/server/shard/mod.ts";
-import { type Release, releases } from "../../kit/next-release.ts";
+import { type Release, releasesFrom } from "../../kit/next-release.ts";
 import type { Fault, World } from "./faults.ts";
 import type { NodeRun, SimulatedNode } from "./simulated-node.ts";
 
@@ -29,7 +30,7 @@ export class SimulatedVersions {
 
   /** Returns the protocol of a starting node, and the request that registers its versions and follows a raise. */
   start(node: number): { readonly protocol: Protocol; readonly negotiate: () => void } {
-    const encodings = releases[this.installed.get(node) ?? "current"];
+    const encodings = releasesFrom(currentEncodings)[this.installed.get(node) ?? "current"];
     const protocol = new Protocol(encodings);
     let isAdmitted = false;
     const negotiate = (): void => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { akasaMain, sourceMain } from "../../kit/akasa-main.ts";
+import { akasaMain } from "../../kit/akasa-main.ts";
 import { type RealClient, run } from "../../kit/real-clients.ts";
 
 /** The address in the shipped keepalived.conf, which runs unchanged. */
@@ -13,7 +13,7 @@ export const floatingAddress = "192.0.2.10";
 export const within = 3_600_000;
 
 const keepalivedFile = join(import.meta.dirname, "../../../packaging/keepalived/keepalived.conf");
-const nextRelease = new URL("../../kit/next-release.ts", import.meta.url).href;
+const nextRelease = new URL("../../kit/pretend-release.ts", import.meta.url).href;
 /** The options of bin/akasa.js. */
 const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1"];
 
@@ -108,10 +108,9 @@ export class Machine {
 
   startAkasa(): RealClient {
     const node = this.isUpgraded
-      ? ["env", "TEST_RELEASE=next", process.execPath, "--import", nextRelease]
+      ? ["env", "TEST_NODE_RELEASE=next", process.execPath, "--import", nextRelease]
       : [process.execPath];
-    // The pretended release changes a module of the sources.
-    const main = this.isUpgraded ? sourceMain : this.main;
+    const main = this.isUpgraded ? akasaMain : this.main;
     return (this.#akasa = this.#service("akasa", [...node, ...nodeOptions, main, "start", "--config", "akasa.yaml"]));
   }
 
