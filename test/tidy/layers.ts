@@ -4,17 +4,24 @@ import { isTestCode } from "./source-tree.ts";
 /** Layer -> the layers it may import. */
 export type Layers = ReadonlyMap<string, readonly string[]>;
 
-/** Reads the block ```layers of ARCHITECTURE.md; a layer may only name layers above its own line. */
+/** Reads the table of layers in ARCHITECTURE.md, from the top layer to the bottom layer. */
+function readRows(architecture: string): { group: string; layer: string; allowed: string[] }[] {
+  const table = /^\| Layer \|.*\n.*\n((?:\|.*\n)+)/m.exec(architecture)?.[1];
+  if (table === undefined) throw new Error("ARCHITECTURE.md has no table of layers");
+  const rows = table.trimEnd().split("\n");
+  return rows.map((row) => {
+    const [, folder = "", , imports = ""] = row.replaceAll("`", "").split("|");
+    const [group = "", layer = ""] = folder.trim().split("/");
+    return { group, layer, allowed: imports.split(" ").filter(Boolean) };
+  });
+}
+
+/** Reads the allowed imports from ARCHITECTURE.md; a layer may only name layers below its own row. */
 export function readLayers(architecture: string): Layers {
-  const block = /^```layers\n(.*?)^```/ms.exec(architecture)?.[1];
-  if (block === undefined) throw new Error("ARCHITECTURE.md has no block ```layers");
   const layers = new Map<string, readonly string[]>();
-  for (const line of block.trimEnd().split("\n")) {
-    const [layer = "", below = ""] = line.split(":");
-    const allowed = below.trim().split(" ").filter(Boolean);
+  for (const { layer, allowed } of readRows(architecture).toReversed()) {
     const unknown = allowed.filter((name) => !layers.has(name));
-    if (unknown.length > 0)
-      throw new Error(`ARCHITECTURE.md: ${layer} names ${unknown.join(", ")} before it is defined`);
+    if (unknown.length > 0) throw new Error(`ARCHITECTURE.md: ${unknown.join(", ")} must be below ${layer}`);
     layers.set(layer, allowed);
   }
   return layers;
@@ -23,15 +30,10 @@ export function readLayers(architecture: string): Layers {
 /** Group -> its layers, from the top group to the bottom group. */
 export type Groups = ReadonlyMap<string, readonly string[]>;
 
-/** Reads the table of groups that ARCHITECTURE.md opens with. */
+/** Reads the groups from ARCHITECTURE.md. */
 export function readGroups(architecture: string): Groups {
-  const table = /^\| Group \|.*\n.*\n((?:\|.*\n)+)/m.exec(architecture)?.[1];
-  if (table === undefined) throw new Error("ARCHITECTURE.md has no table of groups");
   const groups = new Map<string, readonly string[]>();
-  for (const row of table.trimEnd().split("\n")) {
-    const [, group = "", , layers = ""] = row.replaceAll(/[` ]/g, "").split("|");
-    groups.set(group, layers.split(","));
-  }
+  for (const { group, layer } of readRows(architecture)) groups.set(group, [...(groups.get(group) ?? []), layer]);
   return groups;
 }
 
