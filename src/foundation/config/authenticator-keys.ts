@@ -224,7 +224,7 @@ export const callOutFormatKeys = {
   format: {
     enum: ["akasa", "emqx", "go_auth"],
     default: "akasa",
-    description: "The protocol of the service: that of Akasa, of EMQX 5, or of the HTTP backend of mosquitto-go-auth.",
+    description: "Protocol of the service: akasa, emqx (EMQX 5) or go_auth (the HTTP backend of mosquitto-go-auth).",
   },
   superuser_url: {
     type: ["string", "null"],
@@ -439,7 +439,7 @@ export const listenerAccessKeys = {
     default: [],
     description: [
       "Names of the authenticators that this listener uses, in order. auth and scram_users define the authenticators",
-      "password_file and scram. Empty: all except those of kind anyone, in configuration order.",
+      "password_file and scram. Empty: all except the kind anyone, in configuration order.",
     ],
   },
   allow_anonymous: {

@@ -181,7 +181,7 @@ export interface HookReference {
   /** A path that begins with `./`, `../` or `/`, the name of a package, or `akasa:NAME`. */
   readonly module: string;
   readonly options: Readonly<Record<string, unknown>>;
-  /** Directory that relative paths and packages are looked up from: that of the file, or the working directory. */
+  /** Directory from which relative paths and packages are resolved: the file's directory, or the working directory. */
   readonly from: string;
   /** Source positions, such as `akasa.yaml: line 7`, of each option and of the module itself (under the empty name). */
   readonly places?: Readonly<Record<string, string>>;

@@ -9,7 +9,7 @@ import {
   switchOption,
 } from "../../mqtt/hooks/mod.ts";
 
-/** A subscription that every client gets; the options are those of SUBSCRIBE. */
+/** A subscription that every client gets, with the options of SUBSCRIBE. */
 export interface AutoSubscription extends SubscribeOptions {
   /**
    * `%c` is the client identifier, `%u` the user name. The subscription is skipped if that name is missing or invalid.
