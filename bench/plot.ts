@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { drawBars } from "./bar-chart.ts";
 import { drawLatencies } from "./latency-chart.ts";
-import { replaceTable, writeCosts, writeRates } from "./readme-table.ts";
+import { replaceTable, writeCosts } from "./readme-table.ts";
 import { latestResults, ofNewestProcessor } from "./results.ts";
 import { writeTable } from "./result-table.ts";
 import { headlineWorkloads, summarize, summaryWorkloads } from "./summary.ts";
@@ -21,7 +21,7 @@ const others = summary.filter((row) => !headlines.includes(row));
 for (const [name, table] of [
   ["../README.md", writeCosts(headlines, "en")],
   ["../README-CN.md", writeCosts(headlines, "zh")],
-  ["../docs/reference/topics/performance.md", `${writeCosts(others, "en")}\n${writeRates(summary)}`],
+  ["../docs/reference/topics/performance.md", writeCosts(others, "en")],
 ] as const) {
   const page = new URL(name, import.meta.url);
   writeFileSync(page, replaceTable(readFileSync(page, "utf8"), table));

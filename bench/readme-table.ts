@@ -8,7 +8,7 @@ const texts = {
     workload: "Workload",
     ratio: "Akasa ÷ fastest peer",
     latency: "Median latency, µs: Akasa / fastest peer",
-    version: "Akasa version",
+    version: "Measured version of Akasa: ",
     guarantee: "Acknowledged messages of persistent sessions survive a crash",
     yes: "yes",
     no: "no",
@@ -17,7 +17,7 @@ const texts = {
     workload: "负载",
     ratio: "Akasa ÷ 最快的对手",
     latency: "延迟中位数（微秒）：Akasa / 最快的对手",
-    version: "Akasa 版本",
+    version: "测量的 Akasa 版本：",
     guarantee: "持久会话中已确认的消息在崩溃后不丢失",
     yes: "是",
     no: "否",
@@ -38,7 +38,7 @@ function costCells({ cells }: SummaryRow): string[] {
     cost === best && cost < Infinity ? `**${shortNumber(cost)}**` : shortNumber(cost),
   );
   const ratio = shortNumber(bestPeer < Infinity ? own / bestPeer : undefined);
-  return [...shown, ratio, latencyCell(cells), cells[0]?.result.version ?? "-"];
+  return [...shown, ratio, latencyCell(cells)];
 }
 
 /** Only a fixed message rate has a meaningful latency. At saturation, latency is the time in queues. */
@@ -48,38 +48,26 @@ function latencyCell(cells: SummaryRow["cells"]): string {
   return `${shortNumber(own)} / ${shortNumber(Math.min(...others))}`;
 }
 
+/** The version that most rows have measured, followed by any other versions with their workloads. */
+function versionsOf(rows: readonly SummaryRow[]): string {
+  const results = rows.flatMap(({ cells }) => cells[0]?.result ?? []);
+  return [...Map.groupBy(results, ({ version }) => version)]
+    .toSorted(([, a], [, b]) => b.length - a.length)
+    .map(([version, group], index) =>
+      index === 0 ? version : `${version} (${group.map(({ workload }) => `\`${workload}\``).join(", ")})`,
+    )
+    .join("; ");
+}
+
 /** The table of CPU times: each broker's cost with the lowest in bold, and what each broker guarantees. */
 export function writeCosts(rows: readonly SummaryRow[], language: Language): string {
   const { workload, ratio, latency, version, guarantee, yes, no } = texts[language];
   const guarantees = summaryPeers.map(({ name }) => (name === "akasa" ? yes : no));
-  return markdownTable(
-    [workload, ...summaryPeers.map(({ title }) => title), ratio, latency, version],
-    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", "", ""]],
+  const table = markdownTable(
+    [workload, ...summaryPeers.map(({ title }) => title), ratio, latency],
+    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", ""]],
   );
-}
-
-function runsOf(cells: SummaryRow["cells"]): string {
-  const result = cells.find((cell) => cell !== null)?.result;
-  return result === undefined ? "-" : `${result.repeat}×${result.seconds}s`;
-}
-
-/** The table of the performance guide: throughput and latency in the runs that the READMEs show. */
-export function writeRates(rows: readonly SummaryRow[]): string {
-  const fields = [
-    ["per s", "rate"],
-    ["p99 µs", "latency_p99_us"],
-    ["PUBACK p99 µs", "puback_p99_us"],
-  ] as const;
-  return markdownTable(
-    ["Workload", "Runs", ...fields.flatMap(([unit]) => summaryPeers.map(({ title }) => `${title} ${unit}`))],
-    rows
-      .filter(({ cells }) => cells.some((cell) => cell?.result.median["rate"] !== undefined))
-      .map(({ workload, cells }) => [
-        `\`${workload.name}\``,
-        runsOf(cells),
-        ...fields.flatMap(([, field]) => cells.map((cell) => shortNumber(cell?.result.median[field]))),
-      ]),
-  );
+  return `${table}\n${version}${versionsOf(rows)}\n`;
 }
 
 /** Returns the page with the table inserted between the markers. */

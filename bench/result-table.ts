@@ -19,7 +19,7 @@ function cells(result: Result): string[] {
     shortNumber((median["rss_bytes"] ?? Number.NaN) / 2 ** 20),
     shortNumber(memory),
     shortNumber(median["generator_us"]),
-    result.date.slice(0, 10),
+    `${result.repeat}×${result.seconds}s`,
   ];
 }
 
@@ -38,7 +38,7 @@ const titles = [
   "RSS MB",
   "B each",
   "generator us",
-  "date",
+  "runs",
 ];
 
 function row(words: readonly string[]): string {
@@ -64,7 +64,7 @@ function tableOf(results: readonly Result[]): string[] {
 export function writeTable(results: readonly Result[]): string {
   const lines = [
     "Written by `node bench/plot.ts` from results.ndjson: the newest result of each workload and broker. Compare only",
-    "those of one day, since the speed of a virtual machine changes.",
+    "by the ratio, because the speed of a virtual machine changes between runs. README.md explains the method.",
     "CPU and generator time per message, connection or subscription; ratio of CPU to mosquitto's in the same run.",
     ...[...Map.groupBy(results, ({ cpu }) => cpu).values()].flatMap(tableOf),
   ];
