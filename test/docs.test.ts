@@ -13,7 +13,7 @@ import { createConfig, loadConfig } from "../src/mod.ts";
 import { dropReasonNames, limitNames } from "../src/mqtt/session/mod.ts";
 import { anchorsOf, type CodeBlock, codeBlocksOf, linksOf, proseOf } from "./tidy/markdown.ts";
 import { sourceFiles } from "./tidy/source-tree.ts";
-import { akasaMain } from "./kit/akasa-main.ts";
+import { CommandFolder } from "./system/command-folder.ts";
 import { temporaryFolder } from "./kit/temporary-folder.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -140,12 +140,13 @@ function isDropReason(word: string): boolean {
 describe("commands in the documentation", () => {
   const used = blocks.flatMap(commandsOf).concat(pages.flatMap(({ path, text: page }) => inlineCommandsOf(path, page)));
   const help = new Map<string, string>();
+  const commands = new CommandFolder();
   let overview = "";
 
   before(async () => {
-    overview = (await runNode([akasaMain, "help", "--all"])).output;
+    overview = await commands.akasa("help", "--all");
     const names = new Set(used.filter(({ options }) => options.length > 0).map(({ path }) => path));
-    const helpOf = async (name: string) => (await runNode([akasaMain, ...name.split(" "), "--help"])).output;
+    const helpOf = async (name: string) => (await commands.attempt(...name.split(" "), "--help")).output;
     const optionsOf = async (name: string): Promise<string> => {
       const own = await helpOf(name);
       // A noun without a verb takes the options of `list`.
@@ -159,7 +160,7 @@ describe("commands in the documentation", () => {
     const known = new Set([...overview.matchAll(/^ {2}([a-z-]+)(?:\|[a-z-]+)? [[< ]/gm)].map(([, name]) => name));
     // The changelog and the upgrade notes use earlier names, which the overview hides.
     for (const { command } of used) {
-      if (!known.has(command) && (await runNode([akasaMain, command, "--help"])).code === 0) known.add(command);
+      if (!known.has(command) && (await commands.attempt(command, "--help")).exitCode === 0) known.add(command);
     }
     assert.deepEqual(
       used.filter(({ command }) => !known.has(command)),

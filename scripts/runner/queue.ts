@@ -3,7 +3,7 @@
 import type { Job, Lock } from "./job.ts";
 
 /** The queue starts an additional job if at least this fraction of the CPU time is idle. */
-const idleFractionMin = 0.2;
+const idleFractionMin = 0.1;
 
 /** The jobs that wait or run. */
 export class JobQueue<Item extends Pick<Job, "locks">> {

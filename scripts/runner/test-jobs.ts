@@ -15,7 +15,8 @@ const needsOwnProcess = [
   /process\.env(?:\[[^\]]*\])? \W*(?<![=!])= |(?:delete |\()process\.env(?:,|\[[^\]]*\];)/,
   /node:module|etPriority|setDefaultCACertificates|needShippedEtcd/,
   // Measures memory or speed, which depend on the code that ran before.
-  /collectGarbage|constrainedMemory|max_memory|node:v8|node:inspector|thread-work|loop-stretch|performance\.now/,
+  /collectGarbage|constrainedMemory|max_memory|node:v8|node:inspector|performance\.now/,
+  /workedMilliseconds|pingWork|longestStretch/,
   /^\/\/ Needs its own process/m,
 ];
 

@@ -29,7 +29,7 @@ async function checkSeeds(): Promise<string[]> {
   return report;
 }
 
-// Inside a test, node:test tracks every promise, which makes the histories much slower.
+// Needs its own process: inside a test, node:test tracks every promise, which makes the histories much slower.
 const broken = await checkSeeds();
 
 test(`random histories keep the delivery promises (seeds ${first} to ${first + count - 1})`, () => {

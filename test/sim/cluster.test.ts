@@ -1,6 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runHistory } from "./cluster/history.ts";
+import { mapInThread } from "../kit/in-thread.ts";
+import type { RecordedHistory, recordHistories } from "./cluster/recorded-history.ts";
+
+type Options = Parameters<typeof recordHistories>[0][number];
+
+async function runHistory(options: Options): Promise<number> {
+  return (await mapInThread(import.meta.resolve("./cluster/history.ts"), "runHistory", [options]))[0] as number;
+}
+
+async function record(...histories: Options[]) {
+  const module = import.meta.resolve("./cluster/recorded-history.ts");
+  return (await mapInThread(module, "recordHistories", [histories]))[0] as [RecordedHistory, ...RecordedHistory[]];
+}
 
 // The same in every run. `node test/sim/cluster/main.ts` tries as many as one likes.
 const seed = 20_260_104;
@@ -29,8 +41,7 @@ test(`no message is lost if one or both nodes of a handoff crash (seeds from ${s
 });
 
 test(`a paused node does not affect the clients of other nodes (seed ${seed})`, async () => {
-  const lines: string[] = [];
-  await runHistory({ seed, faults: ["pause"], onLine: (line) => void lines.push(line) });
+  const [{ lines }] = await record({ seed, faults: ["pause"] });
   assert.ok(lines.some((line) => /probe-\d+-mover .* gets connack present/.test(line)));
 });
 
@@ -44,20 +55,16 @@ for (const [fault, event] of [
   ["full-etcd-then-power", /disarmed its NOSPACE alarm/],
 ] as const) {
   test(`a simulated cluster recovers from the fault ${fault} without losing a message (seed ${seed})`, async () => {
-    const lines: string[] = [];
-    assert.ok((await runHistory({ seed, faults: [fault], onLine: (line) => void lines.push(line) })) > 0);
+    const [{ count, lines }] = await record({ seed, faults: [fault] });
+    assert.ok(count > 0);
     assert.ok(lines.some((line) => event.test(line)));
   });
 }
 
 test(`a seed gives the same history again (seed ${seed})`, async () => {
-  const linesOf = async (): Promise<string[]> => {
-    const lines: string[] = [];
-    await runHistory({ seed, faults: ["flaky-log", "broken-link", "kill"], onLine: (line) => void lines.push(line) });
-    return lines;
-  };
+  const options: Options = { seed, faults: ["flaky-log", "broken-link", "kill"] };
   // At the same time, so that each also has the other's work between its events.
-  const [one, other] = await Promise.all([linesOf(), linesOf()]);
-  assert.ok(one.length > 1000);
+  const [one, other] = await record(options, options);
+  assert.ok(one.lines.length > 1000);
   assert.deepEqual(one, other);
 });

@@ -58,7 +58,11 @@ export class CommandFolder extends UserFolder {
   /** Runs a script that must succeed, in which `akasa` starts a process. Returns its output. */
   async shell(script: string): Promise<string> {
     const prelude = `akasa() { '${process.execPath}' '${akasaMain}' "$@"; }`;
-    const env = { PATH: process.env["PATH"], XDG_CONFIG_HOME: this.path };
+    const env = {
+      PATH: process.env["PATH"],
+      NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
+      XDG_CONFIG_HOME: this.path,
+    };
     return (await promisify(execFile)("sh", ["-ec", `${prelude}\n${script}`], { cwd: this.path, env })).stdout;
   }
 

@@ -56,11 +56,13 @@ statement("3.1.1", "MQTT-2.3.1-4", "after 65,535 deliveries the id of an unackno
   const burst = Buffer.concat(Array.from({ length: batch }, () => message));
   for (let sent = 0; sent < 65_600; sent += batch) {
     publisher.send(burst);
+    const acknowledgements = [];
     for (let count = 0; count < batch; count += 1) {
       const { packetId } = await subscriber.next("publish");
       assert.notEqual(packetId, held.packetId);
-      subscriber.send(packets.puback(packetId));
+      acknowledgements.push(packets.puback(packetId));
     }
+    subscriber.send(...acknowledgements);
     publisher.drain();
   }
 });
