@@ -10,7 +10,7 @@ import type { FlowFolder } from "../definition/flow-files.ts";
 import type { FromBridges, ToBridges } from "../worker/thread-message.ts";
 import { ownersOf, sessionsOf } from "./bridge-owners.ts";
 import { dropUnstored, type Enqueued, enqueueIncoming } from "./bridge-queues.ts";
-import type { FlowStatus } from "./flow.ts";
+import type { FlowStatus } from "./flow-status.ts";
 import type { FlowsDependencies } from "./flows-dependencies.ts";
 import { RetainedReplay, type RetainedReplayOptions } from "./retained-replay.ts";
 import { SessionRecords } from "./session-records.ts";

@@ -8,7 +8,8 @@ import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { Driver } from "../driver.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
 import { FlowWriter } from "../worker/flow-writer.ts";
-import { Flow, type FlowStatus } from "./flow.ts";
+import { Flow } from "./flow.ts";
+import type { FlowStatus } from "./flow-status.ts";
 
 const defaults: FlowDefinition = {
   name: "climate",

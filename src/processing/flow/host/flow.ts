@@ -21,79 +21,23 @@ import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
 import type { HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
 import { type FlowFailure, HeldTopics, type QueuedMessage } from "./held-topics.ts";
 import { RecentMessages } from "./recent-messages.ts";
-import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
+import { contentOf } from "../retry-envelope.ts";
 import type { RetainedAccess } from "./retained-births.ts";
 import { StoredBirths } from "./stored-births.ts";
 import { StoredWindows, type WindowDependencies } from "./stored-windows.ts";
 import { StreamSources } from "./stream-sources.ts";
 import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
-import { addUnparsable, noUnparsable, type UnparsableSample } from "../steps/unparsable.ts";
+import { addUnparsable, noUnparsable } from "../steps/unparsable.ts";
 import { MessageSkips, type SkipResult } from "./message-skips.ts";
 import { isOutOfRoom, PausePolicy } from "./pause-policy.ts";
 import { passFlow } from "../sinks/hops.ts";
 import { overlapOf } from "../sinks/mod.ts";
 import type { WaitingFlow } from "./deadlock.ts";
 import { withArrival } from "./with-arrival.ts";
-
-/**
- * `paused`: the flow continues when an operator resumes it, or when its configuration error is fixed. `invalid`: its
- * file has an error and no earlier version is running. `orphaned`: its queue or dead letters remain without a flow
- * file. `moving`: its queue is the source or the target of a move, or is changing nodes.
- */
-export type FlowState = "running" | "retrying" | "paused" | "invalid" | "orphaned" | "moving";
-
-/** The current status of a flow. Counters reset when the process restarts. */
-export interface FlowStatus {
-  readonly name: string;
-  readonly connection: string;
-  /** The cluster node that has the flow. Absent for a standalone broker. */
-  readonly node?: string;
-  readonly state: FlowState;
-  /** The current error; empty if there is none. It never quotes a payload. */
-  readonly error: string;
-  /** The full text of `error`, which may quote payloads. Absent: `error` is the full text. */
-  readonly errorDetail?: string;
-  readonly written: number;
-  readonly filtered: number;
-  /** Messages that a `where` step could not evaluate. They are not included in `filtered`. */
-  readonly unparsable: number;
-  /** The latest unparsable message of up to ten topics, oldest first. */
-  readonly unparsableSamples: readonly UnparsableSample[];
-  /** Messages that were rejected and stored as dead letters. */
-  readonly dead: number;
-  /** Messages that expired before they could be written. */
-  readonly expired: number;
-  /** Messages lost because the queue or the dead-letter queue was full, or because a stream deleted them unread. */
-  readonly dropped: number;
-  readonly errors: number;
-  /** Messages and bytes that are queued or being written. */
-  readonly queuedMessages: number;
-  readonly queuedBytes: number;
-  /** Age of the oldest queued message. */
-  readonly oldestSeconds: number;
-  /** Queue usage, from 0 to 1. */
-  readonly queueFilled: number;
-  /** Set when usage reaches 0.8, and cleared when it falls below 0.7. */
-  readonly almostFull: boolean;
-  readonly deadLetters: number;
-  /** Messages that keep failing, and hold back their topics. Absent if none. */
-  readonly failing?: number;
-  /** True if further rejected messages are dropped. */
-  readonly deadLettersFull: boolean;
-  /** The error in the flow's file or its connection file. An earlier version may still be running. Absent if none. */
-  readonly fileError?: string;
-  /** Queued messages and dead letters that no flow will write until an operator moves them. Absent if none. */
-  readonly orphanedMessages?: number;
-  /** Messages in the flow's streams that it has not read yet. Absent if `from` names no stream. */
-  readonly streamLag?: number;
-}
-
-/** Receives the outcome of each flow message while a trace is running. */
-export interface FlowTap {
-  /** @param problem why the message was rejected; null if it was written or filtered out */
-  done(flow: string, publication: Publication, problem: string | null): void;
-}
+import { type FlowStatus, isAlmostFull } from "./flow-status.ts";
+import { type FlowTap, problemsOf, traceBatch } from "./flow-tap.ts";
+import { RejectedMessages } from "./rejected-messages.ts";
 
 /** Dependencies of a {@link Flow}. */
 export interface FlowDependencies extends WindowDependencies {
@@ -133,20 +77,9 @@ interface ReadyBatch {
 /** Additional batches read ahead from the session. This bounds memory use while the sink is unavailable. */
 const readAheadMax = 2;
 
-/** Queue usage at which the almost-full alarm is raised, and below which it is cleared. */
-const alarmUsage = 0.8;
-const alarmClearUsage = 0.7;
-
-/** Returns the state of the almost-full alarm for a queue usage, given its previous state. */
-export function isAlmostFull(filled: number, before: { readonly almostFull: boolean }): boolean {
-  return filled >= (before.almostFull ? alarmClearUsage : alarmUsage);
-}
-
 /** About one batch. A queue this far over its limits accepts more only from a flow whose own queue is as far over. */
 const excessMessages = 1000;
 const excessBytes = 4_000_000;
-
-const deferralLogMilliseconds = 60_000;
 
 /** How long a closing flow waits for in-flight writes. */
 const finishMilliseconds = 2000;
@@ -161,6 +94,7 @@ export class Flow implements WaitingFlow {
   readonly #dependencies: FlowDependencies;
   readonly #client: LocalClient;
   readonly #deadLetters: DeadLetters;
+  readonly #rejected: RejectedMessages;
   readonly #births: StoredBirths | null;
   readonly #windows: StoredWindows | null;
   /** Null if `from` cannot name a stream. */
@@ -187,12 +121,7 @@ export class Flow implements WaitingFlow {
   #almostFull = false;
   #written = 0;
   #filtered = 0;
-  #dead = 0;
   #errors = 0;
-  /** Rejected messages that did not fit in the dead-letter queue. */
-  #deadDropped = 0;
-  #isDropping = false;
-  #deferralLoggedAt = -Infinity;
   #unparsable = noUnparsable;
   readonly #pausePolicy: PausePolicy;
   /** Called when the flow thread has completed all batches, or cannot write at the moment. */
@@ -213,7 +142,7 @@ export class Flow implements WaitingFlow {
     });
     this.#recent = new RecentMessages(dependencies.wallTimeOf);
     const { name, queue, batch, dead_letters: deadLetters } = definition;
-    const { openClient } = dependencies;
+    const { openClient, clock, logger } = dependencies;
     this.#writesMax = overlapOf(definition.connection.system, definition.target)?.batchesMax ?? 1;
     const windowBatches = this.#writesMax + 1 + readAheadMax;
     this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages ?? Infinity, openClient });
@@ -229,6 +158,7 @@ export class Flow implements WaitingFlow {
       windowBytes: batch.bytes * windowBatches,
       receive: (publication, number) => this.#receive(publication, number),
     });
+    this.#rejected = new RejectedMessages({ flow: name, client: this.#client, deadLetters: this.#deadLetters, pausePolicy: this.#pausePolicy, clock, logger });
     this.#births = this.#openBirths();
     this.#windows = StoredWindows.open(definition, dependencies, () => this.#advance());
     this.#sources = this.#subscribe();
@@ -276,7 +206,7 @@ export class Flow implements WaitingFlow {
     const { session, taken } = this.#client;
     const { name, connection } = this.definition;
     const expired = session.dropped[DropReason.expired] as number;
-    const dropped = session.dropped.reduce((sum, count) => sum + count, this.#deadDropped) - expired;
+    const dropped = session.dropped.reduce((sum, count) => sum + count, this.#rejected.dropped) - expired;
     const detail = this.#errorDetail;
     const failing = this.held.failing.length;
     return {
@@ -288,7 +218,7 @@ export class Flow implements WaitingFlow {
       written: this.#written,
       filtered: this.#filtered,
       ...this.#unparsable,
-      dead: this.#dead,
+      dead: this.#rejected.stored,
       expired,
       dropped: dropped + (this.#sources?.lost ?? 0),
       errors: this.#errors,
@@ -315,13 +245,13 @@ export class Flow implements WaitingFlow {
     this.#filtered += filtered;
     this.#unparsable = addUnparsable(this.#unparsable, result);
     const tap = this.#dependencies.tap?.() ?? null;
-    if (tap !== null) this.#trace(tap, result);
+    if (tap !== null) traceBatch(tap, this.definition.name, this.#client, result);
     for (const index of expired) {
       const publication = this.#client.message(index);
       if (publication !== null) this.#client.session.drop(DropReason.expired, publication);
     }
     if (dead.length > 0) this.#moveToDeadLetters(dead, deadSummary, (index) => this.#queuedAt(index));
-    this.#requeue(deferred, result.deferredSummary ?? "");
+    this.#rejected.requeue(deferred, result.deferredSummary ?? "");
     if (result.births !== undefined) this.#births?.store(result.births);
     if (result.windows !== undefined) this.#windows?.store(result.windows);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
@@ -621,81 +551,17 @@ export class Flow implements WaitingFlow {
     if (this.#sent > 0) this.#dependencies.send(batch);
   }
 
-  #trace(
-    tap: FlowTap,
-    { written, filtered, unparsable = 0, expired, dead, deferred = [], held = [] }: BatchResult,
-  ): void {
-    const problems = problemsOf({ expired, dead });
-    const waiting = new Set([...deferred, ...held].map(({ index }) => index).filter((index) => !problems.has(index)));
-    for (let index = 0; index < written + filtered + unparsable + problems.size + waiting.size; index++) {
-      const publication = waiting.has(index) ? null : this.#client.message(index);
-      if (publication !== null) tap.done(this.definition.name, contentOf(publication), problems.get(index) ?? null);
-    }
-  }
-
-  /** Appends messages to the queue again. They keep their ids and their expiry. */
-  #requeue(deferred: readonly DeadMessage[], summary: string): void {
-    const { session } = this.#client;
-    const envelopes = deferred.flatMap(({ index, parts }) => {
-      const queued = this.#client.message(index);
-      if (queued === null) return [];
-      const publication = contentOf(queued);
-      const retry = unwrap(queued)?.retry ?? { id: this.#client.numberOf(index), modules: 0 };
-      return (parts ?? [{ retry, message: undefined }]).map(({ message, retry: point }) => {
-        const envelope = wrap(message === undefined ? publication : publicationFrom(publication, message), point);
-        envelope.messageExpiryInterval = publication.messageExpiryInterval;
-        return envelope;
-      });
-    });
-    for (const envelope of envelopes) session.takeOver(envelope, syntheticSubscription(session));
-    const { clock, logger } = this.#dependencies;
-    if (deferred.length === 0 || clock.now() - this.#deferralLoggedAt < deferralLogMilliseconds) return;
-    this.#deferralLoggedAt = clock.now();
-    logger.warn("flow moved messages to the end of its queue; retrying", {
-      flow: this.definition.name,
-      reason: summary,
-    });
-  }
-
   #moveToDeadLetters(
     dead: readonly DeadMessage[],
     summary: string,
     messageAt: (index: number) => QueuedMessage | undefined,
   ): void {
-    const stored = dead.filter((message) => this.#addDeadLetters(message, messageAt(message.index))).length;
-    const dropped = dead.length - stored;
-    this.#dead += stored;
-    this.#deadDropped += dropped;
-    const { name: flow } = this.definition;
-    const { logger } = this.#dependencies;
-    if (stored > 0) logger.warn("flow moved messages to dead letters", { flow, messages: stored, reason: summary });
-    if (dropped > 0 && (stored > 0 || !this.#isDropping)) {
-      logger.error("flow dead-letter queue is full; dropping rejected messages", { flow, reason: summary });
-    }
-    this.#isDropping = dropped > 0;
+    const stored = this.#rejected.store(dead, summary, messageAt);
     if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters)) return;
     this.pause("too many dead letters; retry or delete them, and resume the flow");
+    const { name: flow } = this.definition;
+    const { logger } = this.#dependencies;
     logger.error("flow paused: its dead letters have reached the limits of its queue", { flow, reason: summary });
-  }
-
-  /** Returns false if the dead-letter queue had no room for the message, or for one of its parts. */
-  #addDeadLetters(dead: DeadMessage, queued: QueuedMessage | undefined): boolean {
-    const { reason, parts } = dead;
-    if (queued === undefined) return true;
-    const { publication, retry } = unwrap(queued.publication) ?? {
-      ...queued,
-      retry: { id: queued.number, modules: 0 },
-    };
-    this.#pausePolicy.onDead(publication, dead);
-    for (const part of parts ?? [{ retry, reason }]) {
-      if (!this.#deadLetters.hasRoomFor(publication)) {
-        this.#deadLetters.drop(publication);
-        return false;
-      }
-      const content = part.message === undefined ? publication : publicationFrom(publication, part.message);
-      this.#deadLetters.add(wrap(content, part.retry), part.reason);
-    }
-    return true;
   }
 
   #pauseOnError(reason: string, last: DeadMessage | undefined): void {
@@ -705,11 +571,4 @@ export class Flow implements WaitingFlow {
     const { logger } = this.#dependencies;
     logger.error("flow paused: too many consecutive dead letters", { flow, reason });
   }
-}
-
-/** Returns why messages were not written, by index. */
-function problemsOf({ expired, dead }: Pick<BatchResult, "expired" | "dead">): Map<number, string> {
-  const problems = new Map(expired.map((index) => [index, "message expired"]));
-  for (const { index, reason } of dead) problems.set(index, reason);
-  return problems;
 }

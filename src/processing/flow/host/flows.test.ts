@@ -9,7 +9,7 @@ import type { TopicFilter } from "../../../foundation/protocol/mod.ts";
 import { DurableBroker } from "../../../../test/fixtures/shard/durable-broker.ts";
 import { MemoryBroker } from "../../../../test/fixtures/shard/memory-broker.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
-import type { FlowStatus } from "./flow.ts";
+import type { FlowStatus } from "./flow-status.ts";
 import { Flows } from "./flows.ts";
 
 useBuiltThreads();

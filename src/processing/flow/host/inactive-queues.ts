@@ -4,7 +4,7 @@ import type { Logger } from "../../../foundation/base/mod.ts";
 import { DropReason, type LocalClient, type LocalSession } from "../../../mqtt/session/mod.ts";
 import { queueDefaults } from "../definition/flow-keys.ts";
 import { DeadLetters } from "./dead-letters.ts";
-import { type FlowState, type FlowStatus, isAlmostFull } from "./flow.ts";
+import { type FlowState, type FlowStatus, isAlmostFull } from "./flow-status.ts";
 import { type MoveNames, moveOf, QueueMove, type QueueMoveDependencies } from "./queue-move.ts";
 import { stateClientIdsOf, windowsClientIdOf } from "./stored-windows.ts";
 

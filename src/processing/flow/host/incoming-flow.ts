@@ -2,7 +2,7 @@ import type { Clock, Logger } from "../../../foundation/base/mod.ts";
 import { encodeForwardedProperties } from "../../../foundation/codec/mod.ts";
 import { topicName } from "../../../foundation/protocol/mod.ts";
 import { Publication } from "../../../storage/store/mod.ts";
-import type { FlowStatus } from "./flow.ts";
+import type { FlowStatus } from "./flow-status.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
 import { addUnparsable, noUnparsable } from "../steps/unparsable.ts";

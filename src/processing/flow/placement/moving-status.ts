@@ -1,5 +1,5 @@
 import type { FlowDefinition } from "../definition/flow-definition.ts";
-import type { FlowStatus } from "../host/flow.ts";
+import type { FlowStatus } from "../host/flow-status.ts";
 import { noUnparsable } from "../steps/unparsable.ts";
 
 /** The status of a flow that no node reports, because it is moving or failing over. Its counters are unknown. */
