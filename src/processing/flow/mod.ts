@@ -5,6 +5,7 @@
 import type * as suite from "./suite/delivery-contract.ts";
 
 export { checkFlowChange, checkModels, type FlowChange } from "./host/change-flow.ts";
+export { checkModel } from "./steps/check-model.ts";
 export { letsClientChooseTopic } from "./definition/client-chosen-topic.ts";
 export type { DeadLetter } from "./host/dead-letters.ts";
 export type { FlowMessage, FlowModule, FlowOutput } from "./steps/flow-module.ts";

@@ -1,4 +1,5 @@
 import { AkasaError, type CheckedFile } from "../../foundation/base/mod.ts";
+import type { FlowDefinition } from "../../processing/flow/mod.ts";
 import type { ChangeFlowArgs } from "./flows.ts";
 import type { OperationShard } from "./operation.ts";
 
@@ -22,11 +23,29 @@ export interface PlanFlowArgs extends ChangeFlowArgs {
 
 /** Validates a change without writing it. Returns null if the directory has no such flow. */
 export async function planFlowChange(
-  _: OperationShard,
+  { flows }: OperationShard,
   { directory, flow, change }: PlanFlowArgs,
 ): Promise<FilePlan | null> {
   // Loaded on demand, because this shard may run no flows.
-  const { checkFlowChange } = await import("../../processing/flow/mod.ts");
-  const checking = checkFlowChange(directory, flow, change);
+  const { checkFlowChange, checkModel } = await import("../../processing/flow/mod.ts");
+  const checking = checkFlowChange(directory, flow, change, flows?.checkModel ?? checkModel);
   return checking === null ? null : planOf(checking);
+}
+
+/** A validated flow, which need not have a file. */
+export interface FlowModelsArgs {
+  readonly directory: string;
+  readonly definition: FlowDefinition;
+}
+
+/** Returns why a model does not fit its flow, or an empty string. */
+export async function checkFlowModels({ openFlows }: OperationShard, { directory, definition }: FlowModelsArgs): Promise<string> {
+  const { checkModel, checkModels } = await import("../../processing/flow/mod.ts");
+  try {
+    await checkModels(definition, directory, (await openFlows())?.checkModel ?? checkModel);
+    return "";
+  } catch (error) {
+    if (error instanceof AkasaError) return error.message;
+    throw error;
+  }
 }

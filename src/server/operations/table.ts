@@ -101,7 +101,7 @@ import type { RequestExplanation, RequestArgs } from "./explain-request.ts";
 import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs } from "./pages.ts";
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
 import { listRetained, type MessageReport, type RetainedArgs } from "./retained.ts";
-import type { FilePlan, PlanFlowArgs } from "./file-plan.ts";
+import type { FilePlan, FlowModelsArgs, PlanFlowArgs } from "./file-plan.ts";
 import {
   endSession,
   type QueueReport,
@@ -321,6 +321,8 @@ export interface Operations extends TenantOperations {
   readonly planRuleChange: Single<ChangeRuleArgs, FilePlan | null>;
   /** Validates a change to a flow's file, for a cluster to commit. Returns null if this node has no such flow file. */
   readonly planFlowChange: Single<PlanFlowArgs, FilePlan | null>;
+  /** Internal: loads the models of a flow. Returns the error, or an empty string if they fit. */
+  readonly checkFlowModels: Single<FlowModelsArgs, string | null>;
   /** Validates expressions and dry-runs them on the rule's recent messages. Returns null if the rule does not exist. */
   readonly tryRule: Operation<TryRuleArgs, RuleDraft | null, RuleDraft | null>;
   /** Returns the status of all flows. */
@@ -550,6 +552,7 @@ const operations: Operations = {
   changeRule: onAnyShard(null, changeRule),
   planRuleChange: onAnyShard(null, planRuleChange),
   planFlowChange: onAnyShard(null, async (shard, args) => (await import("./file-plan.ts")).planFlowChange(shard, args)),
+  checkFlowModels: onAnyShard<FlowModelsArgs, string | null>(null, async (shard, args) => (await import("./file-plan.ts")).checkFlowModels(shard, args)),
   tryRule: onAllShards(null, tryRule, joinDrafts),
   flows: onAllShards([], readFlows, joinFlows),
   assignFlows: {

@@ -97,8 +97,12 @@ export function flowKind(dependencies: Dependencies): ModuleOwnerKind {
     fileOf: async (name) => fileIn("flows", policyOf(dependencies).directory, name),
     show: showAll,
     async plan(name, text) {
-      const [{ planFlow, checkModels }, { directory }] = [await flowLayer(), policyOf(dependencies)];
-      await checkModels(planFlow(directory, name, text), directory);
+      const [{ planFlow }, { directory }] = [await flowLayer(), policyOf(dependencies)];
+      const definition = planFlow(directory, name, text);
+      if (definition.steps.every(({ model }) => model === undefined)) return text;
+      const problem = await dependencies.broker.call("checkFlowModels", { directory, definition });
+      if (problem === null) throw new Problem("not-running", "the model could not be validated");
+      if (problem !== "") throw new AkasaError("config_invalid", problem);
       return text;
     },
     checkRemoval: () => Promise.resolve(),

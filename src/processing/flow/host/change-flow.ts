@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import {
   type CheckedFile,
   checkOnly,
@@ -7,13 +7,12 @@ import {
   replaceChecked,
   AkasaError,
 } from "../../../foundation/base/mod.ts";
-import { changeVersion, LiveGuest, LiveModel, type ReplaceableFile, type VersionedFiles } from "../../rules/mod.ts";
+import { changeVersion, LiveGuest, type ReplaceableFile, type VersionedFiles } from "../../rules/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { isFlowName, pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
 import { checkModules } from "../editing/remote-policy.ts";
-import { expressionsOf } from "../sinks/mod.ts";
-import { FlowSteps } from "../steps/flow-steps.ts";
 import { guestOptions } from "../steps/wasm-step.ts";
+import type { ModelChecker } from "../steps/check-model.ts";
 
 /** An update to a flow's files. */
 export type FlowChange = {
@@ -35,6 +34,7 @@ export interface ChangedFlow {
   readonly name: string;
   /** Null if the flow file is currently invalid. */
   readonly definition: FlowDefinition | null;
+  readonly checkModel: ModelChecker;
 }
 
 /**
@@ -42,16 +42,16 @@ export interface ChangedFlow {
  * @throws AkasaError if that fails, in which case nothing has changed
  */
 export async function changeFlow(
-  { directory, name, definition }: ChangedFlow,
+  flow: ChangedFlow,
   change: FlowChange,
   write: FileWriter = replaceChecked,
 ): Promise<CheckedFile> {
-  const flow = { directory, name, definition };
+  const { directory, name, definition, checkModel } = flow;
   if (change.step !== null) return changeVersion(filesOfStep(flow, change.step), change, write);
   const check = async (candidate: string): Promise<void> => {
     const draft = { ...readFlowFile(candidate, directory), name };
     checkModules(draft, definition, directory);
-    await checkModels(draft, directory);
+    await checkModels(draft, directory, checkModel);
   };
   const file = { path: pathOfFlow(directory, name), check };
   const [only, second] = definition?.steps.flatMap(({ model }, index) => (model === undefined ? [] : [index])) ?? [];
@@ -65,10 +65,10 @@ export async function changeFlow(
 }
 
 /** Loads the models of a draft. @throws AkasaError `config_invalid` if a model does not fit the steps */
-export async function checkModels(draft: FlowDefinition, directory: string): Promise<void> {
+export async function checkModels(draft: FlowDefinition, directory: string, checkModel: ModelChecker): Promise<void> {
   for (const [index, { model }] of draft.steps.entries()) {
     if (model === undefined) continue;
-    const { module, shadow } = filesOfStep({ directory, name: draft.name, definition: draft }, index);
+    const { module, shadow } = filesOfStep({ directory, name: draft.name, definition: draft, checkModel }, index);
     for (const file of [module, shadow]) {
       // An operator may supply a local file later, while the flow queues its messages.
       if (!file || !(existsSync(file.path) || basename(file.path) === `${draft.name}.model`)) continue;
@@ -85,7 +85,7 @@ export async function checkModels(draft: FlowDefinition, directory: string): Pro
  * Validates a change against the files in the directory, whether or not the flow runs here, and writes nothing. Returns
  * null if the flow has no file. The promise rejects with an AkasaError if the change is invalid.
  */
-export function checkFlowChange(directory: string, name: string, change: FlowChange): Promise<CheckedFile> | null {
+export function checkFlowChange(directory: string, name: string, change: FlowChange, checkModel: ModelChecker): Promise<CheckedFile> | null {
   if (!isFlowName(name) || !existsSync(pathOfFlow(directory, name))) return null;
   let definition: FlowDefinition | null = null;
   try {
@@ -94,13 +94,13 @@ export function checkFlowChange(directory: string, name: string, change: FlowCha
     // An upload can replace an invalid file.
     if (!(error instanceof AkasaError)) throw error;
   }
-  return changeFlow({ directory, name, definition }, change, checkOnly);
+  return changeFlow({ directory, name, definition, checkModel }, change, checkOnly);
 }
 
 /** @throws AkasaError if the step is neither a WebAssembly module nor a model */
-function filesOfStep({ directory, name, definition }: ChangedFlow, index: number): VersionedFiles {
+function filesOfStep({ directory, name, definition, checkModel }: ChangedFlow, index: number): VersionedFiles {
   const owner = `steps.${index} of ${name}`;
-  const { wasm, shadow, fuel, memory_mb } = definition?.steps[index] ?? {};
+  const { wasm, model, shadow, fuel, memory_mb } = definition?.steps[index] ?? {};
   if (wasm !== undefined) {
     const moduleOf = (path: string): ReplaceableFile => {
       const options = guestOptions({ wasm: path, fuel, memory_mb }, directory);
@@ -108,13 +108,15 @@ function filesOfStep({ directory, name, definition }: ChangedFlow, index: number
     };
     return { owner, module: moduleOf(wasm), shadow: shadow === undefined ? null : moduleOf(shadow) };
   }
-  const step =
-    definition &&
-    new FlowSteps(definition.steps, expressionsOf(definition.connection.system, definition.target)).modelAt(index);
-  if (step === null) throw new AkasaError("usage", `${owner} is not a WebAssembly module or a model`);
-  const modelOf = (key: "model" | "shadow"): ReplaceableFile => {
-    const options = step.optionsOf(key, directory);
-    return { path: options.file, check: (file) => LiveModel.checkUpdate(options, step.expressions, file) };
-  };
-  return { owner, module: modelOf("model"), shadow: shadow === undefined ? null : modelOf("shadow") };
+  if (definition === null || model === undefined) {
+    throw new AkasaError("usage", `${owner} is not a WebAssembly module or a model`);
+  }
+  const modelOf = (key: "model" | "shadow", file: string): ReplaceableFile => ({
+    path: resolve(directory, file),
+    async check(path) {
+      const outcome = await checkModel({ definition, directory, step: index, key, path });
+      if (!outcome.ok) throw new AkasaError("file_malformed", outcome.error);
+    },
+  });
+  return { owner, module: modelOf("model", model), shadow: shadow === undefined ? null : modelOf("shadow", shadow) };
 }

@@ -64,7 +64,7 @@ export class FlowLifecycle {
     this.#thread.post(message);
   }
 
-  /** Has the thread test a connection or reload a module. */
+  /** Has the thread test a connection, check a model or reload a module. */
   test(requestOf: (test: number) => ToFlowThread): Promise<Outcome> {
     return this.#tests.call((test) => this.post(requestOf(test)));
   }

@@ -23,6 +23,7 @@ import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
 import { readDraft } from "./read-draft.ts";
 import { movingStatus } from "../placement/moving-status.ts";
+import type { ModelChecker } from "../steps/check-model.ts";
 
 /** The status of a connection file. */
 export interface ConnectionStatus {
@@ -291,12 +292,21 @@ export class Flows {
   async change(name: string, change: FlowChange): Promise<boolean> {
     const definition = this.#flows.definitionOf(name);
     if (this.#directory === null || (definition === null && !this.#problems.has(name))) return false;
-    await changeFlow({ directory: this.#directory, name, definition }, change);
+    await changeFlow({ directory: this.#directory, name, definition, checkModel: this.checkModel }, change);
     this.reload();
     const number = this.#flows.running(name)?.number;
-    if (number !== undefined) this.#lifecycle.post({ kind: "reload", flow: number });
+    if (number === undefined) return true;
+    this.#lifecycle.post({ kind: "reload", flow: number });
+    // The flow may be waiting for a file that it can load.
+    this.#lifecycle.post({ kind: "tryNow", flow: number });
     return true;
   }
+
+  /** Validates a model in the flow thread. */
+  readonly checkModel: ModelChecker = async (candidate) => {
+    if (this.#stopping) return { ok: false, error: "the broker is shutting down" };
+    return this.#lifecycle.test((test) => ({ kind: "checkModel", test, candidate }));
+  };
 
   /** Loads the flows and modules that have changed, without waiting for the next poll. */
   async loadChanges(): Promise<void> {

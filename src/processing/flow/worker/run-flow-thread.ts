@@ -33,6 +33,7 @@ import type { ConnectionTest, FromFlowThread, StepsTest, ToFlowThread } from "./
 import { ThreadBridges } from "./thread-bridges.ts";
 import type { ThreadHeartbeat } from "./thread-heartbeat.ts";
 import { withDeadline } from "./with-deadline.ts";
+import { checkModel, type ModelCandidate } from "../steps/check-model.ts";
 
 type Published = Extract<ToFlowThread, { readonly kind: "published" }>;
 
@@ -107,6 +108,9 @@ export function runFlowThread(
         return;
       case "test":
         void thread.test(message);
+        return;
+      case "checkModel":
+        void thread.checkModel(message.test, message.candidate);
         return;
       case "try":
         void thread.try(message);
@@ -294,6 +298,10 @@ class FlowThread {
       (error: unknown): Outcome => ({ ok: false, error: secrets.redact(problemOf(error).text) }),
     );
     this.#post({ kind: "tested", test, outcome });
+  }
+
+  async checkModel(test: number, candidate: ModelCandidate): Promise<void> {
+    this.#post({ kind: "tested", test, outcome: await checkModel(candidate) });
   }
 
   async try({ test, definition, directory, messages }: StepsTest): Promise<void> {

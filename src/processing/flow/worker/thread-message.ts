@@ -11,6 +11,7 @@ import type { SkipOutcome } from "./blocking-rows.ts";
 import type { BatchResult, WriterUpdate } from "./flow-writer.ts";
 import type { HeldRequest, HeldResult } from "./held-rows.ts";
 import type { SinkOrigin } from "../sinks/mod.ts";
+import type { ModelCandidate } from "../steps/check-model.ts";
 
 /** The `workerData` of the flow thread. */
 export interface FlowThreadData {
@@ -44,6 +45,7 @@ export type ToFlowThread =
   | { readonly kind: "reload"; readonly flow: number; readonly test?: number }
   /** Pauses or resumes the flow's source. */
   | { readonly kind: "pause" | "resume"; readonly flow: number }
+  | { readonly kind: "checkModel"; readonly test: number; readonly candidate: ModelCandidate }
   | ConnectionTest
   | StepsTest
   | {
