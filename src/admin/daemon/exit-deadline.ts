@@ -1,7 +1,7 @@
 // Ends a process whose shutdown is blocked. The store and etcd are crash-safe, so the next start recovers. Only
 // acknowledged messages that are still in memory are worth waiting for.
 import { spawn } from "node:child_process";
-import { pause, systemClock } from "../../foundation/base/mod.ts";
+import { systemClock, within } from "../../foundation/base/mod.ts";
 
 /** The time for the last log lines, and for the whole exit. */
 const logMilliseconds = 500;
@@ -52,7 +52,7 @@ export class ExitDeadline {
 
   async #expire(): Promise<void> {
     await this.flush();
-    await Promise.race([Promise.allSettled([this.#onExpired()]), pause(systemClock, logMilliseconds)]);
+    await within(systemClock, logMilliseconds, Promise.allSettled([this.#onExpired()]));
     process.exit(0);
   }
 

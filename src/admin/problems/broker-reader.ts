@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { type Clock, type Fault, type Logger, pause } from "../../foundation/base/mod.ts";
+import { type Clock, type Fault, type Logger, timedOut, within } from "../../foundation/base/mod.ts";
 import type { Broker, FlowStatus, ListenerStats } from "../../server/broker/mod.ts";
 import { logProblem } from "./problem-log.ts";
 import { findProblems } from "./table.ts";
@@ -85,8 +85,8 @@ export class BrokerReader {
   /** Does not wait long for other nodes: the problem is then reported with the last known clients. */
   async #conflicts(): Promise<NonNullable<Snapshot["conflicts"]>> {
     const { broker, clock } = this.#dependencies;
-    const result = await Promise.race([broker.call("clientConflicts", {}), pause(clock, otherNodesMilliseconds)]);
-    this.#lastConflicts = result?.items ?? this.#lastConflicts;
+    const result = await within(clock, otherNodesMilliseconds, broker.call("clientConflicts", {}));
+    if (result !== timedOut) this.#lastConflicts = result.items;
     return this.#lastConflicts;
   }
 

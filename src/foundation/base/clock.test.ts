@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock, pause, systemClock } from "./clock.ts";
+import { ManualClock, pause, systemClock, timedOut, within } from "./clock.ts";
 
 test("a manual clock runs timers in the order in which they are due", () => {
   const clock = new ManualClock();
@@ -55,4 +55,18 @@ test("the machine's clock does not go backwards, and its timers run and can be c
   await pause(systemClock, 2);
   clearInterval(alive);
   assert.ok(systemClock.now() >= before);
+});
+
+it("within returns a result that arrives in time, and cancels its timer", async (t) => {
+  const cancel = t.mock.fn();
+  assert.equal(await within({ after: () => ({ cancel }) }, 100, Promise.resolve(7)), 7);
+  assert.equal(cancel.mock.callCount(), 1);
+});
+
+it("within reports a timeout, and ignores a later rejection", async () => {
+  const [clock, work] = [new ManualClock(), Promise.withResolvers<void>()];
+  const waiting = within(clock, 100, work.promise);
+  clock.advance(100);
+  work.reject(new Error("late"));
+  assert.equal(await waiting, timedOut);
 });

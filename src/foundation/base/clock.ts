@@ -55,6 +55,24 @@ export function pause(clock: Clock, milliseconds: number): Promise<void> {
   return new Promise((resolve) => void clock.after(milliseconds, resolve));
 }
 
+/** The result of {@link within} for work that is still pending. */
+export const timedOut: unique symbol = Symbol("timed out");
+
+/** Waits for `work` for a limited time. After a timeout, the work continues, and its rejection is ignored. */
+export async function within<Work>(
+  clock: Pick<Clock, "after">,
+  milliseconds: number,
+  work: Work,
+): Promise<Awaited<Work> | typeof timedOut> {
+  const timeout = Promise.withResolvers<typeof timedOut>();
+  const timer = clock.after(milliseconds, () => timeout.resolve(timedOut));
+  try {
+    return await Promise.race([work, timeout.promise]);
+  } finally {
+    timer.cancel();
+  }
+}
+
 /** Calls `task` after each delay until it is cancelled. An asynchronous task ends before the next delay starts. */
 export function repeat(clock: Clock, delayMilliseconds: () => number, task: () => Promise<void> | void): Timer {
   let isCancelled = false;

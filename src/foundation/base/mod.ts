@@ -6,7 +6,7 @@ export { cannotListen, type ListenHints } from "./cannot-listen.ts";
 export { coalesced } from "./coalesced.ts";
 export { copyBytes, equalsRange, writeShortText } from "./copy-bytes.ts";
 export { csvLine } from "./csv-line.ts";
-export { type Clock, type MachineUptime, ManualClock, pause, repeat, systemClock, type Timer } from "./clock.ts";
+export { type Clock, type MachineUptime, ManualClock, pause, repeat, systemClock, timedOut, type Timer, within } from "./clock.ts";
 export { ExactNumber, isObject, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";
 export { safeText } from "./safe-text.ts";
 export { importPlugin, importUncached } from "./import-uncached.ts";

@@ -1,5 +1,6 @@
 // Publishes wills, each before any message of a later connection of its client, or not at all. With several shards,
 // `WillOrder` extends this order to all of them; see docs/internals/session-handoff.md.
+import { within } from "../../foundation/base/mod.ts";
 import { allowed, type Decision, type Permissions } from "../../security/authentication/mod.ts";
 import { HookMessage } from "../hooks/mod.ts";
 import { clientFields, tenantOf } from "../../foundation/protocol/mod.ts";
@@ -206,12 +207,8 @@ export class WillPublisher {
   finishChecks(timeoutMilliseconds: number): Promise<void> | null {
     if (timeoutMilliseconds === 0) this.#runningChecks.clear();
     if (this.#runningChecks.size === 0) return null;
-    const timeout = Promise.withResolvers<void>();
-    const timer = this.#dependencies.loop.after(timeoutMilliseconds, timeout.resolve);
-    return Promise.race([Promise.all(this.#runningChecks), timeout.promise]).then(() => {
-      timer.cancel();
-      this.#runningChecks.clear();
-    });
+    const checks = Promise.all(this.#runningChecks);
+    return within(this.#dependencies.loop, timeoutMilliseconds, checks).then(() => this.#runningChecks.clear());
   }
 
   #pendingOf(clientId: string): readonly PendingWill[] {

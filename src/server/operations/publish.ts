@@ -1,4 +1,4 @@
-import { isIntendedDrop, type Loop } from "../../foundation/base/mod.ts";
+import { isIntendedDrop, type Loop, timedOut, within } from "../../foundation/base/mod.ts";
 import { encodeForwardedProperties } from "../../foundation/codec/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../../mqtt/hooks/mod.ts";
 import { noProperties } from "../../foundation/protocol/mod.ts";
@@ -194,7 +194,7 @@ async function firstLost(
   loop: Loop,
 ): Promise<number> {
   for (const [index, crossing] of crossings) {
-    while (!(await isInTime(crossing, loop, mayWait() ? crossingPollMilliseconds : 0))) if (!mayWait()) return index;
+    while ((await within(loop, mayWait() ? crossingPollMilliseconds : 0, crossing)) === timedOut) if (!mayWait()) return index;
     if (!(await crossing)) return index;
   }
   return Infinity;
@@ -265,16 +265,7 @@ async function whenShardsReady<Result>(
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
   const ready = claims?.pendingShards() ?? claims?.pauses.caughtUp() ?? (topic && claims?.reachable(topic)) ?? null;
-  return ready === null || (await isInTime(ready, loop, shardsReadyTimeoutMilliseconds)) ? run() : otherwise;
-}
-
-/** Returns false on timeout. */
-async function isInTime(ready: Promise<unknown>, loop: Loop, milliseconds: number): Promise<boolean> {
-  const timeout = Promise.withResolvers<boolean>();
-  const timer = loop.after(milliseconds, () => timeout.resolve(false));
-  const isReady = await Promise.race([ready.then(() => true), timeout.promise]);
-  timer.cancel();
-  return isReady;
+  return ready === null || (await within(loop, shardsReadyTimeoutMilliseconds, ready)) !== timedOut ? run() : otherwise;
 }
 
 /** Returns why a topic exceeds the limits, or null. Reserved topics are exempt. */

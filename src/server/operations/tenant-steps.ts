@@ -1,4 +1,5 @@
 // What each shard does when a tenant is suspended or deleted; `tenant-changes.ts` has the order of the steps.
+import { within } from "../../foundation/base/mod.ts";
 import { closeLockedTenants } from "../../mqtt/connection/mod.ts";
 import { isStateTopic, qualified, tenantOf, type TopicFilter } from "../../foundation/protocol/mod.ts";
 import { type LocalSession, type Session } from "../../mqtt/session/mod.ts";
@@ -25,12 +26,8 @@ const itemsPerTurn = 256;
 /** Returns true once everything recorded so far is committed, and false after a timeout. */
 export async function isCommitted({ context }: OperationShard): Promise<boolean> {
   const { journal, loop } = context.dependencies;
-  const timeout = Promise.withResolvers<boolean>();
-  const timer = loop.after(timeoutMilliseconds, () => timeout.resolve(false));
   loop.wake();
-  const result = await Promise.race([journal.attempted(), timeout.promise]);
-  timer.cancel();
-  return result;
+  return (await within(loop, timeoutMilliseconds, journal.attempted())) === true;
 }
 
 /** Runs one step on this shard. Returns null if it is incomplete. */

@@ -1,14 +1,6 @@
 import { type MessagePort, MessageChannel } from "node:worker_threads";
 import { isIP } from "node:net";
-import {
-  type Clock,
-  errorDetail,
-  errorSummaryWithStack,
-  guardCallback,
-  guardClock,
-  type Logger,
-  plainFields,
-} from "../../foundation/base/mod.ts";
+import { type Clock, errorDetail, errorSummaryWithStack, guardCallback, guardClock, type Logger, plainFields, timedOut, within } from "../../foundation/base/mod.ts";
 import { type LoadedPlugin, pluginError, redacted } from "./loader.ts";
 import type { PluginContext } from "./plugin.ts";
 
@@ -94,16 +86,11 @@ export class Service {
 
   async #run(step: keyof typeof timeoutSeconds, loaded: LoadedPlugin, run: () => unknown): Promise<void> {
     const seconds = timeoutSeconds[step];
-    const { promise, reject } = Promise.withResolvers<never>();
-    const timer = this.#dependencies.clock.after(seconds * 1000, () =>
-      reject(new Error(`timed out after ${seconds} s`)),
-    );
     try {
-      await Promise.race([run(), promise]);
+ const result = await within(this.#dependencies.clock, seconds * 1000, run());
+ if (result === timedOut) throw new Error(`timed out after ${seconds} s`);
     } catch (error) {
       throw pluginError(loaded, step, error);
-    } finally {
-      timer.cancel();
     }
   }
 

@@ -1,16 +1,4 @@
-import {
-  afterDeadline,
-  BackgroundWork,
-  type Clock,
-  errorDetail,
-  errorStack,
-  type Logger,
-  type Loop,
-  type Random,
-  RecentMaximum,
-  type Timer,
-  TimerWheel,
-} from "../../foundation/base/mod.ts";
+import { afterDeadline, BackgroundWork, type Clock, errorDetail, errorStack, type Logger, type Loop, type Random, RecentMaximum, TimerWheel, within } from "../../foundation/base/mod.ts";
 import { type Authorizer, OpenAuthorizer } from "../../security/authentication/mod.ts";
 import { Admission, type RefusalCause, RefusalWatch, ShardMemory } from "../../mqtt/admission/mod.ts";
 import type { Carrier, CreateMesh, Mesh } from "../../mqtt/mesh/mod.ts";
@@ -396,16 +384,14 @@ export class Shard {
   /** Resolves when all connections have closed, or after the timeout. */
   async #drainConnections(timeoutMilliseconds: number): Promise<void> {
     const { connections } = this.context;
-    const timers: Timer[] = [];
     // Closing a socket with unread input sends a reset, which discards the DISCONNECT that the peer has not read yet.
     // So half-close, keep reading, and let the peer close its side.
     const cut = (): void => {
       for (const { channel } of connections) if (channel.waitingBytes === 0) channel.destroy();
     };
-    timers.push(this.#clock.after(Math.min(lingerMilliseconds, timeoutMilliseconds), cut));
-    const timeout = new Promise<void>((resolve) => void timers.push(this.#clock.after(timeoutMilliseconds, resolve)));
-    await Promise.race([this.context.allClosed(), timeout]);
-    for (const timer of timers) timer.cancel();
+    const linger = this.#clock.after(Math.min(lingerMilliseconds, timeoutMilliseconds), cut);
+ await within(this.#clock, timeoutMilliseconds, this.context.allClosed());
+ linger.cancel();
   }
 
   #onTick(now: number): void {

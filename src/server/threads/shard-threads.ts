@@ -1,12 +1,4 @@
-import {
-  type Clock,
-  errorDetail,
-  type Logger,
-  pause,
-  randomToken,
-  systemClock,
-  type Timer,
-} from "../../foundation/base/mod.ts";
+import { type Clock, errorDetail, type Logger, randomToken, systemClock, type Timer, within } from "../../foundation/base/mod.ts";
 import { RestartBackoff } from "../../foundation/async/mod.ts";
 import { newChannel } from "../../mqtt/mesh/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
@@ -212,8 +204,8 @@ export class ShardThreads {
   async drain(shardIndex: number): Promise<boolean> {
     const thread = this.#slots.get(shardIndex)?.thread ?? null;
     if (thread === null) return true;
-    const late = pause(this.#options.pace ?? systemClock, drainMilliseconds).then(() => false);
-    return Promise.race([thread.call("drain").catch(() => false), late]);
+    const drained = thread.call("drain").catch(() => false);
+ return (await within(this.#options.pace ?? systemClock, drainMilliseconds, drained)) === true;
   }
 
   /** Cleanly stops a slot's running or starting shard, so that another node can take the slot. */

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
-import { AkasaError, LogFeed, type Logger, packageVersion, pause, systemClock } from "../../../foundation/base/mod.ts";
+import { AkasaError, LogFeed, type Logger, packageVersion, systemClock, within } from "../../../foundation/base/mod.ts";
 import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../../server/broker/mod.ts";
 import {
@@ -165,7 +165,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const deadline = systemClock.now() + config.shutdown_timeout_seconds * 1000;
   telemetry.stop();
   // Plugins stop before the store does, and could block the event loop.
-  if (exit.isHeld) await Promise.race([broker.call("flushStore", null), pause(systemClock, earlyFlushMilliseconds)]);
+  if (exit.isHeld) await within(systemClock, earlyFlushMilliseconds, broker.call("flushStore", null));
   await broker.stop();
   // Stopped last, so that /health reports the shutdown.
   await admin?.stop(Math.max(0, deadline - systemClock.now()));

@@ -1,7 +1,7 @@
 import { readdir, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { headLine } from "../../../storage/archive/mod.ts";
-import { type Clock, type Logger, randomToken } from "../../../foundation/base/mod.ts";
+import { type Clock, type Logger, randomToken, timedOut, within } from "../../../foundation/base/mod.ts";
 import { TaskWorker } from "../../../foundation/async/mod.ts";
 import type { Config } from "../../../foundation/config/mod.ts";
 
@@ -48,7 +48,7 @@ export async function* backupOf(
     yield firstLine;
     for (;;) {
       const answered = worker.run("more");
-      while (!(await endsWithin(answered, keepAliveMilliseconds, clock))) yield emptyLine;
+      while ((await within(clock, keepAliveMilliseconds, answered)) === timedOut) yield emptyLine;
       const answer = await answered;
       if (answer.kind === "failed") throw new Error(answer.message);
       if (answer.isLast && answer.lost > 0) {
@@ -83,17 +83,4 @@ async function removeCopy(path: string): Promise<void> {
   } catch {
     // The copy only wastes space and is removed at the next startup. The backup itself is still complete.
   }
-}
-
-/** Returns true if the promise settles within the timeout. */
-async function endsWithin(promise: Promise<unknown>, milliseconds: number, clock: Clock): Promise<boolean> {
-  const { promise: timeOver, resolve } = Promise.withResolvers<boolean>();
-  const timer = clock.after(milliseconds, () => resolve(false));
-  const settled = promise.then(
-    () => true,
-    () => true,
-  );
-  const isSettled = await Promise.race([settled, timeOver]);
-  timer.cancel();
-  return isSettled;
 }

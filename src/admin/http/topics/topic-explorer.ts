@@ -1,15 +1,5 @@
 // Keeps a topic index up to date while it is being polled. Without requests there is no index, timer or message tap.
-import {
-  type Clock,
-  coalesced,
-  errorDetail,
-  finishInSlices,
-  type Logger,
-  memoryFraction,
-  nextTurn,
-  randomToken,
-  type Timer,
-} from "../../../foundation/base/mod.ts";
+import { type Clock, coalesced, errorDetail, finishInSlices, type Logger, memoryFraction, nextTurn, randomToken, type Timer, within } from "../../../foundation/base/mod.ts";
 import type { Broker } from "../../../server/broker/mod.ts";
 import type { ResultOf } from "../../../server/operations/mod.ts";
 import { type IndexRoom, type Level, TopicIndex } from "./topic-index.ts";
@@ -159,12 +149,7 @@ export class TopicExplorer {
 
   /** Resolves when the index includes the messages published before the call, unless there is a backlog. */
   async refresh(): Promise<void> {
-    if (this.#state === "loading") {
-      const timeout = Promise.withResolvers<void>();
-      const timer = this.#dependencies.clock.after(loadWaitMilliseconds, timeout.resolve);
-      await Promise.race([this.#loaded, timeout.promise]);
-      timer.cancel();
-    }
+    if (this.#state === "loading") await within(this.#dependencies.clock, loadWaitMilliseconds, this.#loaded);
     await this.#poll();
     // An index that has just ended is released in a later step.
     if (this.#hasEnded()) await this.#queue;

@@ -1,7 +1,7 @@
 // A bridge: one connection to another MQTT broker with an exact client identifier, shared by all flows of a connection
 // file in both directions. It connects when it is created, and reconnects until it is closed.
 import type { IClientOptions } from "mqtt";
-import { type Timer, unpredictableRandom } from "../../../foundation/base/mod.ts";
+import { type Timer, unpredictableRandom, within } from "../../../foundation/base/mod.ts";
 import { backoffMilliseconds } from "../../../foundation/async/mod.ts";
 import { problemOf } from "../../sink/mod.ts";
 import { withDeadline } from "../worker/with-deadline.ts";
@@ -414,10 +414,7 @@ export class Bridge {
   }
 
   async #briefly(link: MqttLink, work: Promise<unknown>, milliseconds = closeMilliseconds): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const timer = this.#options.clock.after(milliseconds, late.resolve);
-    await Promise.race([work, late.promise, link.lost]);
-    timer.cancel();
+    await within(this.#options.clock, milliseconds, Promise.race([work, link.lost]));
   }
 }
 

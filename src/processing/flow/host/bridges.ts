@@ -1,5 +1,6 @@
 // The shard side of bridges. It knows all flows at all times, so it decides which bridges run, what they subscribe to,
 // and which queues get a message. A bridge therefore never depends on the order in which its flows open or restart.
+import { within } from "../../../foundation/base/mod.ts";
 import { inAllTenants, type TopicFilter } from "../../../foundation/protocol/mod.ts";
 import { readBatch } from "../batch.ts";
 import type { BridgeEvent } from "../bridge/bridge.ts";
@@ -174,10 +175,7 @@ export class Bridges {
     this.#stopping = true;
     for (const bridge of this.#bridges.values()) this.#markDisconnected(bridge);
     // A failing store does not complete its commits.
-    const late = Promise.withResolvers<void>();
-    const timer = this.#dependencies.clock.after(1000, late.resolve);
-    await Promise.race([Promise.all([...this.#storing, this.#states.stop()]), late.promise]);
-    timer.cancel();
+    await within(this.#dependencies.clock, 1000, Promise.all([...this.#storing, this.#states.stop()]));
   }
 
   #open(connection: ConnectionDefinition, filters: readonly SourceFilter[]): OpenBridge {

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { AkasaError, pause, pollFiles, systemReason, type Timer } from "../../../foundation/base/mod.ts";
+import { AkasaError, pause, pollFiles, systemReason, timedOut, type Timer, within } from "../../../foundation/base/mod.ts";
 import type { Outcome } from "../../../foundation/async/mod.ts";
 import type { ShadowStats } from "../../rules/mod.ts";
 import { BatchWriter } from "../batch.ts";
@@ -193,10 +193,7 @@ export class Flows {
     this.#lifecycle.suspend(target);
     const { started, done } = this.#inactive.move({ from, to });
     await started;
-    const timeout = Promise.withResolvers<boolean>();
-    const timer = this.#dependencies.clock.after(moveWaitMilliseconds, () => timeout.resolve(false));
-    const isComplete = await Promise.race([done, timeout.promise]);
-    timer.cancel();
+    const isComplete = (await within(this.#dependencies.clock, moveWaitMilliseconds, done)) === true;
     return { ...checked, isComplete };
   }
 
@@ -322,21 +319,15 @@ export class Flows {
     const reloads = Array.from(this.#stopping ? [] : this.#flows.all("running"), ({ number: flow }) =>
       this.#lifecycle.test((test) => ({ kind: "reload", flow, test })),
     );
-    const outcomes = await this.#awaitBriefly(reloads);
-    return outcomes?.flatMap((each) => (each.ok ? [] : [each.error])) ?? ["a flow module is still loading"];
+    const outcomes = await within(this.#dependencies.clock, waitMilliseconds, Promise.all(reloads));
+    if (outcomes === timedOut) return ["a flow module is still loading"];
+    return outcomes.flatMap((each) => (each.ok ? [] : [each.error]));
   }
 
   /** Resolves when the flows have their positions in their streams, or after a timeout if the store is failing. */
   async streamsOpened(): Promise<void> {
     const opening = this.#flows.definitions.flatMap(({ name }) => this.get(name)?.streamsOpened ?? []);
-    if (opening.length > 0) await this.#awaitBriefly(opening);
-  }
-
-  /** Returns null after a timeout. */
-  #awaitBriefly<Result>(pending: readonly Promise<Result>[]): Promise<Result[] | null> {
-    const timeout = Promise.withResolvers<null>();
-    const timer = this.#dependencies.clock.after(waitMilliseconds, () => timeout.resolve(null));
-    return Promise.race([Promise.all(pending), timeout.promise]).finally(() => timer.cancel());
+    if (opening.length > 0) await within(this.#dependencies.clock, waitMilliseconds, Promise.all(opening));
   }
 
   /** Path of a flow's file; null if there is no such flow. */

@@ -1,6 +1,6 @@
 // Loading a model can take minutes, so a starting broker waits only briefly, and then serves its other topics.
 
-import { errorDetail, FaultLogger, pause, type Timer } from "../../../foundation/base/mod.ts";
+import { errorDetail, FaultLogger, timedOut, type Timer, within } from "../../../foundation/base/mod.ts";
 import type { HookBroker } from "../../../mqtt/hooks/mod.ts";
 
 /** Long enough to find the errors of most models, which then prevent the start like any rule error. */
@@ -36,8 +36,7 @@ export class BackgroundStart {
   /** @throws the error of a load that fails during the wait */
   async begin(): Promise<void> {
     const loading = this.#load();
-    const timeout = pause(this.#broker.clock, waitMilliseconds);
-    if (await Promise.race([loading.then(() => true), timeout])) {
+    if ((await within(this.#broker.clock, waitMilliseconds, loading)) !== timedOut) {
       this.#state = "loaded";
       return;
     }

@@ -1,5 +1,5 @@
 // What all operations on streams and queues share: finding a destination, timeouts, and failures as results.
-import { errorDetail } from "../../../foundation/base/mod.ts";
+import { errorDetail, timedOut, within } from "../../../foundation/base/mod.ts";
 import { destinationNameProblem } from "../../../foundation/config/mod.ts";
 import type { ConnectionContext } from "../../../mqtt/connection/mod.ts";
 import { isQualified, isTopicFilter, qualified, type TopicFilter } from "../../../foundation/protocol/mod.ts";
@@ -145,16 +145,13 @@ export class DestinationLookup {
 
   /** Waits for the store. */
   async within<Value>(work: Promise<Value>, milliseconds: number = timeoutMilliseconds): Promise<Value> {
-    const { promise: timeout, reject } = Promise.withResolvers<never>();
-    const { loop } = this.context.dependencies;
-    const timer = loop.after(milliseconds, () => reject(new OperationFailure("unavailable", noResponse)));
     try {
-      return await Promise.race([work, timeout]);
+ const value = await within(this.context.dependencies.loop, milliseconds, work);
+ if (value === timedOut) throw new OperationFailure("unavailable", noResponse);
+ return value;
     } catch (error) {
       if (error instanceof OperationFailure) throw error;
       throw new OperationFailure("unavailable", `the store cannot be read: ${errorDetail(error)}`);
-    } finally {
-      timer.cancel();
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { Timer } from "../../../foundation/base/mod.ts";
+import { type Timer, within } from "../../../foundation/base/mod.ts";
 import { deleteRange } from "../engine/delete-range.ts";
 import { EntryList } from "../engine/entries.ts";
 import { KeySpace } from "../events/store-keys.ts";
@@ -99,10 +99,7 @@ export class StreamMaintenance {
 
   /** Waits for the overdue work that is running, for a limited time. */
   async catchUp(): Promise<void> {
-    const timeout = Promise.withResolvers<void>();
-    const timer = this.#dependencies.pace.after(stallMillisecondsMax, timeout.resolve);
-    await Promise.race([this.#running, timeout.promise]);
-    timer.cancel();
+    await within(this.#dependencies.pace, stallMillisecondsMax, this.#running);
   }
 
   #schedule(): void {
