@@ -1,13 +1,13 @@
 // Flows that `akasa flows create` builds from flags. model-fleet.test.ts kills their broker.
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 
 import { temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { FlowSink } from "./flow-sink.ts";
-import { start } from "./model-broker.ts";
+import { fileOf, start } from "./model-broker.ts";
 
 const flows_dir = temporaryFolder("flow-windows");
 const broker = await start({}, { flows_dir });
@@ -87,6 +87,16 @@ it("readings that are redelivered after an outage of the sink and an edit enter 
   );
 });
 
+it("the model of a flow is validated without a runtime beside the flow thread", async (t) => {
+  await create("plain", "--select y=payload");
+  const onWorker = t.mock.fn();
+  process.on("worker", onWorker);
+  t.after(() => void process.off("worker", onWorker));
+  await create("checked", "--window 2 --model double.onnx --select y=output");
+  await broker.cli("flows upload checked square.onnx");
+  assert.equal(onWorker.mock.callCount(), 0);
+});
+
 it("a window that does not fit its model is refused, and leaves no file", async () => {
   await assert.rejects(create("long", "--window 3 --model double.onnx --select y=output"), /got a window of 3/);
   assert.deepEqual(
@@ -116,7 +126,24 @@ it("the model of a flow is shadowed, promoted, rolled back and removed like the 
   );
 });
 
-it("a flow with a model is refused in a container that cannot hold the runtime", async (t) => {
-  t.mock.method(process, "constrainedMemory", () => 256 * 2 ** 20);
-  await assert.rejects(create("small", "--window 2 --model double.onnx --select y=output"), /too little memory/);
+it("a copied model that no longer fits stays refused after an edit, and the readings wait for an upload", async () => {
+  await create("copied", "--model double.onnx --input payload --select y=output[0]");
+  await broker.burst("copied/1", [[1, 1]]);
+  copyFileSync(fileOf("three-inputs"), join(flows_dir, "copied.model"));
+  await assert.rejects(edit("copied", "output[0]", "output[1]"), /no longer fits/);
+  const file = join(flows_dir, "copied.yaml");
+  writeFileSync(file, readFileSync(file, "utf8").replace("output[0]", "output[1]"));
+  await broker.api.admin.broker.reload();
+  await broker.burst("copied/1", [[1, 3]], 0);
+  await eventually(async () => assert.match((await statusOf("copied"))?.error ?? "", /no longer fits/));
+  await broker.cli("flows upload copied square.onnx");
+  assert.deepEqual(await broker.next(), { y: 9 });
+});
+
+it("a window and its model can grow in one edit", async () => {
+  await create("grown", "--window 2 --model double.onnx --select y=sub(output,window)");
+  await broker.burst("grown/1", [1, 2], 1);
+  copyFileSync(fileOf("three-inputs"), join(flows_dir, "grown.model"));
+  await edit("grown", "length: 2", "length: 3");
+  assert.deepEqual(await broker.burst("grown/1", [3]), [{ y: [1, 2, 3] }]);
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 
@@ -264,11 +264,51 @@ it("a model that no longer fits is refused as an upload, a promotion, a rollback
   assert.deepEqual(await broker.burst("double", [[1, 2]]), [[2, 4]]);
 });
 
+/** Runs a scoring rule, stops its broker, and copies another model over the rule's file. Returns the directory. */
+async function replacedWhileStopped(model: string, flags = ""): Promise<string> {
+  const rules_dir = temporaryFolder("model-restart");
+  {
+    await using broker = await start({}, { rules_dir });
+    await broker.cli(scoring + flags);
+  }
+  copyFileSync(fileOf(model), join(rules_dir, "worn.model"));
+  return rules_dir;
+}
+
+for (const model of ["three-inputs", "torch-embedding"]) {
+  it(`a restart refuses the copied model ${model}, and passes readings until an upload fits`, async () => {
+    await using broker = await start({}, { rules_dir: await replacedWhileStopped(model) });
+    assert.deepEqual(await broker.burst("in", [{ x: [3, 3] }]), [{ x: [3, 3] }]);
+    assert.match((await broker.report("worn"))?.problem ?? "", /The previous model is x float32\[\?, 2\]/);
+    await broker.cli("rules upload worn square.onnx");
+    assert.deepEqual(await broker.burst("in", [{ x: [3, 3] }]), [{ x: [3, 3], y: 9 }]);
+  });
+}
+
+it("a guard whose model is refused at a restart does not acknowledge a 3.1.1 reading", async () => {
+  const rules_dir = await replacedWhileStopped("three-inputs", " --drop-unless output[0]>0");
+  await using broker = await start({}, { rules_dir });
+  await using device = await MqttJs.connected(broker.api.admin, 4);
+  const outcome = await new Promise((resolve) => {
+    device.client.once("close", () => resolve("closed")).once("packetreceive", ({ cmd }) => resolve(cmd));
+    device.client.publish("in", '{"x":[1,2]}', { qos: 1 });
+  });
+  assert.equal(outcome, "closed");
+  assert.deepEqual(await broker.burst("other", [1]), [1]);
+});
+
+it("a model with other inputs starts after its signature file is deleted", async () => {
+  const rules_dir = await replacedWhileStopped("three-inputs");
+  rmSync(join(rules_dir, ".worn.model.signature"));
+  await using broker = await start({}, { rules_dir });
+  assert.deepEqual(await broker.burst("in", [{ x: [1, 2, 3] }]), [{ x: [1, 2, 3], y: 2 }]);
+});
+
 it("a rule from the command takes a shadow, and a rejected shadow leaves no file", async () => {
   await using broker = await start({});
   await broker.cli(scoring);
   await assert.rejects(broker.cli("rules upload worn torch-embedding.onnx --shadow"), /for each input/);
-  assert.deepEqual(readdirSync(broker.rules_dir), ["worn.model", "worn.yaml"]);
+  assert.deepEqual(readdirSync(broker.rules_dir), [".worn.model.signature", "worn.model", "worn.yaml"]);
   for (const [command, y] of [
     ["upload worn square.onnx --shadow", 6],
     ["promote worn", 9],

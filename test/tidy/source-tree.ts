@@ -25,7 +25,7 @@ const notOurs = new Set([".git", "node_modules", "dist", "coverage", "akasa-data
 /** All files that are text and written by us, or generated into the repository. */
 export function sourceFiles(): SourceFile[] {
   return [...walk("")]
-    .filter((path) => !/\.(?:png|ico|t?gz|ndjson)$/.test(path))
+    .filter((path) => !/\.(?:png|ico|t?gz|ndjson|signature)$/.test(path))
     .toSorted()
     .map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
 }

@@ -57,13 +57,13 @@ test("the machine's clock does not go backwards, and its timers run and can be c
   assert.ok(systemClock.now() >= before);
 });
 
-it("within returns a result that arrives in time, and cancels its timer", async (t) => {
+test("within returns a result that arrives in time, and cancels its timer", async (t) => {
   const cancel = t.mock.fn();
   assert.equal(await within({ after: () => ({ cancel }) }, 100, Promise.resolve(7)), 7);
   assert.equal(cancel.mock.callCount(), 1);
 });
 
-it("within reports a timeout, and ignores a later rejection", async () => {
+test("within reports a timeout, and ignores a later rejection", async () => {
   const [clock, work] = [new ManualClock(), Promise.withResolvers<void>()];
   const waiting = within(clock, 100, work.promise);
   clock.advance(100);

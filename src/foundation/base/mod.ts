@@ -49,7 +49,7 @@ export {
   replaceChecked,
   stateFolderOf,
 } from "./replace-checked.ts";
-export { previousOf, replaceFile, replaceFileAsync, targetOf } from "./replace-file.ts";
+export { previousOf, replaceFile, replaceFileAsync, signatureFileOf, targetOf, withCompanions } from "./replace-file.ts";
 export { RecentMaximum } from "./recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./redact.ts";

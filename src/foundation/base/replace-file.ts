@@ -46,6 +46,16 @@ export function previousOf(path: string): string {
   return `${path}.previous`;
 }
 
+/** Returns the path at which the broker records the inputs and outputs of a model file's active version. */
+export function signatureFileOf(path: string): string {
+  return join(dirname(path), `.${basename(path)}.signature`);
+}
+
+/** Returns a file's path, followed by the paths of the files that are deleted with it. */
+export function withCompanions(path: string): readonly string[] {
+  return [path, previousOf(path), signatureFileOf(path)];
+}
+
 /**
  * Replaces a file atomically and durably: a reader or a crash sees either the old or the new content. Preserves the
  * mode and owner. For a symbolic link, replaces the target.

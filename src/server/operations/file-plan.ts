@@ -39,7 +39,10 @@ export interface FlowModelsArgs {
 }
 
 /** Returns why a model does not fit its flow, or an empty string. */
-export async function checkFlowModels({ openFlows }: OperationShard, { directory, definition }: FlowModelsArgs): Promise<string> {
+export async function checkFlowModels(
+  { openFlows }: OperationShard,
+  { directory, definition }: FlowModelsArgs,
+): Promise<string> {
   const { checkModel, checkModels } = await import("../../processing/flow/mod.ts");
   try {
     await checkModels(definition, directory, (await openFlows())?.checkModel ?? checkModel);

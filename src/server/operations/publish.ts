@@ -194,7 +194,8 @@ async function firstLost(
   loop: Loop,
 ): Promise<number> {
   for (const [index, crossing] of crossings) {
-    while ((await within(loop, mayWait() ? crossingPollMilliseconds : 0, crossing)) === timedOut) if (!mayWait()) return index;
+    while ((await within(loop, mayWait() ? crossingPollMilliseconds : 0, crossing)) === timedOut)
+      if (!mayWait()) return index;
     if (!(await crossing)) return index;
   }
   return Infinity;

@@ -552,7 +552,9 @@ const operations: Operations = {
   changeRule: onAnyShard(null, changeRule),
   planRuleChange: onAnyShard(null, planRuleChange),
   planFlowChange: onAnyShard(null, async (shard, args) => (await import("./file-plan.ts")).planFlowChange(shard, args)),
-  checkFlowModels: onAnyShard<FlowModelsArgs, string | null>(null, async (shard, args) => (await import("./file-plan.ts")).checkFlowModels(shard, args)),
+  checkFlowModels: onAnyShard<FlowModelsArgs, string | null>(null, async (shard, args) =>
+    (await import("./file-plan.ts")).checkFlowModels(shard, args),
+  ),
   tryRule: onAllShards(null, tryRule, joinDrafts),
   flows: onAllShards([], readFlows, joinFlows),
   assignFlows: {

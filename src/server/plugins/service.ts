@@ -1,6 +1,16 @@
 import { type MessagePort, MessageChannel } from "node:worker_threads";
 import { isIP } from "node:net";
-import { type Clock, errorDetail, errorSummaryWithStack, guardCallback, guardClock, type Logger, plainFields, timedOut, within } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  errorDetail,
+  errorSummaryWithStack,
+  guardCallback,
+  guardClock,
+  type Logger,
+  plainFields,
+  timedOut,
+  within,
+} from "../../foundation/base/mod.ts";
 import { type LoadedPlugin, pluginError, redacted } from "./loader.ts";
 import type { PluginContext } from "./plugin.ts";
 
@@ -87,8 +97,8 @@ export class Service {
   async #run(step: keyof typeof timeoutSeconds, loaded: LoadedPlugin, run: () => unknown): Promise<void> {
     const seconds = timeoutSeconds[step];
     try {
- const result = await within(this.#dependencies.clock, seconds * 1000, run());
- if (result === timedOut) throw new Error(`timed out after ${seconds} s`);
+      const result = await within(this.#dependencies.clock, seconds * 1000, run());
+      if (result === timedOut) throw new Error(`timed out after ${seconds} s`);
     } catch (error) {
       throw pluginError(loaded, step, error);
     }

@@ -1,4 +1,16 @@
-import { afterDeadline, BackgroundWork, type Clock, errorDetail, errorStack, type Logger, type Loop, type Random, RecentMaximum, TimerWheel, within } from "../../foundation/base/mod.ts";
+import {
+  afterDeadline,
+  BackgroundWork,
+  type Clock,
+  errorDetail,
+  errorStack,
+  type Logger,
+  type Loop,
+  type Random,
+  RecentMaximum,
+  TimerWheel,
+  within,
+} from "../../foundation/base/mod.ts";
 import { type Authorizer, OpenAuthorizer } from "../../security/authentication/mod.ts";
 import { Admission, type RefusalCause, RefusalWatch, ShardMemory } from "../../mqtt/admission/mod.ts";
 import type { Carrier, CreateMesh, Mesh } from "../../mqtt/mesh/mod.ts";
@@ -390,8 +402,8 @@ export class Shard {
       for (const { channel } of connections) if (channel.waitingBytes === 0) channel.destroy();
     };
     const linger = this.#clock.after(Math.min(lingerMilliseconds, timeoutMilliseconds), cut);
- await within(this.#clock, timeoutMilliseconds, this.context.allClosed());
- linger.cancel();
+    await within(this.#clock, timeoutMilliseconds, this.context.allClosed());
+    linger.cancel();
   }
 
   #onTick(now: number): void {

@@ -1,4 +1,12 @@
-import { type Clock, errorDetail, type Logger, randomToken, systemClock, type Timer, within } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  errorDetail,
+  type Logger,
+  randomToken,
+  systemClock,
+  type Timer,
+  within,
+} from "../../foundation/base/mod.ts";
 import { RestartBackoff } from "../../foundation/async/mod.ts";
 import { newChannel } from "../../mqtt/mesh/mod.ts";
 import type { Config } from "../../foundation/config/mod.ts";
@@ -205,7 +213,7 @@ export class ShardThreads {
     const thread = this.#slots.get(shardIndex)?.thread ?? null;
     if (thread === null) return true;
     const drained = thread.call("drain").catch(() => false);
- return (await within(this.#options.pace ?? systemClock, drainMilliseconds, drained)) === true;
+    return (await within(this.#options.pace ?? systemClock, drainMilliseconds, drained)) === true;
   }
 
   /** Cleanly stops a slot's running or starting shard, so that another node can take the slot. */

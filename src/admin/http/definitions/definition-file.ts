@@ -3,7 +3,14 @@ import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { decodeText, previousOf, replaceFile, replaceFileAsync, systemReason } from "../../../foundation/base/mod.ts";
+import {
+  decodeText,
+  replaceFile,
+  replaceFileAsync,
+  signatureFileOf,
+  systemReason,
+  withCompanions,
+} from "../../../foundation/base/mod.ts";
 import type { Broker } from "../../../server/broker/mod.ts";
 import { Problem } from "../problem.ts";
 
@@ -59,7 +66,7 @@ export async function swapFile(
   // Synchronous from the comparison to the write, so that two requests cannot both create the file.
   const current = contentOf(path);
   if (current === null || before === null ? current !== before : !current.equals(before)) return null;
-  if (content === null) for (const each of [path, previousOf(path)]) rmSync(each, { force: true });
+  if (content === null) for (const each of withCompanions(path)) rmSync(each, { force: true });
   else {
     // Connections have no rollback, and a copy would keep a replaced secret.
     replaceFile({ path, content, expected: before, previous: document.startsWith("connections/") ? null : before });
@@ -81,13 +88,15 @@ export async function swapModuleFile(
 ): Promise<readonly string[]> {
   if (content === null && !existsSync(path)) return [];
   checkWritable(path);
+  // A definition that was deleted by hand must not restrict the model of a new definition.
+  rmSync(signatureFileOf(path), { force: true });
   if (clusterFiles !== null) {
     const before = existsSync(path) ? await readFile(path) : null;
     const unapplied = await clusterFiles.swap({ document: `${noun}-modules/${basename(path)}`, path, before, content });
     if (unapplied === null) throw new Problem("changed", `another request has changed ${basename(path)}`);
     return unapplied;
   }
-  if (content === null) for (const each of [path, previousOf(path)]) rmSync(each, { force: true });
+  if (content === null) for (const each of withCompanions(path)) rmSync(each, { force: true });
   else await replaceFileAsync({ path, content, expected: null, previous: null });
   return [];
 }

@@ -1,5 +1,16 @@
 // Keeps a topic index up to date while it is being polled. Without requests there is no index, timer or message tap.
-import { type Clock, coalesced, errorDetail, finishInSlices, type Logger, memoryFraction, nextTurn, randomToken, type Timer, within } from "../../../foundation/base/mod.ts";
+import {
+  type Clock,
+  coalesced,
+  errorDetail,
+  finishInSlices,
+  type Logger,
+  memoryFraction,
+  nextTurn,
+  randomToken,
+  type Timer,
+  within,
+} from "../../../foundation/base/mod.ts";
 import type { Broker } from "../../../server/broker/mod.ts";
 import type { ResultOf } from "../../../server/operations/mod.ts";
 import { type IndexRoom, type Level, TopicIndex } from "./topic-index.ts";

@@ -85,7 +85,12 @@ export async function checkModels(draft: FlowDefinition, directory: string, chec
  * Validates a change against the files in the directory, whether or not the flow runs here, and writes nothing. Returns
  * null if the flow has no file. The promise rejects with an AkasaError if the change is invalid.
  */
-export function checkFlowChange(directory: string, name: string, change: FlowChange, checkModel: ModelChecker): Promise<CheckedFile> | null {
+export function checkFlowChange(
+  directory: string,
+  name: string,
+  change: FlowChange,
+  checkModel: ModelChecker,
+): Promise<CheckedFile> | null {
   if (!isFlowName(name) || !existsSync(pathOfFlow(directory, name))) return null;
   let definition: FlowDefinition | null = null;
   try {

@@ -158,7 +158,14 @@ export class Flow implements WaitingFlow {
       windowBytes: batch.bytes * windowBatches,
       receive: (publication, number) => this.#receive(publication, number),
     });
-    this.#rejected = new RejectedMessages({ flow: name, client: this.#client, deadLetters: this.#deadLetters, pausePolicy: this.#pausePolicy, clock, logger });
+    this.#rejected = new RejectedMessages({
+      flow: name,
+      client: this.#client,
+      deadLetters: this.#deadLetters,
+      pausePolicy: this.#pausePolicy,
+      clock,
+      logger,
+    });
     this.#births = this.#openBirths();
     this.#windows = StoredWindows.open(definition, dependencies, () => this.#advance());
     this.#sources = this.#subscribe();

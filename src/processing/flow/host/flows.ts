@@ -1,5 +1,13 @@
 import { resolve } from "node:path";
-import { AkasaError, pause, pollFiles, systemReason, timedOut, type Timer, within } from "../../../foundation/base/mod.ts";
+import {
+  AkasaError,
+  pause,
+  pollFiles,
+  systemReason,
+  timedOut,
+  type Timer,
+  within,
+} from "../../../foundation/base/mod.ts";
 import type { Outcome } from "../../../foundation/async/mod.ts";
 import type { ShadowStats } from "../../rules/mod.ts";
 import { BatchWriter } from "../batch.ts";

@@ -11,7 +11,7 @@ import { pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
  * @throws AkasaError with the file name and line if the draft is invalid
  */
 export function readDraft(
-  { directory, name, definition }: ChangedFlow,
+  { directory, name, definition }: Omit<ChangedFlow, "checkModel">,
   text: string,
   assumed?: ConnectionDefinition,
 ): FlowDefinition {

@@ -62,7 +62,11 @@ export class RejectedMessages {
   }
 
   /** Adds dead letters, and returns the number of messages that had room. */
-  store(dead: readonly DeadMessage[], summary: string, messageAt: (index: number) => QueuedMessage | undefined): number {
+  store(
+    dead: readonly DeadMessage[],
+    summary: string,
+    messageAt: (index: number) => QueuedMessage | undefined,
+  ): number {
     const stored = dead.filter((message) => this.#addDeadLetters(message, messageAt(message.index))).length;
     const dropped = dead.length - stored;
     this.#stored += stored;

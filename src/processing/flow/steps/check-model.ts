@@ -1,4 +1,4 @@
-import { AkasaError, assert } from "../../../foundation/base/mod.ts";
+import { assert, errorDetail } from "../../../foundation/base/mod.ts";
 import type { Outcome } from "../../../foundation/async/mod.ts";
 import { LiveModel } from "../../rules/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
@@ -26,7 +26,6 @@ export async function checkModel({ definition, directory, step, key, path }: Mod
     await LiveModel.checkUpdate(model.optionsOf(key, directory), model.expressions, path);
     return { ok: true };
   } catch (error) {
-    if (error instanceof AkasaError) return { ok: false, error: error.message };
-    throw error;
+    return { ok: false, error: errorDetail(error) };
   }
 }

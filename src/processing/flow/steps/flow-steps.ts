@@ -211,8 +211,11 @@ export class FlowSteps {
       if (step.model !== undefined) {
         const [place, { input = "" }] = [`steps.${index}.input`, step];
         const compiled = typeof input === "object" ? compileAll(place, input) : compile(place, input);
-        const windowLength = steps.slice(0, index).findLast(({ where }) => where === undefined)?.window?.length;
-        model = new ModelStep(step, { input: compiled, windowLength }, dependenciesOf(options, index));
+        model = new ModelStep(
+          step,
+          { input: compiled, earlier: steps.slice(0, index) },
+          dependenciesOf(options, index),
+        );
         define(...names, ...outputVariables);
         return { place: `steps.${index}.model`, kind: "model", model };
       }

@@ -33,10 +33,11 @@ export class ModelStep {
 
   constructor(
     definition: StepDefinition,
-    input: Omit<ModelExpressions, "readers">,
+    { input, earlier }: { readonly input: ModelExpressions["input"]; readonly earlier: readonly StepDefinition[] },
     dependencies: ModuleDependencies | null,
   ) {
-    this.expressions = { ...input, readers: this.readers };
+    const windowLength = earlier.findLast(({ where }) => where === undefined)?.window?.length;
+    this.expressions = { input, windowLength, origin: earlier.flatMap(formOf), readers: this.readers };
     this.#definition = definition;
     this.#dependencies = dependencies;
     if (definition.shadow === undefined || dependencies?.onShadow === undefined) return;
@@ -71,6 +72,7 @@ export class ModelStep {
     const dependencies = this.#dependencies;
     assert(dependencies !== null, "steps compiled for validation cannot run");
     const model = await LiveModel.open(this.optionsOf(key, dependencies.directory), this.expressions);
+    model.isTrial = dependencies.isTrial === true;
     await model.watch(dependencies).catch((error: unknown) => {
       model.close();
       throw error;
@@ -105,6 +107,12 @@ export class ModelStep {
     this.#scorer?.model.close();
     this.#shadow?.close();
   }
+}
+
+/** The options of a step that can change the form of a later model's input. */
+function formOf({ window, select, for_each, decode, model, module, wasm }: StepDefinition): unknown[] {
+  const options = [window?.length, window?.value, select, for_each, decode, model, module, wasm];
+  return options.filter((option) => option !== undefined);
 }
 
 function lacksField(error: Error): boolean {

@@ -2,6 +2,7 @@
 
 import { errorDetail, FaultLogger, timedOut, type Timer, within } from "../../../foundation/base/mod.ts";
 import type { HookBroker } from "../../../mqtt/hooks/mod.ts";
+import { ModelRefused } from "../models/model-refused.ts";
 
 /** Long enough to find the errors of most models, which then prevent the start like any rule error. */
 const waitMilliseconds = 3000;
@@ -33,14 +34,18 @@ export class BackgroundStart {
     return this.#problem;
   }
 
-  /** @throws the error of a load that fails during the wait */
+  /** @throws the error of a load that fails during the wait, unless it is a {@link ModelRefused} */
   async begin(): Promise<void> {
     const loading = this.#load();
-    if ((await within(this.#broker.clock, waitMilliseconds, loading)) !== timedOut) {
-      this.#state = "loaded";
-      return;
+    try {
+      if ((await within(this.#broker.clock, waitMilliseconds, loading)) !== timedOut) {
+        this.#state = "loaded";
+        return;
+      }
+      this.#broker.logger.info("model is still loading; the messages of its rule wait", { rule: this.#rule });
+    } catch (error) {
+      if (!ModelRefused.hasCaused(error)) throw error;
     }
-    this.#broker.logger.info("model is still loading; the messages of its rule wait", { rule: this.#rule });
     this.attempt = this.#follow(loading);
   }
 

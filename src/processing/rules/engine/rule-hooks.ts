@@ -231,7 +231,7 @@ export class RuleHooks implements CountingHooks {
   reportAll(): void {
     this.#reportsAll = true;
     const model = this.#version.gate?.model;
-    if (model) model.logsTensors = true;
+    if (model) model.isTrial = true;
   }
 
   countIn(counts: RuleCounts): void {

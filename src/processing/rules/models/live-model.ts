@@ -2,10 +2,12 @@
 import {
   AkasaError,
   assert,
+  errorDetail,
   type Logger,
   systemClock,
   WatchedFile,
   type WatchedFileDependencies,
+  withSummary,
 } from "../../../foundation/base/mod.ts";
 import type { BatchResponse, Packed, ThreadMessage } from "../thread/batch.ts";
 import { BatchQueue, type OutcomeListener } from "../thread/batch-queue.ts";
@@ -13,9 +15,10 @@ import { GuestTrap } from "../wasm/guest.ts";
 import { mismatchOf, type ModelExpressions } from "./model-expressions.ts";
 import type { RuleSource } from "./model-requests.ts";
 import { ModelRuntime } from "./model-runtime.ts";
-import { updateProblemOf } from "./model-update.ts";
+import { activeUseOf, updateProblemOf } from "./model-update.ts";
 import { ModelVersion } from "./model-version.ts";
 import type { Signature } from "./signature.ts";
+import { checkRecordedUses, recordUse } from "./signature-file.ts";
 
 /** The default limits of a model, in a rule and in a flow. */
 export const modelDefaults = { memoryMegabytes: 512, timeoutMilliseconds: 5000 } as const;
@@ -41,8 +44,8 @@ const started = new Set<LiveModel>();
 
 /** The active version of a model file. It has the same methods as a `RuleThread`. */
 export class LiveModel {
-  /** If set, a rule logs the inputs and outputs of each message. Only for `akasa rules test`. */
-  logsTensors = false;
+  /** Set before the start of a dry run: nothing is recorded, and a rule logs the tensors of each message. */
+  isTrial = false;
   readonly options: ModelOptions;
   readonly expressions: ModelExpressions;
   readonly #queue = new BatchQueue((batch) => this.#runBatch(batch));
@@ -70,7 +73,7 @@ export class LiveModel {
     if (options.isShadow === true || usersOf(options).length > 0) return;
     // The model runs in another thread or on another node. Any model may replace an invalid file.
     const current = await LiveModel.open(options, expressions).catch(() => null);
-    refuse(current && updateProblemOf(current, { signature, expressions }));
+    refuse(current && updateProblemOf(activeUseOf(current), { signature, expressions }));
   }
 
   get version(): ModelVersion {
@@ -159,16 +162,30 @@ export class LiveModel {
 
   async #activate(): Promise<void> {
     const version = await readFitting(this.options, this.expressions, this.options.file);
-    if (version.digest === this.digest || this.#isClosed) return;
-    version.hold(this);
-    this.#version.release(this);
-    this.#version = version;
+    if (this.#isClosed) return;
+    if (version.digest !== this.digest) {
+      version.hold(this);
+      this.#version.release(this);
+      this.#version = version;
+    }
+    if (!this.isTrial && this.options.isShadow !== true) this.#record();
+  }
+
+  #record(): void {
+    const { file } = this.options;
+    try {
+      recordUse(file, activeUseOf(this));
+    } catch (error) {
+      // A read-only directory is a valid place for a model.
+      const fields = { file, problem: errorDetail(error) };
+      this.#logger?.info("model signature not recorded; the next start will not compare the model", fields);
+    }
   }
 
   async #runBatch(batch: Packed): Promise<BatchResponse | GuestTrap> {
     const { resident, rows } = this.#version;
     using _ = this.#version.hold();
-    const request = { kind: "rule", rule: this.#rule, rows, logsTensors: this.logsTensors, batch } as const;
+    const request = { kind: "rule", rule: this.#rule, rows, logsTensors: this.isTrial, batch } as const;
     const response = await ModelRuntime.call(resident, request, this.options.timeoutMilliseconds);
     if (response instanceof GuestTrap) return response;
     for (const tensors of response.tensors) this.#logger?.debug("model has run", { tensors });
@@ -181,7 +198,7 @@ function usersOf({ file }: ModelOptions): readonly LiveModel[] {
 }
 
 function refuse(problem: string | null): void {
-  if (problem !== null) throw new AkasaError("file_malformed", problem);
+  if (problem !== null) throw withSummary(new AkasaError("file_malformed", problem));
 }
 
 async function readFitting(options: ModelOptions, expressions: ModelExpressions, path: string): Promise<ModelVersion> {
@@ -189,7 +206,8 @@ async function readFitting(options: ModelOptions, expressions: ModelExpressions,
   const timer = systemClock.after(validatedMilliseconds, () => version.release(timer));
   version.hold(timer);
   const { signature } = version;
+  for (const user of usersOf(options)) refuse(updateProblemOf(activeUseOf(user), { signature, expressions }));
+  if (options.isShadow !== true) checkRecordedUses(options.file, { signature, expressions });
   refuse(mismatchOf(expressions, signature));
-  for (const user of usersOf(options)) refuse(updateProblemOf(user, { signature, expressions }));
   return version;
 }

@@ -32,6 +32,8 @@ export interface ModelExpressions {
   readonly readers: readonly (readonly [option: string, Expression])[];
   /** The length of the variable `window`, if a flow step defines it. */
   readonly windowLength?: number | undefined;
+  /** In a flow: the options of earlier steps that decide the form of the input. Only compared, as JSON. */
+  readonly origin?: unknown;
 }
 
 /** @throws Error if an expression fails, or its value does not fit the model */

@@ -3,7 +3,7 @@ import { scrypt } from "node:crypto";
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { fileSignature, isError, previousOf, replaceFile, stateFolderOf } from "../../../foundation/base/mod.ts";
+import { fileSignature, isError, replaceFile, stateFolderOf, withCompanions } from "../../../foundation/base/mod.ts";
 import { digestOf, type DocumentFile } from "./document.ts";
 
 /** The file operations of one node. All methods can throw system errors and AkasaError. */
@@ -61,7 +61,7 @@ export function localDisk(node: string): DocumentDisk {
       replaceFile({ path, content, expected: before, previous: keepsPrevious === true ? before : null });
     },
     async remove({ path }) {
-      for (const each of [path, previousOf(path)]) await rm(each, { force: true });
+      for (const each of withCompanions(path)) await rm(each, { force: true });
     },
     keep: (file, content) => writeBeside(file, `replaced-${digestOf(content)}`, content),
     readState: async ({ path }) => (await readIfPresent(join(stateFolderOf(path), stateName)))?.toString() ?? null,

@@ -146,9 +146,9 @@ export class DestinationLookup {
   /** Waits for the store. */
   async within<Value>(work: Promise<Value>, milliseconds: number = timeoutMilliseconds): Promise<Value> {
     try {
- const value = await within(this.context.dependencies.loop, milliseconds, work);
- if (value === timedOut) throw new OperationFailure("unavailable", noResponse);
- return value;
+      const value = await within(this.context.dependencies.loop, milliseconds, work);
+      if (value === timedOut) throw new OperationFailure("unavailable", noResponse);
+      return value;
     } catch (error) {
       if (error instanceof OperationFailure) throw error;
       throw new OperationFailure("unavailable", `the store cannot be read: ${errorDetail(error)}`);
