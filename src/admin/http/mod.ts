@@ -4,7 +4,6 @@
  */
 export {
   type Admin,
-  type AdminOptions,
   type LocalApi,
   problemsInAccounts,
   startAdmin,
@@ -16,7 +15,7 @@ export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";
 export { apiReference } from "./document/api-reference.ts";
 export { listAccounts } from "./files/account-changes.ts";
 export type { ApiSchemas } from "./api-types.ts";
-export type { ConfigChange, ConfigCheck, ConfigControl, ConfigRemark } from "./config-control.ts";
+export type { ConfigChange, ConfigCheck, ConfigControl } from "./config-control.ts";
 export { fieldsOf, type RuleFields, ruleWordsProblem } from "./files/rule-edits.ts";
 export {
   parsePasswordList,
@@ -26,8 +25,7 @@ export {
   type UserListOptions,
   type UserWithPassword,
 } from "./files/user-csv.ts";
-export type { Health } from "./health.ts";
-export { isRole, type Role, roles } from "./auth/role.ts";
+export { type Role, roles } from "./auth/role.ts";
 export type { BrokerOrigin } from "./routes/backup-routes.ts";
 export { changedFileOf } from "./files/cluster-changes.ts";
 export { fileChanges } from "./files/file-changes.ts";
@@ -36,7 +34,6 @@ export type { RegisteredUser } from "./register/register-files.ts";
 export type { CredentialPlan } from "./register/credential-plans.ts";
 export { noSources, type RegisterSources, registerSourcesOf, sourcesBeside } from "./register/register-sources.ts";
 export {
-  type Confirmation,
   type GivenRevocation,
   placeUsers,
   type Register,

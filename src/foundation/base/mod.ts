@@ -1,12 +1,22 @@
 /** The lowest layer: assertions, time, randomness, logging, errors, timers and peers. Imports no other layer. */
-export { assert, AssertionError, unreachable } from "./assert.ts";
+export { assert, AssertionError } from "./assert.ts";
 export { BackgroundWork } from "./background-work.ts";
-export { addChild, type Branch, type ChildTable, isLeaf, removeChild } from "./branch.ts";
-export { cannotListen, type ListenHints } from "./cannot-listen.ts";
+export { addChild, type Branch, isLeaf, removeChild } from "./branch.ts";
+export { cannotListen } from "./cannot-listen.ts";
 export { coalesced } from "./coalesced.ts";
 export { copyBytes, equalsRange, writeShortText } from "./copy-bytes.ts";
 export { csvLine } from "./csv-line.ts";
-export { type Clock, type MachineUptime, ManualClock, pause, repeat, systemClock, timedOut, type Timer, within } from "./clock.ts";
+export {
+  type Clock,
+  type MachineUptime,
+  ManualClock,
+  pause,
+  repeat,
+  systemClock,
+  timedOut,
+  type Timer,
+  within,
+} from "./clock.ts";
 export { ExactNumber, isObject, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";
 export { safeText } from "./safe-text.ts";
 export { importPlugin, importUncached } from "./import-uncached.ts";
@@ -49,7 +59,14 @@ export {
   replaceChecked,
   stateFolderOf,
 } from "./replace-checked.ts";
-export { previousOf, replaceFile, replaceFileAsync, signatureFileOf, targetOf, withCompanions } from "./replace-file.ts";
+export {
+  previousOf,
+  replaceFile,
+  replaceFileAsync,
+  signatureFileOf,
+  targetOf,
+  withCompanions,
+} from "./replace-file.ts";
 export { RecentMaximum } from "./recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./redact.ts";
@@ -91,7 +108,7 @@ export { TimerWheel, type WheelEntry } from "./timer-wheel.ts";
 export { formatDuration, formatRate, formatSize } from "./units.ts";
 export { noUsersLine, TruncationGuard } from "./truncation.ts";
 export { type Fault, FaultLogger } from "./faults.ts";
-export { WatchedFile, type WatchedFileOptions, type WatchedFileDependencies } from "./watched-file.ts";
+export { WatchedFile, type WatchedFileDependencies } from "./watched-file.ts";
 export { AkasaError, type AkasaErrorCode } from "./akasa-error.ts";
 export { afterDeadline, DeadlineGuard } from "./standstill.ts";
 export { type ClaimedNames, type Denial, Denials } from "./denials.ts";

@@ -10,12 +10,12 @@
  * Decoding throws only ProtocolError, for any input. Encoding a value that does not fit its field, such as a string
  * longer than 65,535 bytes, throws an AssertionError.
  */
-export { AckFrame, ackPacketSize, ackSizeMax, decodeAck, decodeAckPacket, encodeAck, encodeAckPacket } from "./ack.ts";
-export { authSize, decodeAuth, encodeAuth } from "./auth.ts";
-export { connackSize, connectCodes, decodeConnack, encodeConnack } from "./connack.ts";
-export { connectSize, decodeConnect, encodeConnect, sniffVersion } from "./connect.ts";
-export { decodeDisconnect, disconnectSize, encodeDisconnect } from "./disconnect.ts";
-export { checkFlags, type Sender } from "./fixed-header.ts";
+export { AckFrame, ackSizeMax, decodeAck, encodeAck } from "./ack.ts";
+export { decodeAuth } from "./auth.ts";
+export { connackSize, connectCodes } from "./connack.ts";
+export { decodeConnect, sniffVersion } from "./connect.ts";
+export { decodeDisconnect } from "./disconnect.ts";
+export { checkFlags } from "./fixed-header.ts";
 export { decodeForwardedProperties, encodeForwardedProperties } from "./forwarded-properties.ts";
 export {
   parseFrames,
@@ -28,8 +28,6 @@ export {
   resume,
 } from "./frame.ts";
 export { decodePacket, encodePacket, packetSize, writePacket } from "./packet.ts";
-export { decodePing, encodePing, pingSize } from "./ping.ts";
-export { decodePublishPacket, publishBody, type PublishBytes, publishParts } from "./publish-packet.ts";
 export {
   copyForwarded,
   decodePublish,
@@ -40,10 +38,8 @@ export {
   PublishHead,
   publishSize,
 } from "./publish.ts";
-export { decodeSuback, encodeSuback, subackSize } from "./suback.ts";
-export { decodeSubscribe, encodeSubscribe, subscribeSize } from "./subscribe.ts";
-export { checkString, checkText } from "./text.ts";
-export { type Answer, type ResponseLimits, trimProperties } from "./trim-properties.ts";
-export { decodeUnsuback, encodeUnsuback, unsubackSize } from "./unsuback.ts";
-export { decodeUnsubscribe, encodeUnsubscribe, unsubscribeSize } from "./unsubscribe.ts";
-export { variableByteIntegerMax, variableByteIntegerSize, writeVariableByteInteger } from "./variable-byte-integer.ts";
+export { decodeSubscribe } from "./subscribe.ts";
+export { checkText } from "./text.ts";
+export { type Answer, trimProperties } from "./trim-properties.ts";
+export { decodeUnsubscribe } from "./unsubscribe.ts";
+export { variableByteIntegerSize } from "./variable-byte-integer.ts";

@@ -24,18 +24,15 @@ export type {
   HookReference,
   HttpListenerConfig,
   ListenerLimitsConfig,
-  ListenersConfig,
   PlainListenerConfig,
   QueueConfig,
   RulesConfig,
   StreamConfig,
   TenantQuotasConfig,
-  TlsListenerConfig,
-  TlsWebSocketListenerConfig,
   WebSocketListenerConfig,
 } from "./config.ts";
-export { authenticatorKinds, type NamedAuthenticator, namedAuthenticators } from "./authenticators.ts";
-export { readYaml, type YamlSource } from "./yaml-source.ts";
+export { type NamedAuthenticator, namedAuthenticators } from "./authenticators.ts";
+export { readYaml } from "./yaml-source.ts";
 export {
   etcdUrls,
   memberOf,
@@ -49,10 +46,8 @@ export { changedKeys } from "./changed-keys.ts";
 export {
   type AcmeFiles,
   type ClientListener,
-  type ClientListenerKind,
   clientListeners,
   ruleConfigsOf,
-  type TlsConfig,
   tlsConfigOf,
   tlsListeners,
 } from "./listeners.ts";
@@ -67,7 +62,6 @@ export {
   moduleFileProblem,
   moduleOptions,
   modulePathOf,
-  type RuleDirectoryFile,
   ruleFilesIn,
   ruleReferenceOf,
 } from "./rule-directory.ts";
@@ -82,7 +76,6 @@ export {
   sentence,
 } from "./key-schema.ts";
 export {
-  type ConfigProblem,
   type ConfigSource,
   completeConfig,
   securityWarnings,
@@ -91,7 +84,6 @@ export {
   createConfig,
   defaultConfig,
   type FileDraft,
-  type FilePart,
   inspectConfig,
   loadConfig,
   type LoadedConfig,

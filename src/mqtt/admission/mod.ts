@@ -11,16 +11,14 @@ export {
   withBan,
   withoutBan,
 } from "./ban-list.ts";
-export type { Ban, BanOptions } from "./bans.ts";
+export type { Ban } from "./bans.ts";
 export type { ClientMeter } from "./client-rates.ts";
-export { ConnectionLimiter, type ConnectionLimitReporter, type ConnectionLimits } from "./connection-limiter.ts";
-export type { OverloadOptions } from "./overload.ts";
+export { ConnectionLimiter, type ConnectionLimits } from "./connection-limiter.ts";
 export {
   keyOf,
   noRates,
   packRates,
   Rate,
-  RateLimitRegistry,
   RateBuckets,
   rateNames,
   type Rates,

@@ -41,7 +41,6 @@ export { HookMessage } from "./hook-message.ts";
 export { messageData } from "./message-data.ts";
 export { plainClient } from "./plain-client.ts";
 export {
-  type DecidingPoint,
   type EventOf,
   type HookModule,
   type HookPoint,
@@ -50,15 +49,7 @@ export {
   type ObservingPoint,
   observingPoints,
 } from "./hook-point.ts";
-export {
-  defaultHookLimits,
-  hookFailureOf,
-  type HookLimits,
-  HookRunner,
-  type HookDependencies,
-  type MessageDecision,
-  unavailable,
-} from "./hook-runner.ts";
+export { hookFailureOf, type HookLimits, HookRunner, type MessageDecision, unavailable } from "./hook-runner.ts";
 export { clientControlledTopics, predictTopic, type TopicPrediction, type TopicPublisher } from "./topic-changes.ts";
 export type { TrialMessage } from "./trial-message.ts";
 export type { RuleChange, RuleFile, RuleOutput, RuleReport } from "./rule-report.ts";
@@ -81,7 +72,6 @@ export {
   type Refused,
 } from "./hook-verdict.ts";
 export type { ShadowDifference, ShadowStats } from "./shadow-stats.ts";
-export { lifecycleNames } from "./hook-point.ts";
 export type { CountingHooks } from "./hook-statistics.ts";
 export {
   checkNames,

@@ -10,7 +10,6 @@ export { admitted } from "./hooked-delivery.ts";
 export { LocalClient, type LocalClientOptions } from "./local-client.ts";
 export type { BacklogPeers, BacklogStatus } from "./groups/backlog-exchange.ts";
 export { isBacklogId, queueKinds } from "./groups/backlog-queue.ts";
-export type { Backlogs } from "./groups/backlogs.ts";
 export { isReservedClientId, LocalSession, placementsClientId } from "./local-session.ts";
 export { LocalSubscriber } from "./local-subscriber.ts";
 export { saveSession, saveSubscription } from "./move-session.ts";

@@ -1,6 +1,6 @@
 /** The handshakes that precede MQTT on a listener, with timeouts: PROXY header, TLS and WebSocket upgrade. */
 export type { IdentityPart } from "./certificate.ts";
-export type { CertificateStatus, ClientListenerOptions, ClientListener, ListenerOptions } from "./client-listener.ts";
+export type { CertificateStatus, ListenerOptions } from "./client-listener.ts";
 export { forwardedFor } from "./forwarded-for.ts";
 export {
   type HandshakeCounters,
@@ -8,7 +8,7 @@ export {
   handshakeFailures,
   newHandshakeCounters,
 } from "./handshake-counters.ts";
-export { type Admit, finalStage } from "./final-stage.ts";
+export { finalStage } from "./final-stage.ts";
 export {
   addHandshakes,
   attachWebSocket,
@@ -23,7 +23,6 @@ export { parseRevokedText, readRevokedText, type RevokedCertificates, serialOfLi
 export { keyDigestOf, shortDigestOf } from "./certificate-mark.ts";
 export { decodeRevocationList } from "./x509-fields.ts";
 export type { ServerHandshakes } from "./server-handshakes.ts";
-export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
 export { tlsCredentialOf, tlsExpiry, tlsSerial, type TlsMarks, type TlsRecheck } from "./tls-credential.ts";
 export type { StreamRequest } from "./stream-channel.ts";

@@ -1,16 +1,10 @@
 /** Network I/O: channels, the turn that batches their output, and the listeners that accept them. */
-export { adoptSocket, type AdoptOptions } from "./adopt-socket.ts";
+export { adoptSocket } from "./adopt-socket.ts";
 export { Channel, type ChannelOwner, drainReportedAbove } from "./channel.ts";
-export {
-  chooseTransport,
-  type TransportChoice,
-  type TransportName,
-  type TransportDependencies,
-  type TransportSetting,
-} from "./choose-transport.ts";
+export { chooseTransport, type TransportChoice } from "./choose-transport.ts";
 export { preallocateDescriptors } from "./descriptor-table.ts";
 export { ipv4Wildcard, ipOf, lacksIpv6 } from "./host-address.ts";
-export type { Accept, ListenAddress, ListeningSocket, ListenOptions } from "./listening-socket.ts";
+export type { Accept, ListenAddress, ListeningSocket } from "./listening-socket.ts";
 export { MemoryListener, type MemoryPeer } from "./memory.ts";
 export {
   type FrameCalls,
@@ -24,13 +18,11 @@ export {
   type TlsServerSettings,
   sendDatagram,
 } from "./native-addon.ts";
-export { type NativeSettings, NativeTransport } from "./native-transport.ts";
 export { endpointOf } from "./node-channel.ts";
-export { listenNode, type NodeListenOptions, type NodeStatus } from "./node-listener.ts";
 export { type Framing, PacketBoundaries } from "./packet-boundaries.ts";
 export { copiedBelow, copyOf, smallestRecordBytes, type SocketWriter, writerOf } from "./socket-writer.ts";
 export { listenWith } from "./server-listener.ts";
-export { BatchingNodeTransport, nodeTransport, type Transport } from "./transport.ts";
-export { chunkBytes, Turn, type TurnSink } from "./turn.ts";
+export { nodeTransport, type Transport } from "./transport.ts";
+export { chunkBytes, Turn } from "./turn.ts";
 export { socketOptions } from "./socket-options.ts";
 export { portStream, servePort } from "./port-stream.ts";

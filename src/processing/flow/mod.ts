@@ -28,13 +28,12 @@ export type { TriedMessage } from "./steps/flow-trial.ts";
 export { literalSecretsIn, maskedConnection } from "./editing/connection-values.ts";
 export {
   connectionForTest,
-  type ConnectionPlan,
   flowsUsing,
   foreignConnectionProblem,
   planConnection,
   planFlow,
 } from "./editing/definition-plans.ts";
-export { type FlowSchemas, flowSchemas } from "./editing/flow-schemas.ts";
+export { flowSchemas } from "./editing/flow-schemas.ts";
 export type { RemotePolicy } from "./editing/remote-policy.ts";
 // For benchmarks that run a driver without a broker.
 export { BatchWriter, readBatch } from "./batch.ts";

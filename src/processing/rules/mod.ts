@@ -11,13 +11,12 @@ export { rebirthPayload } from "./decoders/sparkplug-schema.ts";
 export { typeNameOf } from "./decoders/sparkplug-values.ts";
 export { birthTopicOf, certificatesPrefix, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
 export { bytesPerValue, isTooManyValues, TooManyValues, ValueLimit } from "./decoders/value-limit.ts";
-export { type Expression, Expressions, type ExpressionsOptions } from "./expressions/expressions.ts";
+export { type Expression, Expressions } from "./expressions/expressions.ts";
 export {
   MessageNames,
   type NamedMessage,
   namesOfMessage,
   type NamesOrigin,
-  textBytesMax,
   UnknownUserName,
   unknownUserName,
   UnreadablePayload,
@@ -25,7 +24,6 @@ export {
 export type { PayloadMember } from "./expressions/payload-member.ts";
 export { payloadOf, plainValue, presentValue } from "./expressions/plain-value.ts";
 export { aliasOf, variableOf } from "./expressions/selected-names.ts";
-export { setMembers } from "./expressions/set-members.ts";
 export { type TimeOptions, TimeReader } from "./expressions/time-reader.ts";
 export { ExactTime, parseTime } from "./expressions/time-value.ts";
 export { changeVersion, type ReplaceableFile, type VersionedFiles } from "./file-versions.ts";
@@ -34,7 +32,7 @@ export { type ModelExpressions, NaNResult, outputVariables } from "./models/mode
 export { missingRuntime } from "./models/model-version.ts";
 export { type Score, type Scored, StepScorer } from "./models/step-scorer.ts";
 export { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "./shadow-comparison.ts";
-export type { GuestMessage, GuestResult } from "./wasm/guest-message.ts";
+export type { GuestResult } from "./wasm/guest-message.ts";
 export { GuestTrap } from "./wasm/guest.ts";
 export { LiveGuest, type LiveGuestOptions } from "./wasm/live-guest.ts";
 export { RuleHooks } from "./engine/rule-hooks.ts";

@@ -1,18 +1,11 @@
 /** Authentication (a chain of authenticators, from anonymous to SCRAM) and the authorization interfaces. */
-export { type Anonymity, AnonymousAuthenticator } from "./anonymous-authenticator.ts";
-export {
-  type AclAction,
-  type AclGrant,
-  type AuthenticationResult,
-  type ClientLimits,
-  nobody,
-} from "./authentication-result.ts";
+export { AnonymousAuthenticator } from "./anonymous-authenticator.ts";
+export { type AclGrant, type AuthenticationResult, type ClientLimits, nobody } from "./authentication-result.ts";
 export type {
   Accepted,
   AuthenticationExchange,
   AuthenticationRequest,
   Authenticator,
-  ExchangeStep,
   Refused,
   Unknown,
   Verdict,
@@ -36,13 +29,7 @@ export { emqxDigestOf, formatEmqxHash } from "./emqx-hash.ts";
 export { importedHash } from "./imported-hash.ts";
 export { isMosquittoLine, parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
-export {
-  type Digest,
-  formatEntry,
-  type PasswordEntry,
-  type PasswordHashing,
-  recommendedIterations,
-} from "./password-entry.ts";
+export { formatEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
 export {
   type AdditionResult,
   changeUsers,
@@ -55,28 +42,25 @@ export {
   insertUser,
   type ListedUser,
   listUsers,
-  type NewUser,
   putUser,
   removeUser,
   type UserAddition,
   type WantedUser,
   wantedUsersProblem,
 } from "./password-file.ts";
-export { changeUserFile, type FileMode, type UserFile } from "./user-file.ts";
+export { changeUserFile, type FileMode } from "./user-file.ts";
 export { deviceNameProblem, userNameProblem } from "./password-line.ts";
-export { PasswordFileAuthenticator, type PasswordFileDependencies } from "./password-file-authenticator.ts";
+export { PasswordFileAuthenticator } from "./password-file-authenticator.ts";
 export { defaultHashing, hashPassword, hashPasswordInPool } from "./password-hash.ts";
-export type { ScramSource } from "./scram/authenticator.ts";
 export { credentialOf, iterationsMin, newCredential, type ScramCredential } from "./scram/credential.ts";
-export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";
+export { insertScramUser, readScramFile } from "./scram/file.ts";
 export { type ScramMechanism, scramMechanisms } from "./scram/mechanism.ts";
 export { prepared } from "./scram/prepare.ts";
 export { addUser, scramNameProblem, scramUserOfLine, type ScramUsers } from "./scram/text.ts";
 export { AuthenticationCounters } from "./authentication-counters.ts";
 export type { WorkLimits } from "./bounded-work.ts";
 export { askServer, openCallOut, openDatabaseAuthenticator, openScram } from "./open-on-demand.ts";
-export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
-export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
+export { openJwtAuthenticator, type TokenKeySource } from "./jwt/open.ts";
 export { parsePasswords, type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { splitUserKey, userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile } from "./anonymous-file.ts";

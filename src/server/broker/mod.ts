@@ -1,21 +1,15 @@
 /** Assembles a broker from shards, threads or a cluster node, and starts and stops it. */
 export { obstacleCauses } from "../shard/mod.ts";
-export type { Broker, BrokerListener, BrokerServices, ClusterFiles } from "../shard/mod.ts";
+export type { Broker, BrokerListener, BrokerServices } from "../shard/mod.ts";
 export type {
-  BrokerAuthentication,
   BrokerStats,
-  BrokerStatistics,
   ClusterAddresses,
-  ClusterChange,
   ClusterStatus,
   DrainChange,
   RebalanceChange,
-  DrainStatus,
   EmbeddedGauges,
   EmbeddedStats,
-  LoopStats,
   NodeStatus,
-  RefusedNode,
   ShardStats,
 } from "../shard/mod.ts";
 export type {
@@ -26,14 +20,12 @@ export type {
   StreamMessage,
 } from "../shard/mod.ts";
 export type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "../shard/mod.ts";
-export type { BrokerState } from "../shard/mod.ts";
 export { isLiveKey, renewedConfig } from "../shard/mod.ts";
 export { type ListenerStats, readListener } from "../shard/mod.ts";
 export { openOfflineAccess, openPlugins, problemsInFiles, settleStore } from "../shard/mod.ts";
 export { createBroker, type EmbeddedBroker } from "./embedded-broker.ts";
-export type { QueuedTotals } from "../shard/mod.ts";
 export { startBroker } from "./start-broker.ts";
-export type { FlowChange, FlowStatus, FlowReport, FlowState, QueueChange } from "../../processing/flow/mod.ts";
+export type { FlowChange, FlowStatus, QueueChange } from "../../processing/flow/mod.ts";
 export type { RecoveryReport } from "../cluster/mod.ts";
 export { type CertificateStats, type CertificateUse, certificateUses } from "../shard/mod.ts";
 export { BrokerCertificates } from "./broker-certificates.ts";

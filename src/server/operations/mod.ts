@@ -2,13 +2,13 @@
  * Queries and commands on a running broker: a table of operations, and the routing of each call to the relevant shards.
  */
 export { clientSorts, readSortCursor } from "./client-scans.ts";
-export type { ClientFilter, ClientReport, ClientsArgs, ClientArgs } from "./clients.ts";
+export type { ClientFilter, ClientReport, ClientArgs } from "./clients.ts";
 export { deliveryCauses, requestCauses, requestRemarks } from "./explain-causes.ts";
 export type { RequestExplanation } from "./explain-request.ts";
-export { isCursor, type Page, pageItemsMax, type PageArgs } from "./pages.ts";
+export { isCursor, pageItemsMax } from "./pages.ts";
 export { type InOrderOptions, publishInOrder } from "./publish.ts";
-export { type ShardCalls, ShardOperations } from "./shard-operations.ts";
-export { type ClientFilterArgs, subscribeEntry } from "./client-actions.ts";
+export { ShardOperations } from "./shard-operations.ts";
+export { subscribeEntry } from "./client-actions.ts";
 export type {
   DestinationStats,
   GroupReport,
@@ -17,19 +17,10 @@ export type {
   StoredMessageReport,
   StreamFailure,
   StreamReport,
-  StreamResult,
   WorkQueueReport,
 } from "./streams/stream-reports.ts";
-export type { StepStats, StepStatsByName, StepTimes } from "./step-times.ts";
-export {
-  type Span,
-  type TalkerSum,
-  talkerSums,
-  type WatchedEvent,
-  type WatchKind,
-  watchKinds,
-  type WatchArgs,
-} from "./watch-args.ts";
+export type { StepStatsByName } from "./step-times.ts";
+export { type Span, type TalkerSum, talkerSums, type WatchedEvent, type WatchArgs } from "./watch-args.ts";
 export { type CallOperation, operationOf, type OperationName, type ResultOf, type OperationArgs } from "./table.ts";
 export type { FilePlan } from "./file-plan.ts";
 export type { ChangeFlowArgs } from "./flows.ts";

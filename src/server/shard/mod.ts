@@ -56,7 +56,6 @@ export { openSystemTopics } from "./system-topics.ts";
 export type { SystemStats } from "./system-values.ts";
 export type { ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
 export type { ConfigurationDrift } from "./cluster-reading.ts";
-export type { ShardNode } from "./cluster-flows.ts";
 export {
   type CertificateService,
   type CertificateStats,
