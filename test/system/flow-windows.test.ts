@@ -147,3 +147,8 @@ it("a window and its model can grow in one edit", async () => {
   await edit("grown", "length: 2", "length: 3");
   assert.deepEqual(await broker.burst("grown/1", [3]), [{ y: [1, 2, 3] }]);
 });
+
+it("a flow with a model is refused in a container that cannot hold the runtime", async (t) => {
+  t.mock.method(process, "constrainedMemory", () => 256 * 2 ** 20);
+  await assert.rejects(create("small", "--window 2 --model double.onnx --select y=output"), /too little memory/);
+});

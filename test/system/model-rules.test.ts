@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 
 import { type Clock, createBroker, rule, systemClock } from "../../src/mod.ts";
 import { previousOf, silentLogger } from "../../src/foundation/base/mod.ts";
+import { eventually } from "./cluster-processes.ts";
 import { akasa, fileOf, fixtures, start } from "./model-broker.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { temporaryFolder } from "../kit/mod.ts";
@@ -295,6 +297,20 @@ it("a guard whose model is refused at a restart does not acknowledge a 3.1.1 rea
   });
   assert.equal(outcome, "closed");
   assert.deepEqual(await broker.burst("other", [1]), [1]);
+});
+
+it("a broker that a model has got killed twice starts without the model, and reports why", async (t) => {
+  const rules_dir = await replacedWhileStopped("square");
+  const attempt = `${hash("sha256", readFileSync(fileOf("square")))} 256 MiB`;
+  writeFileSync(join(rules_dir, ".worn.model.loading"), `${attempt} 1\n${attempt} 2\n`);
+  t.mock.method(process, "constrainedMemory", () => 256 * 2 ** 20);
+  await using broker = createBroker(
+    { listeners: { mqtt: { addr: "127.0.0.1:0" } }, rules_dir },
+    { logger: silentLogger },
+  );
+  await broker.start();
+  const problem = async () => (await broker.call("rules", null))[0]?.problem ?? "";
+  await eventually(async () => assert.match(await problem(), /too little memory/));
 });
 
 it("a model with other inputs starts after its signature file is deleted", async () => {

@@ -13,7 +13,7 @@ import { fileBytesMax, fileIn, fileTypes } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 
-/** With less, the runtime would get the broker killed, and a queued message would repeat that at each start. */
+/** With less, many models get the broker killed. Rules and local files may try, because small models fit. */
 const modelFlowBytesMin = 400_000_000;
 
 /** Registers the route. The scope must accept file uploads. */

@@ -152,6 +152,7 @@ export class LiveModel {
   close(): void {
     this.#isClosed = true;
     started.delete(this);
+    this.#version.endAttempt();
     this.#watched?.close();
     void this.#queue.enqueue(async () => {
       using _ = this.#version.hold();

@@ -10,6 +10,7 @@ import { missingLibraryText, missingPackage } from "../../../foundation/outbound
 import { GuestTrap } from "../wasm/guest.ts";
 import { ModelRuntime, type Resident } from "./model-runtime.ts";
 import type { RowRelation, Signature } from "./signature.ts";
+import { beginLoadAttempt } from "./load-attempt.ts";
 
 const rowTestMilliseconds = 10_000;
 
@@ -30,10 +31,14 @@ export class ModelVersion {
   readonly digest: string;
   readonly signature: Signature;
   readonly rows: RowRelation;
+  /** Call at a clean stop, which must not count as a kill. */
+  readonly endAttempt: () => void;
   readonly #key: string;
   readonly #holders = new Set<object>();
 
-  private constructor(key: string, { resident, digest, signature, rows }: Omit<ModelVersion, "hold" | "release">) {
+  private constructor(key: string, parts: Omit<ModelVersion, "hold" | "release">) {
+    const { resident, digest, signature, rows, endAttempt } = parts;
+    this.endAttempt = endAttempt;
     this.#key = key;
     this.resident = resident;
     this.digest = digest;
@@ -58,15 +63,23 @@ export class ModelVersion {
     const key = `${digest} ${memoryMegabytes} ${file}`;
     const known = held.get(key);
     if (known !== undefined) return known;
+    const endAttempt = beginLoadAttempt(file, digest, bytes.length);
     const resident: Resident = { id: ++lastId, bytes, memoryMegabytes, runtime: null };
     const signature = await ModelRuntime.call(resident, { kind: "signature" });
     if (signature instanceof GuestTrap) {
+      endAttempt();
       resident.runtime?.remove(resident);
       throw invalid(path, `cannot be loaded: ${signature.message}`);
     }
     // A model that fails or hangs on test rows may still work on messages, one at a time.
     const rows = await ModelRuntime.call(resident, { kind: "testRows" }, rowTestMilliseconds);
-    return new ModelVersion(key, { resident, digest, signature, rows: rows instanceof GuestTrap ? "unknown" : rows });
+    return new ModelVersion(key, {
+      resident,
+      digest,
+      signature,
+      endAttempt,
+      rows: rows instanceof GuestTrap ? "unknown" : rows,
+    });
   }
 
   /** Keeps the model loaded until the holder is released, or the result is disposed of. */
