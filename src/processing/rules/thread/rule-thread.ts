@@ -2,7 +2,7 @@
 import { Worker, type WorkerOptions } from "node:worker_threads";
 
 import { AkasaError, assert, errorDetail, type Fault, FaultLogger } from "../../../foundation/base/mod.ts";
-import { PendingCalls } from "../../../foundation/async/mod.ts";
+import { minimalEnv, PendingCalls } from "../../../foundation/async/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import type { GuestServices } from "../wasm/live-guest.ts";
 import type { BatchResponse, Packed, ThreadEvent, ThreadMessage, ThreadRequest, ThreadResponse } from "./batch.ts";
@@ -130,7 +130,11 @@ export class RuleThread {
   }
 
   #start(): Worker {
-    const worker = new Worker(this.#options.program, { execArgv: [], env: {}, ...this.#options.workerOptions() });
+    const worker = new Worker(this.#options.program, {
+      execArgv: [],
+      env: minimalEnv(),
+      ...this.#options.workerOptions(),
+    });
     const fail = (error: unknown): void => {
       if (this.#worker === worker) this.#end(crashOf(error));
     };
