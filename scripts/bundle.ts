@@ -15,10 +15,10 @@ const entries = { main: "admin/cli/main.js", library: "mod.js", sink: "sink.js" 
 /** This library has over 500 files, which took a fifth of the start of a broker with an HTTP listener. */
 const bundledLibrary = "typebox";
 
-/** Worker thread entry points, by name. Callers locate them with new URL(`./NAME-thread.${...}`). */
+/** Worker thread entry points, by name. Callers locate them with `threadProgram`. */
 function threadPrograms(): [name: string, file: string][] {
   return globSync("**/*.js", { cwd: dist }).flatMap((file) => {
-    const named = readFileSync(join(dist, file), "utf8").matchAll(/new URL\(`\.\/([\w-]+-thread)\.\$\{/g);
+    const named = readFileSync(join(dist, file), "utf8").matchAll(/\bthreadProgram\("([\w-]+)"/g);
     return Array.from(named, ([, name = ""]): [string, string] => [name, join(dirname(file), `${name}.js`)]);
   });
 }

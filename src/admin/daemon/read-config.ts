@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 
 import { AkasaError } from "../../foundation/base/mod.ts";
-import { runInWorker } from "../../foundation/async/mod.ts";
+import { runInWorker, threadProgram } from "../../foundation/async/mod.ts";
 import { changedKeys, type Config, type ConfigWarning } from "../../foundation/config/mod.ts";
 
 /** A configuration for comparison during a reload. SCRAM users are reduced to a digest. */
@@ -16,7 +16,7 @@ export interface ReadConfig {
 /** The thread's result. */
 export type ConfigAnswer = { readonly read: ReadConfig } | { readonly problem: string };
 
-const program = new URL(`./read-config-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("read-config-thread", import.meta.url);
 
 export function readConfigOf(config: Config, warnings: readonly ConfigWarning[] = []): ReadConfig {
   const usersDigest = createHash("sha256").update(JSON.stringify(config.scram_users)).digest("base64");

@@ -6,4 +6,4 @@ export { backoffMilliseconds, RestartBackoff } from "./backoff.ts";
 export { HttpLimitError, keepAliveAgent, sendHttpRequest } from "./http-client.ts";
 export type { Outcome } from "./outcome.ts";
 export { PendingCalls } from "./pending-calls.ts";
-export { lowerThreadPriority, minimalEnv, runInWorker, TaskWorker, WorkerPool } from "./task-worker.ts";
+export { lowerThreadPriority, minimalEnv, runInWorker, TaskWorker, threadProgram, WorkerPool } from "./task-worker.ts";

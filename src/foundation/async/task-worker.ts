@@ -4,9 +4,17 @@ import { getPriority, setPriority } from "node:os";
 import { Worker } from "node:worker_threads";
 import type { Clock, Timer } from "../base/mod.ts";
 
+/**
+ * Locates the entry file of a thread beside the calling module, in the sources or in a build. The name must be a
+ * literal, because scripts/bundle.ts finds the entry files by these calls.
+ */
+export function threadProgram(name: `${string}-thread`, callerUrl: string): URL {
+  return new URL(`./${name}.${callerUrl.endsWith(".ts") ? "ts" : "js"}`, callerUrl);
+}
+
 /** How a worker thread is started. */
 export interface WorkerSpec {
-  /** scripts/bundle.ts finds thread programs by the form of this expression; copy it from an existing caller. */
+  /** See {@link threadProgram}. */
   readonly program: URL;
   /** Names the thread in errors, such as "backup". */
   readonly name: string;

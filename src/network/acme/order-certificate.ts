@@ -2,12 +2,12 @@
 
 import { type Clock, type Logger, readPemFile } from "../../foundation/base/mod.ts";
 import { acmeChallengeOf, type AcmeConfig, acmeDomainsOf } from "../../foundation/config/mod.ts";
-import { TaskWorker } from "../../foundation/async/mod.ts";
+import { TaskWorker, threadProgram } from "../../foundation/async/mod.ts";
 import type { Challenge } from "./acme-state.ts";
 import { withDnsRecords } from "./dns-records.ts";
 import type { CertificateReply, ChallengesReply, OrderRequest } from "./order-message.ts";
 
-const program = new URL(`./order-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("order-thread", import.meta.url);
 
 /** Options of {@link orderCertificate}. */
 export interface OrderOptions {

@@ -1,6 +1,6 @@
-import { runInWorker } from "../../foundation/async/mod.ts";
+import { runInWorker, threadProgram } from "../../foundation/async/mod.ts";
 
-const program = new URL(`./cluster-authority-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("cluster-authority-thread", import.meta.url);
 
 /** The input of {@link createClusterAuthority}. The keys are PEM. */
 export interface ClusterAuthorityRequest {

@@ -10,12 +10,12 @@ import {
   type Timer,
 } from "../../foundation/base/mod.ts";
 import { type Config, tlsListeners } from "../../foundation/config/mod.ts";
-import { runInWorker } from "../../foundation/async/mod.ts";
+import { runInWorker, threadProgram } from "../../foundation/async/mod.ts";
 import { authorityFiles, keyTypes, readAuthority } from "./authority-folder.ts";
 import { ClusterNames, type NameChanges, withNameChanges } from "./cluster-names.ts";
 import { isRenewalDue, serverFiles, serverFolderOf, serverNamesOf } from "./server-folder.ts";
 
-const program = new URL(`./renewal-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("renewal-thread", import.meta.url);
 const hourMilliseconds = 3_600_000;
 
 /** Dependencies of a {@link LocalRenewal}. */

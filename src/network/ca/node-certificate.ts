@@ -1,6 +1,6 @@
-import { runInWorker } from "../../foundation/async/mod.ts";
+import { runInWorker, threadProgram } from "../../foundation/async/mod.ts";
 
-const program = new URL(`./node-certificate-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("node-certificate-thread", import.meta.url);
 
 /** The input of {@link issueNodeCertificate}. */
 export interface NodeRequest {

@@ -1,6 +1,6 @@
 // Watches the device CA of a running broker. The lists can be long, so a thread reads them.
 
-import { runInWorker } from "../../foundation/async/mod.ts";
+import { runInWorker, threadProgram } from "../../foundation/async/mod.ts";
 import {
   type Clock,
   errorDetail,
@@ -21,7 +21,7 @@ import {
 import { loginTenantsOf, secretFilesOf } from "../../security/authentication/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 
-const program = new URL(`./device-check-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("device-check-thread", import.meta.url);
 const hourMilliseconds = 3_600_000;
 
 /** The result of a check. */

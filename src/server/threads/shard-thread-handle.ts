@@ -1,6 +1,6 @@
 import { type Transferable, Worker } from "node:worker_threads";
 import { errorDetail, errorSummaryWithStack, type Logger } from "../../foundation/base/mod.ts";
-import { PendingCalls } from "../../foundation/async/mod.ts";
+import { PendingCalls, threadProgram } from "../../foundation/async/mod.ts";
 import { errorOf } from "../../storage/store/mod.ts";
 import type { SuspensionChange } from "../shard/mod.ts";
 import type { FromThread, ThreadData, ThreadStarted, ToThread } from "./shard-thread-message.ts";
@@ -28,10 +28,7 @@ export interface ThreadDependencies {
 }
 
 /** Entry point of a shard thread. */
-export const shardEntryPoint: URL = new URL(
-  `./shard-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`,
-  import.meta.url,
-);
+export const shardEntryPoint: URL = threadProgram("shard-thread", import.meta.url);
 
 /** Creates a shard thread that uses the system clock. */
 export function openThread(data: ThreadData): ThreadChannel {

@@ -2,7 +2,7 @@ import { readdir, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { headLine } from "../../../storage/archive/mod.ts";
 import { type Clock, type Logger, randomToken, timedOut, within } from "../../../foundation/base/mod.ts";
-import { TaskWorker } from "../../../foundation/async/mod.ts";
+import { TaskWorker, threadProgram } from "../../../foundation/async/mod.ts";
 import type { Config } from "../../../foundation/config/mod.ts";
 
 /** The input of the backup thread. */
@@ -18,7 +18,7 @@ export type BackupAnswer =
   | { readonly kind: "part"; readonly bytes: Uint8Array; readonly isLast: boolean; readonly lost: number }
   | { readonly kind: "failed"; readonly message: string };
 
-const program = new URL(`./backup-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("backup-thread", import.meta.url);
 const prefix = ".backup-copy-";
 /** Matches only our temporary copies, not other files in the data directory such as an operator's backups. */
 const ownFolder = /^\.backup-copy-(?:[A-Za-z0-9]{6}|[\w-]{22})$/;

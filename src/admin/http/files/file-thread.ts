@@ -1,5 +1,5 @@
 import { type Clock, AkasaError, type AkasaErrorCode } from "../../../foundation/base/mod.ts";
-import { WorkerPool } from "../../../foundation/async/mod.ts";
+import { threadProgram, WorkerPool } from "../../../foundation/async/mod.ts";
 import type { fileChanges } from "./file-changes.ts";
 import { Problem } from "../problem.ts";
 
@@ -21,7 +21,7 @@ export type FileAnswer =
 /** Maximum number of queued changes. */
 const waitingMax = 16;
 
-const program = new URL(`./file-change-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("file-change-thread", import.meta.url);
 
 /** Idle timeout of the thread. Starting a thread takes longer than most changes. */
 const idleMilliseconds = 10_000;

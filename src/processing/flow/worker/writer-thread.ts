@@ -1,5 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { type Clock, errorDetail, errorSummaryWithStack, type Logger } from "../../../foundation/base/mod.ts";
+import { threadProgram } from "../../../foundation/async/mod.ts";
 import { type BatchMark, markBytes, readMark } from "./batch-mark.ts";
 import type { FlowThreadData, FromFlowThread, ToFlowThread } from "./thread-message.ts";
 import { heartbeatBytes, ThreadHeartbeat } from "./thread-heartbeat.ts";
@@ -35,7 +36,7 @@ interface WaitingMessage {
   readonly moved: readonly ArrayBuffer[];
 }
 
-const entryPoint = new URL(`./flow-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const entryPoint = threadProgram("flow-thread", import.meta.url);
 
 /** Interval of the watchdog's heartbeat check. */
 const checkMilliseconds = 1000;

@@ -1,7 +1,7 @@
 // A thread with ONNX Runtime. Small models share a thread, because a runtime takes about 100 MB. A model that is slow,
 // crashes or exhausts the memory keeps the thread for itself, and its neighbors move on with their waiting requests.
 import { afterDeadline, errorDetail, systemClock } from "../../../foundation/base/mod.ts";
-import { TaskWorker } from "../../../foundation/async/mod.ts";
+import { TaskWorker, threadProgram } from "../../../foundation/async/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
 import type { ModelRequest, ModelResponse, ModelResults } from "./model-requests.ts";
 
@@ -31,7 +31,7 @@ const delayMillisecondsMax = { messages: 1000, other: 3000 } as const;
 
 const loadMilliseconds = 600_000;
 
-const program = new URL(`./model-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("model-thread", import.meta.url);
 
 /** The runtimes of this thread that accept further models, by memory limit. */
 const shared = new Map<number, ModelRuntime>();

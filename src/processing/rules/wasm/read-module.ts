@@ -3,7 +3,7 @@ import { webcrypto } from "node:crypto";
 import { readFile } from "node:fs/promises";
 
 import { AkasaError, errorDetail, isError, systemReason } from "../../../foundation/base/mod.ts";
-import { runInWorker } from "../../../foundation/async/mod.ts";
+import { runInWorker, threadProgram } from "../../../foundation/async/mod.ts";
 import type { GuestImage } from "./guest-image.ts";
 import type { OutputLimits } from "./guest-message.ts";
 import type { GuestModule } from "./guest-module.ts";
@@ -64,7 +64,7 @@ const startedHereMax = 100_000;
 /** With more fuel per message, the sample message could block the calling thread. */
 const sampledHereMax = 20_000_000;
 
-const compileThread = new URL(`./compile-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const compileThread = threadProgram("compile-thread", import.meta.url);
 
 /**
  * Reads and compiles a module without blocking the caller.

@@ -1,5 +1,6 @@
 import type { WorkerOptions } from "node:worker_threads";
 
+import { threadProgram } from "../../../foundation/async/mod.ts";
 import { RuleThread } from "../thread/rule-thread.ts";
 import type { LiveGuestOptions } from "./live-guest.ts";
 import type { ModuleVersion } from "./read-module.ts";
@@ -11,7 +12,7 @@ export interface GuestThreadData {
   readonly version: ModuleVersion | null;
 }
 
-const program = new URL(`./guest-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("guest-thread", import.meta.url);
 
 /** Returns the thread for a validated module. After a crash, the next thread reads the file again. */
 export function threadGuest(options: LiveGuestOptions, validated: ModuleVersion): RuleThread {

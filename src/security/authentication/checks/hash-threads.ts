@@ -1,5 +1,5 @@
 import type { Clock } from "../../../foundation/base/mod.ts";
-import { WorkerPool } from "../../../foundation/async/mod.ts";
+import { threadProgram, WorkerPool } from "../../../foundation/async/mod.ts";
 import type { StoredHashing } from "../password-entry.ts";
 import type { StoredHash } from "./hash-cost.ts";
 
@@ -14,7 +14,7 @@ export interface HashTask {
 /** An idle thread exits after this time to release its memory. */
 const idleMilliseconds = 30_000;
 
-const program = new URL(`./hash-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("hash-thread", import.meta.url);
 
 /**
  * Hashes passwords in threads that have a lower priority than the event loop (on Linux). The libuv pool runs at the

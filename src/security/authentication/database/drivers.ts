@@ -16,7 +16,7 @@ import {
   SetupError,
   withSecrets,
 } from "../../../foundation/outbound/mod.ts";
-import { TaskWorker } from "../../../foundation/async/mod.ts";
+import { TaskWorker, threadProgram } from "../../../foundation/async/mod.ts";
 import type { PoolOptions, SqlConnection, SqlResult, SqlValue } from "./connection-pool.ts";
 import type { Dialect } from "./statement.ts";
 
@@ -37,7 +37,7 @@ export interface SqliteTask {
 /** The reply of an SQLite thread. */
 export type SqliteReply = ({ readonly ok: true } & SqlResult) | { readonly ok: false; readonly error: string };
 
-const program = new URL(`./sqlite-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("sqlite-thread", import.meta.url);
 
 /**
  * Checks everything that needs no server, and returns the function that connects. Secrets and certificates are read

@@ -1,5 +1,6 @@
 import { Worker } from "node:worker_threads";
 import type { Lease, Logger } from "../../../foundation/base/mod.ts";
+import { threadProgram } from "../../../foundation/async/mod.ts";
 import type { EtcdClient, EtcdSettings } from "../etcd/etcd-client.ts";
 import { ownStatisticsFile } from "./stall-monitor.ts";
 
@@ -35,7 +36,7 @@ export interface LeaseRenewalOptions extends Pick<LeaseThreadData, "index" | "le
   readonly onExpired: () => void;
 }
 
-const program = new URL(`./lease-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("lease-thread", import.meta.url);
 
 /** Interval between lease renewals. */
 export function renewalMilliseconds(leaseSeconds: number): number {

@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { AkasaError, nextTurn } from "../../../foundation/base/mod.ts";
-import { minimalEnv, PendingCalls } from "../../../foundation/async/mod.ts";
+import { minimalEnv, PendingCalls, threadProgram } from "../../../foundation/async/mod.ts";
 import { isDamage } from "../events/damaged.ts";
 import {
   type CheckpointCall,
@@ -70,7 +70,7 @@ type Location =
   | { readonly kind: "lost" }
   | { readonly kind: "closed" };
 
-const program = new URL(`./checkpoint-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+const program = threadProgram("checkpoint-thread", import.meta.url);
 
 /** Frequent collections of the young generation free the buffers of rows promptly. */
 const resourceLimits = { maxYoungGenerationSizeMb: 3 } as const;
