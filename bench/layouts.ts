@@ -1,13 +1,15 @@
 // Compares the CPU time of a single broker, two shards and three nodes at ordinary loads.
-import { readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { delimiter, join, resolve } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { ClusterMachines, loopbackMachines } from "../test/kit/cluster-machines.ts";
+import { freePorts } from "../test/kit/free-ports.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
-import { startBroker } from "./broker-process.ts";
+import { type BrokerProcess, startBroker } from "./broker-process.ts";
 import { buildGenerator, runGenerator } from "./generator.ts";
 import { selectPeer } from "./options.ts";
-import { asBuilt } from "./peers.ts";
+import { asBuilt, brokerEnvironment, flashmqPeer, type Peer } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
 import { threadTimes } from "./thread-times.ts";
 
@@ -16,7 +18,9 @@ const usage = `node bench/layouts.ts [options]
 Runs the load of retained-500 at several rates, and prints a line of JSON for each layout and rate. Each figure is the
 sum of all nodes and etcd members.
 
-  --layouts LIST     single, shards, local (three nodes, all clients on one) and spread (subscribers on another)
+  --layouts LIST     single, shards, local (three nodes, all clients on one) and spread (subscribers on another);
+                     nats-local and nats-spread, if nats-server is in the PATH; flashmq-single and flashmq-threads,
+                     if flashmq is in the PATH (default: all)
   --rates LIST       messages per second (default 5,500,5000)
   --seconds N        measured time, which follows a warm-up of the same length (default 15)
   --checkout FOLDER  measures the build of another checkout
@@ -24,7 +28,7 @@ sum of all nodes and etcd members.
 
 const { values } = parseArgs({
   options: {
-    layouts: { type: "string", default: "single,shards,local,spread" },
+    layouts: { type: "string" },
     rates: { type: "string", default: "5,500,5000" },
     seconds: { type: "string", default: "15" },
     checkout: { type: "string", default: join(import.meta.dirname, "..") },
@@ -33,29 +37,66 @@ const { values } = parseArgs({
 });
 const [checkout, seconds] = [resolve(values.checkout), Number(values.seconds)];
 
+/** NATS opens its MQTT port before JetStream has a leader, which can take nine seconds. */
+const electionMilliseconds = 10_000;
+
+type Clients = "local" | "spread";
+
 /** The processes of a layout by name, and the generator's options for their ports. */
 interface Layout {
   readonly pids: Readonly<Record<string, number>>;
   readonly ports: Readonly<Record<string, number>>;
 }
 
-async function start(name: string, stack: AsyncDisposableStack): Promise<Layout> {
-  if (name === "single" || name === "shards") {
-    const peer = asBuilt(selectPeer(`akasa@${checkout}`));
-    const command = ["env", `AKASA_SHARDS=${name === "single" ? 1 : 2}`, ...peer.command];
-    const { pid, port } = stack.adopt(await startBroker({ ...peer, command }, { onAllCores: true }), (it) => it.stop());
-    return { pids: { broker: pid }, ports: { port } };
+function onPath(program: string): string | undefined {
+  const folders = (brokerEnvironment["PATH"] ?? "").split(delimiter);
+  return folders.map((folder) => join(folder, program)).find((path) => existsSync(path));
+}
+
+function startOnAllCores(peer: Peer, stack: AsyncDisposableStack): Promise<BrokerProcess> {
+  return startBroker(peer, { onAllCores: true }).then((broker) => stack.adopt(broker, () => broker.stop()));
+}
+
+async function startThreads(peer: Peer, count: number, stack: AsyncDisposableStack): Promise<Layout> {
+  const config = peer.withThreads?.(peer.config, count) ?? peer.config;
+  const { pid, port } = await startOnAllCores({ ...peer, config }, stack);
+  return { pids: { broker: pid }, ports: { port } };
+}
+
+/** Three NATS servers, each with a replica of every stream. */
+async function startNats(clients: Clients, stack: AsyncDisposableStack): Promise<Layout> {
+  const peer = selectPeer("nats");
+  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const routes = JSON.stringify(addresses.map((address) => `nats://${address}`));
+  const servers: BrokerProcess[] = [];
+  for (const [index, address] of addresses.entries()) {
+    const own = peer.config.replace("bench", `bench-${index}`).replace("mqtt {", "mqtt { stream_replicas: 3,");
+    const config = `${own}cluster { name: bench, listen: "${address}", routes: ${routes} }\n`;
+    servers.push(await startOnAllCores({ ...peer, config }, stack));
   }
-  if (name !== "local" && name !== "spread") throw new Error(`${name} is not a layout\n\n${usage}`);
+  await pause(electionMilliseconds);
+  // The first client of a server creates the streams, and concurrent clients would fail meanwhile.
+  for (const { port } of servers)
+    await runGenerator({ workload: "flow", options: { port, rate: 5, warmup: 0, milliseconds: 200, awake: 0 } });
+  const pids = Object.fromEntries(servers.map(({ pid }, index) => [`nats ${index}`, pid]));
+  return { pids, ports: portsOf(clients, servers) };
+}
+
+function portsOf(clients: Clients, servers: readonly { readonly port: number }[]): Layout["ports"] {
+  const [port = 0, port2 = 0] = servers.map((server) => server.port);
+  return clients === "local" ? { port } : { port, port2 };
+}
+
+async function startNodes(clients: Clients, stack: AsyncDisposableStack): Promise<Layout> {
   const folder = temporaryFolder("layouts");
   const options = { folder, logs: folder, leaseSeconds: 3, ownEtcd: true, asInstalled: true, startSeconds: 180 };
   const firstStart = (): { main: string } => ({ main: join(checkout, "bin/akasa.js") });
   const cluster = stack.use(await ClusterMachines.start(await loopbackMachines(3), { ...options, firstStart }));
-  const [port = 0, port2 = 0] = cluster.numbers.map((node) => cluster.endpointOf(node).port);
+  const endpoints = cluster.numbers.map((node) => cluster.endpointOf(node));
   const pids = (["node", "etcd"] as const).flatMap((program) =>
     cluster.numbers.map((node) => [`${program} ${node}`, cluster.pidOf(node, program)] as const),
   );
-  return { pids: Object.fromEntries(pids), ports: name === "local" ? { port } : { port, port2 } };
+  return { pids: Object.fromEntries(pids), ports: portsOf(clients, endpoints) };
 }
 
 function sumOfField({ pids }: Layout, file: string, field: string): number {
@@ -67,39 +108,67 @@ function sumOfField({ pids }: Layout, file: string, field: string): number {
 async function measure(layout: Layout, rate: number): Promise<object> {
   const [workload] = selectWorkloads("retained-500");
   const microseconds = new Map<string, number>();
-  const totals = { writtenBytes: 0, residentKilobytes: 0 };
+  const totals = { writtenBytes: 0, residentKilobytes: 0, anonymousKilobytes: 0, wakeUps: 0 };
   const onMark = (mark: "begin" | "end"): void => {
     const sign = mark === "begin" ? -1 : 1;
     totals.writtenBytes += sign * sumOfField(layout, "io", "write_bytes");
     totals.residentKilobytes = sumOfField(layout, "status", "VmRSS");
+    totals.anonymousKilobytes = sumOfField(layout, "status", "RssAnon");
     for (const [program, pid] of Object.entries(layout.pids)) {
       for (const thread of threadTimes(pid).values()) {
+        totals.wakeUps += sign * thread.wakeUps;
         const name = program.startsWith("etcd") ? program : `${program} ${thread.name}`;
         microseconds.set(name, (microseconds.get(name) ?? 0) + sign * thread.microseconds);
       }
     }
   };
   const times = { milliseconds: seconds * 1000, warmup: seconds * 1000 };
-  const options = { ...workload?.options, ...layout.ports, ...times, rate };
+  const options = { ...workload?.options, ...layout.ports, ...times, rate, awake: 0 };
   const result = await runGenerator({ workload: workload?.generator ?? "", options, onMark });
   const percentOf = (time: number): number => Math.round(time / seconds / 1000) / 10;
   const threads = [...microseconds].map(([name, time]) => [name, percentOf(time)] as const);
   return {
     cpuPercent: percentOf([...microseconds.values()].reduce((sum, time) => sum + time)),
     residentMB: Math.round(totals.residentKilobytes / 1000),
+    anonymousMB: Math.round(totals.anonymousKilobytes / 1000),
+    wakeUpsPerSecond: Math.round(totals.wakeUps / seconds),
     writtenKBPerSecond: Math.round(totals.writtenBytes / seconds / 1000),
     ...Object.fromEntries(["delivered", "lost", "latency_p50_us", "latency_p99_us"].map((key) => [key, result[key]])),
     threads: Object.fromEntries(threads.filter(([, percent]) => percent > 0)),
   };
 }
 
+const akasa = asBuilt(selectPeer(`akasa@${checkout}`));
+const [nats, flashmq] = [onPath("nats-server"), onPath("flashmq")];
+
+/** Each function returns null if its program is not installed. */
+const layouts: Readonly<Record<string, (stack: AsyncDisposableStack) => Promise<Layout> | null>> = {
+  single: (stack) => startThreads(akasa, 1, stack),
+  shards: (stack) => startThreads(akasa, 2, stack),
+  local: (stack) => startNodes("local", stack),
+  spread: (stack) => startNodes("spread", stack),
+  "nats-local": (stack) => (nats === undefined ? null : startNats("local", stack)),
+  "nats-spread": (stack) => (nats === undefined ? null : startNats("spread", stack)),
+  "flashmq-single": (stack) => (flashmq === undefined ? null : startThreads(flashmqPeer(flashmq), 1, stack)),
+  "flashmq-threads": (stack) => (flashmq === undefined ? null : startThreads(flashmqPeer(flashmq), 2, stack)),
+};
+
+async function run(name: string): Promise<void> {
+  const print = (fields: object): void => void process.stdout.write(`${JSON.stringify({ layout: name, ...fields })}\n`);
+  await using stack = new AsyncDisposableStack();
+  try {
+    const layout = await layouts[name]?.(stack);
+    if (layout === undefined) throw new Error("this is not a layout; see --help");
+    if (layout === null) return print({ skipped: "its program is not in the PATH" });
+    for (const rate of values.rates.split(",").map(Number)) print({ rate, ...(await measure(layout, rate)) });
+  } catch (error) {
+    print({ error: String(error) });
+    process.exitCode = 1;
+  }
+}
+
 if (values.help) process.stdout.write(usage);
 else {
   buildGenerator();
-  for (const name of values.layouts.split(",")) {
-    await using stack = new AsyncDisposableStack();
-    const layout = await start(name, stack);
-    for (const rate of values.rates.split(",").map(Number))
-      process.stdout.write(`${JSON.stringify({ layout: name, rate, ...(await measure(layout, rate)) })}\n`);
-  }
+  for (const name of values.layouts?.split(",") ?? Object.keys(layouts)) await run(name);
 }

@@ -4,6 +4,8 @@ import { readdirSync, readFileSync } from "node:fs";
 export interface ThreadTime {
   readonly name: string;
   readonly microseconds: number;
+  /** How often the thread has been given a core. */
+  readonly wakeUps: number;
 }
 
 /** Returns the CPU time of a process's threads, by thread id. */
@@ -13,7 +15,8 @@ export function threadTimes(pid: number): Map<string, ThreadTime> {
     const read = (file: string): string => readFileSync(`/proc/${pid}/task/${id}/${file}`, "utf8").trim();
     try {
       const name = id === String(pid) ? "main" : read("comm").replace(/^node-|-\d+$/g, "");
-      times.set(id, { name, microseconds: Number.parseInt(read("schedstat"), 10) / 1000 });
+      const [nanoseconds = 0, , wakeUps = 0] = read("schedstat").split(" ").map(Number);
+      times.set(id, { name, microseconds: nanoseconds / 1000, wakeUps });
     } catch (error) {
       // Any other thread may have exited.
       if (id === String(pid)) throw error;

@@ -334,7 +334,7 @@ void flow_run(const struct options *given) {
   flow.fan_out = options.subscribers > options.publishers;
   flow.copies = flow.fan_out ? (uint32_t)(options.subscribers - options.frozen) : 1;
   flow.expected = allocate((size_t)(flow.fan_out ? options.subscribers : options.publishers), sizeof *flow.expected);
-  if (options.rate) steady_start(); /* before there are sockets, which it would keep open */
+  if (options.rate && options.awake) steady_start(); /* before there are sockets, which it would keep open */
   connect_all();
   limit_window(&options);
   if (options.apart) part_histories();

@@ -24,6 +24,7 @@ static const struct {
     {"window", offsetof(struct options, window), 1},
     {"rate", offsetof(struct options, rate), 0},
     {"tick", offsetof(struct options, tick), 50},
+    {"awake", offsetof(struct options, awake), 1},
     {"payload", offsetof(struct options, payload), 64},
     {"milliseconds", offsetof(struct options, milliseconds), 3000},
     {"warmup", offsetof(struct options, warmup), 2000},

@@ -16,6 +16,7 @@ struct options {
   long window;           /* messages of one publisher under way */
   long rate;             /* messages per second of all publishers; 0: closed loop */
   long tick;             /* microseconds between two moments of sending at an offered rate */
+  long awake;            /* flow at a fixed rate: keeps the cores awake; see steady.h */
   long payload;          /* bytes */
   long milliseconds;     /* measured */
   long warmup;           /* milliseconds before the measured ones */
