@@ -287,7 +287,11 @@ describe("nodes that run their etcd themselves", () => {
 
   step("let the members follow the nodes that leave and join", async (machines) => {
     const [, second = "", , , fifth = ""] = machines.names;
-    await eventually(async () => assert.match((await machines.command("leave", second)).output, /was removed/));
+    await eventually(async () => {
+      const { output, errors } = await machines.command("leave", second);
+      assert.match(output, /was removed/);
+      assert.match(errors, /can still read and change .* replace the cluster's CA/);
+    });
     assert.equal((await machines.node(1).finished).exitCode, 0);
     await machines.command("join", fifth);
     await machines.start(4);

@@ -173,7 +173,11 @@ test("durable writes resume when the other node returns to a full log", slow, as
 test("a removed witness does not add itself again until an operator admits it", slow, async () => {
   await witness.kill();
   await eventually(() => witness.refuses(/is not running/, "health"));
-  await eventually(() => first.akasa("cluster", "leave", witness.name));
+  await eventually(async () => {
+    const { exitCode, errors } = await first.spawn(["cluster", "leave", witness.name]).finished;
+    assert.equal(exitCode, 0, errors);
+    assert.match(errors, /can still read and change the cluster's data: block it in the firewalls/);
+  });
   await witness.refuses(/was removed from this cluster/, ...start);
   await first.akasa("cluster", "join", witness.name, "--witness");
   await witness.run();

@@ -198,7 +198,7 @@ export class TestCluster implements AsyncDisposable {
     const { site, key } = this.#parts;
     const argv = [globalThis.process.execPath, akasaMain, ...words, "--key", key, "--url", `http://${site.http}`];
     const { output, errors } = await start(site, null, argv).finished;
-    assert.equal(errors, "");
+    assert.match(errors, words[1] === "leave" ? /^akasa: warning: \S+ can still read and change .*\n$/ : /^$/);
     return output;
   }
 

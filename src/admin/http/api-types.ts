@@ -131,6 +131,7 @@ export interface ApiSchemas {
     readonly newOwner: string | null;
     /** @deprecated */
     readonly heir: string | null;
+    readonly warning?: string;
   };
   readonly Client: {
     readonly clientId: string;

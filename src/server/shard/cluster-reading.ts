@@ -173,6 +173,8 @@ export interface ClusterAddresses {
    * minute, or handled the request itself.
    */
   readonly heir: string | null;
+  /** Present after a removal that does not end the machine's access. Says how the operator can end it. */
+  readonly warning?: string;
 }
 
 /**

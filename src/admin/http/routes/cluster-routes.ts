@@ -123,6 +123,9 @@ const ClusterAddresses = Type.Object(
         "The node that now owns the sessions of the removed node. Null if there is no new owner yet, or if there were no sessions.",
     }),
     heir: deprecatedField(orNull(Type.String()), "newOwner"),
+    warning: Type.Optional(
+      Type.String({ description: "Present if the removed machine keeps its access. Says how to end that access." }),
+    ),
   },
   { $id: "ClusterAddresses" },
 );

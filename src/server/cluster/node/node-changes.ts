@@ -62,7 +62,15 @@ export class NodeChanges {
     logger.info(kind === "join" ? "node added to the cluster" : "node removed from the cluster", { other: name });
     const target = kind === "leave" ? await this.#failoverTarget(nodes.findIndex((each) => each.name === name)) : null;
     // Storage nodes first: an empty node assumes that the first entries run etcd members.
-    return { nodes: [...new Set([...storageNodeNames(nodes), ...namesOf(nodes)])], etcd: cluster.etcd, heir: target };
+    const names = [...new Set([...storageNodeNames(nodes), ...namesOf(nodes)])];
+    const addresses = { nodes: names, etcd: cluster.etcd, heir: target };
+    if (kind === "join" || this.#replacesKeys) return addresses;
+    const advice = `block it in the firewalls of all machines${cluster.tls === null ? "" : ", or replace the cluster's CA"}`;
+    return { ...addresses, warning: `${name} can still read and change the cluster's data: ${advice}` };
+  }
+
+  get #replacesKeys(): boolean {
+    return this.#etcd !== null && usesClusterCa(this.#options.config);
   }
 
   async #add(name: string): Promise<NodeList> {
@@ -87,8 +95,7 @@ export class NodeChanges {
         throw new AkasaError("usage", `no other storage node is running to take over from ${name}`);
       checkMajority?.(staying);
     };
-    const replacesKeys = this.#etcd !== null && usesClusterCa(config);
-    const list = await removeFromNodeList(client, name, check, replacesKeys ? [newKeyRound()] : []);
+    const list = await removeFromNodeList(client, name, check, this.#replacesKeys ? [newKeyRound()] : []);
     await this.#etcd?.removeLeft().catch(() => {
       // The reconcile loop retries.
     });
