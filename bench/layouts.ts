@@ -70,8 +70,12 @@ async function startNats(clients: Clients, stack: AsyncDisposableStack): Promise
   const routes = JSON.stringify(addresses.map((address) => `nats://${address}`));
   const servers: BrokerProcess[] = [];
   for (const [index, address] of addresses.entries()) {
-    const own = peer.config.replace("bench", `bench-${index}`).replace("mqtt {", "mqtt { stream_replicas: 3,");
-    const config = `${own}cluster { name: bench, listen: "${address}", routes: ${routes} }\n`;
+    const config = `server_name: bench-${index}
+listen: "127.0.0.1:-1"
+jetstream { store_dir: "{data}" }
+mqtt { listen: "127.0.0.1:{port}", stream_replicas: 3 }
+cluster { name: bench, listen: "${address}", routes: ${routes} }
+`;
     servers.push(await startOnAllCores({ ...peer, config }, stack));
   }
   await pause(electionMilliseconds);
