@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { readdir, realpath } from "node:fs/promises";
 import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { promisify } from "node:util";
-import { AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, fileSignature, systemClock } from "../../../foundation/base/mod.ts";
 import { inheritedVariables } from "./etcd-variables.ts";
 
 /** An etcd executable. */
@@ -48,8 +48,7 @@ export async function findEtcdPrograms(): Promise<readonly EtcdProgram[]> {
   let problem = "is not in the PATH";
   for (const path of await candidatePaths()) {
     try {
-      const { stdout } = await promisify(execFile)(path, ["--version"], { env: inheritedVariables("platform") });
-      const [version = ""] = /\d+\.\d+\.\d+/.exec(stdout) ?? [];
+      const version = await versionOf(path);
       const minor = minorOf(version);
       if (minor === null) problem = `${version} is too old`;
       else found.push({ path, version, minor });
@@ -66,6 +65,21 @@ export async function findEtcdPrograms(): Promise<readonly EtcdProgram[]> {
   found.sort((one, other) => compareVersions(one.version, other.version));
   const newest = new Map(found.map((program) => [program.minor, program]));
   return Array.from(newest.values(), (program) => ({ ...program, isDefault: program.minor === defaultMinor }));
+}
+
+/** A start needs the versions several times, and each answer costs a process. */
+const knownVersions = new Map<string, { readonly signature: string; readonly version: string; readonly at: number }>();
+
+/** A wrapper script can select another version without changing. */
+const knownMilliseconds = 30_000;
+
+async function versionOf(path: string): Promise<string> {
+  const [known, signature] = [knownVersions.get(path), await fileSignature(path)];
+  if (known?.signature === signature && systemClock.now() - known.at < knownMilliseconds) return known.version;
+  const { stdout } = await promisify(execFile)(path, ["--version"], { env: inheritedVariables("platform") });
+  const [version = ""] = /\d+\.\d+\.\d+/.exec(stdout) ?? [];
+  knownVersions.set(path, { signature, version, at: systemClock.now() });
+  return version;
 }
 
 async function candidatePaths(): Promise<string[]> {

@@ -1,4 +1,5 @@
 // The environment of an etcd member. etcd 3.6 has renamed its experimental settings, and 3.7 ignores the old names.
+import { availableParallelism } from "node:os";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -21,6 +22,8 @@ const tuning = {
   // Go collects a small heap rarely, and a heap that is full of Raft entries as often as the limit requires.
   GOGC: "200",
   GOMEMLIMIT: "256MiB",
+  // With a second processor, Go wakes a thread for each goroutine. On two cores, the broker needs that core anyway.
+  ...(availableParallelism() <= 2 ? { GOMAXPROCS: "1" } : {}),
   ETCD_LOG_LEVEL: "warn",
 } as const;
 
