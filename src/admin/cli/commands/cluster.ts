@@ -266,10 +266,12 @@ async function leaveNode(node: string, options: ApiOptions): Promise<void> {
   const response = await callApi(options, `/cluster/nodes/${nameInProxiedPath(name)}`, { method: "DELETE" });
   const { nodes, etcd, heir, warning: keptAccess } = (await response.json()) as AddressesResponse;
   // A node that has removed itself stops responding.
-  const warning = keptAccess ?? await awaitKeys(options).then(
-    (stalled) => stalled && pendingKeysText(stalled),
-    () => "cannot check for a pending key replacement; run akasa cluster status on a remaining node",
-  );
+  const warning =
+    keptAccess ??
+    (await awaitKeys(options).then(
+      (stalled) => stalled && pendingKeysText(stalled),
+      () => "cannot check for a pending key replacement; run akasa cluster status on a remaining node",
+    ));
   if (warning !== null) process.stderr.write(`akasa: warning: ${safeText(warning)}\n`);
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd, heir })}\n`);
   const outcome = heir === null ? `${name} leaves the cluster` : `${name} was removed; ${heir} took over its sessions`;

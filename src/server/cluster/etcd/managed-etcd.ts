@@ -33,7 +33,7 @@ import {
   programForRestart,
 } from "./member-startup.ts";
 import { retryUntilAvailable } from "../node/retry.ts";
-import { pollMilliseconds } from "../poll-intervals.ts";
+import { pauseWhileQuiet, pollMilliseconds } from "../poll-intervals.ts";
 
 /** How long a removed node tries to remove its own etcd member. After that, the remaining nodes remove it. */
 const leaveMilliseconds = 10_000;
@@ -70,8 +70,8 @@ export class ManagedEtcd {
   restarts = 0;
   /** The members at the latest survey; null before the first survey. */
   status: EtcdStatus | null = null;
-  /** See `QuietWatch`. Set by a node, whose reads go through the local member and so check it. */
-  isQuiet: () => boolean = () => false;
+  /** Set by a node; see `QuietWatch`. No client depends on the survey of a witness, which need not watch. */
+  isQuiet: () => boolean = () => this.#options.config.cluster.witness && this.#state === "healthy";
   readonly #options: MemberOptions;
   readonly #survey: MemberSurvey;
   /** The member list of the latest survey. It is kept while no member responds. */
@@ -177,6 +177,8 @@ export class ManagedEtcd {
       if (unhealthy !== undefined) throw new Error(`the etcd member ${unhealthy.url} is not healthy`);
       const program = await programForRestart(this.#options, member.settings.folder);
       await this.#handOverLeadership(member);
+      // This restart ends the quorum. The nodes must first renew the leases that the previous restart has used up.
+      if (this.status?.failuresTolerated === 0) await pause(this.#options.clock, pollMilliseconds.idle);
       await member.kill();
       this.#trusted = trustedBy(tls);
       this.#run({ ...member.settings, program, beginning: { kind: "again" } });
@@ -281,9 +283,8 @@ export class ManagedEtcd {
         this.#lastFailure = reason;
       }
       const isHealthy = this.status?.members.every(({ state }) => state === "healthy") === true;
-      const dueAt = clock.now() + (isHealthy ? pollMilliseconds.quiet : 0);
-      do await pause(clock, this.obstacle === null ? pollMilliseconds.idle : pollMilliseconds.normal);
-      while (this.isQuiet() && clock.now() < dueAt);
+      const interval = this.obstacle === null ? pollMilliseconds.idle : pollMilliseconds.normal;
+      await pauseWhileQuiet(clock, interval, () => isHealthy && this.isQuiet());
     }
     this.#survey[Symbol.dispose]();
   }

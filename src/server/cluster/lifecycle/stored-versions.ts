@@ -25,7 +25,9 @@ export function isPreviousRelease({ version }: Pick<NodeInfo, "version">): boole
 
 /** Returns true if a node runs an earlier release than `release`. */
 export function isOlderThan({ version }: Pick<NodeInfo, "version">, release: string): boolean {
-  return version.localeCompare(release, "en", { numeric: true }) < 0;
+  // `localeCompare` would build a collator in each reconcile pass.
+  const padded = (text: string): string => text.replaceAll(/\d+/g, (digits) => digits.padStart(10, "0"));
+  return padded(version) < padded(release);
 }
 
 /** Checks whether a node may join, without writing to etcd. */

@@ -45,6 +45,8 @@ export interface LogRetentionOptions {
   readonly askFlushed: (node: number, state: RetentionState) => Promise<FlushedReport | null>;
   /** Returns the number of connected clients, which is part of a progress report. */
   readonly clients: () => number;
+  /** See `QuietWatch`. Default: never. */
+  readonly isQuiet?: (() => boolean) | undefined;
   /** Called after each check that finds the NOSPACE alarm. */
   readonly onAlarm: () => void;
   readonly clock: Clock;
@@ -63,8 +65,11 @@ const flushMilliseconds = 1000;
 /** Revisions without a log record after which a replica advances its position, so that they can be compacted. */
 const idleRevisionsMax = 1000;
 
-/** Fewer revisions add at most 2 MB to the log, so their check can wait for a second. */
-const checkedRevisions = 4;
+/** The most that one revision adds to the log. */
+const revisionBytesMax = 512 * 1024;
+
+/** Growth of the log whose check can wait: an eighth of the budget, or this many bytes if that is more. */
+const uncheckedBytesMin = 4 * revisionBytesMax;
 
 /** Delays between attempts to clear the alarm while nothing more can be compacted. */
 const alarmBackoff = [1000, 300_000] as const;
@@ -140,10 +145,10 @@ export class LogRetention {
     const { usage, replica } = this;
     if (usage === null || usage.hasAlarm || usage.usedBytes > budgetBytes(usage)) return true;
     const { time, position } = this.#checked;
-    return (
-      (replica?.position ?? Infinity) - position >= checkedRevisions ||
-      this.#options.clock.now() - time >= pollMilliseconds.idle
-    );
+    const growthBytesMax = ((replica?.position ?? Infinity) - position) * revisionBytesMax;
+    if (growthBytesMax >= Math.max(uncheckedBytesMin, budgetBytes(usage) / 8)) return true;
+    const { clock, isQuiet } = this.#options;
+    return clock.now() - time >= pollMilliseconds.idle && (isQuiet?.() !== true || this.#isReportDue(usage));
   }
 
   async #check(): Promise<void> {

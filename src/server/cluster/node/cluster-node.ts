@@ -115,6 +115,7 @@ export class ClusterNode implements ClusterPeers {
     this.#quiet = new QuietWatch(options.client, options.clock);
     const { isQuiet } = this.#quiet;
     if (etcd !== null) etcd.isQuiet = isQuiet;
+    if (recoveries !== null) recoveries.isQuiet = isQuiet;
     this.#options = {
       ...options,
       isQuiet,
@@ -448,7 +449,8 @@ export class ClusterNode implements ClusterPeers {
     await failover.reconcile(state, threads);
     if (threads.isStopping) return undefined;
     const isShardStarting = [...state.slots.keys()].some((slot) => threads.stateOf(slot) === "begins");
-    if (!isShardStarting && failover.uptime > spareMilliseconds) this.#spare.prepare();
+    const mayTakeOver = run.data.canHostOthers && state.list.length > 1;
+    if (mayTakeOver && !isShardStarting && failover.uptime > spareMilliseconds) this.#spare.prepare();
     // Not awaited: a hung shard must not block the reconcile loop.
     void this.#rebalance.step(state);
     await raiseVersions(this.#options, state);

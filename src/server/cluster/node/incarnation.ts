@@ -431,7 +431,7 @@ export class Incarnation {
 }
 
 function retentionOf(
-  { config, client, index, servesOnly, clients = () => 0, clock, logger, onGone }: IncarnationOptions,
+  { config, client, index, servesOnly, clients = () => 0, clock, logger, onGone, isQuiet }: IncarnationOptions,
   { membership, relay, log }: Pick<Incarnation, "membership" | "relay" | "log">,
 ): LogRetention {
   const retention: LogRetention = new LogRetention({
@@ -443,6 +443,7 @@ function retentionOf(
     askFlushed: (node, state) =>
       relay.askFlushed(addressOf(state.list[node]?.name ?? ""), { flushedOf: `${state.log}`, node }),
     clients,
+    isQuiet,
     // Joining takes writes to etcd before the node applies the log. Start over, and apply the log first.
     onAlarm: () => {
       if (retention.isJoined && retention.replica === null && !servesOnly) onGone("etcd is out of space");

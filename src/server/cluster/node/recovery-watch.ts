@@ -1,7 +1,7 @@
 // After `akasa cluster recover`, the lost machines may return and still have a quorum. The newer recovery wins: it
 // removes all nodes from the old cluster's list, which every release obeys. Without a quorum, peers are checked.
 import { readFile, rm } from "node:fs/promises";
-import { AkasaError, errorDetail, pause } from "../../../foundation/base/mod.ts";
+import { AkasaError, errorDetail } from "../../../foundation/base/mod.ts";
 import { memberOf, nodeName } from "../../../foundation/config/mod.ts";
 import { timeouts } from "../../../mqtt/mesh/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
@@ -10,6 +10,7 @@ import { hasMemberData, memberFolders } from "../etcd/member-config.ts";
 import type { MemberOptions } from "../etcd/member-startup.ts";
 import { updateFile } from "../etcd/member-tls.ts";
 import type { NodeTls } from "../peer/node-tls.ts";
+import { pauseWhileQuiet } from "../poll-intervals.ts";
 import { changeNodeList, type NodeList, type Recovery } from "./node-list.ts";
 
 type Identity = Pick<NodeList, "log" | "recovery" | "supersededBy">;
@@ -55,6 +56,8 @@ export class RecoveryWatch {
   readonly #rejected = Promise.withResolvers<AkasaError>();
   /** Resolves when this machine must stop. */
   readonly rejected: Promise<AkasaError> = this.#rejected.promise;
+  /** See `QuietWatch`. Set by a node. */
+  isQuiet: () => boolean = () => false;
   #own: Lineage | null;
   #hasJoined = false;
 
@@ -118,8 +121,10 @@ export class RecoveryWatch {
 
   async #run(): Promise<void> {
     const { client, clock } = this.#options;
-    for (await pause(clock, checkMilliseconds); !client.isClosed; await pause(clock, checkMilliseconds))
-      await this.check();
+    // No watch shows that a lost machine has returned.
+    const isQuiet = (): boolean => this.lost.length === 0 && this.isQuiet();
+    const next = (): Promise<void> => pauseWhileQuiet(clock, checkMilliseconds, isQuiet);
+    for (await next(); !client.isClosed; await next()) await this.check();
   }
 
   /** Saves the identity of the running cluster. Rejects without a quorum. */

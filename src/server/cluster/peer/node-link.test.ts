@@ -85,3 +85,16 @@ test("both ends of a link report a large frame that is slow, but not a small fra
       assert.equal(state.transferAge(clock.now()), bytes > 100 ? 0 : Infinity);
   }
 });
+
+test("a lone frame is acknowledged without a timer, and the frames that follow it share an acknowledgement", () => {
+  const clock = new ManualClock();
+  const link = new NodeLink({ clock, onFrame: () => {}, hasRoom: () => true });
+  const socket = new PassThrough() as unknown as Socket;
+  link.attach(socket, 0);
+  const acksAfter = (milliseconds: number): number => {
+    clock.advance(milliseconds);
+    link.takeBytes(socket, 20);
+    return socket.writableLength / frameHead(Frame.taken, 24, 0).length;
+  };
+  assert.deepEqual([100, 20, 20, 20, 20].map(acksAfter), [1, 1, 1, 1, 2]);
+});

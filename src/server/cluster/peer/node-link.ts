@@ -139,6 +139,11 @@ export class NodeLink {
     return this.#data !== null;
   }
 
+  /** Calls `run` when the current data connection has closed. Call only while {@link isConnected}. */
+  onceDisconnected(run: () => void): void {
+    this.#data?.socket.once("close", run);
+  }
+
   /** True if the link is connected, and no write still reads from a frame's memory. */
   get isFlushed(): boolean {
     return this.#data?.socket.writableLength === 0;
@@ -201,11 +206,14 @@ export class NodeLink {
   takeBytes(socket: Socket, count: number): void {
     if (socket !== this.#data?.socket) return;
     this.heardAt = this.#options.clock.now();
+    const isAfterPause = this.heardAt - this.receivedAt >= lazyAck.milliseconds;
     this.receivedAt = this.heardAt;
     this.#receivedBytes = (this.#receivedBytes + count) % byteCountMax;
     this.#noteTransfer(this.#partialBytes, this.#frameAt);
     this.#partialBytes += count;
-    if (this.#ackTimer === null) this.#repeatAck();
+    // A lone frame, such as a heartbeat, has nothing to share an acknowledgement with. A timer would cost a wake-up.
+    if (isAfterPause) this.#sendAck();
+    else if (this.#ackTimer === null) this.#repeatAck();
   }
 
   /** Handles a frame from a connection. */

@@ -473,8 +473,9 @@ export class Relay implements FrameCounts {
   }
 
   #redialWhenClosed(connected: PeerState): void {
-    if (connected.link.isConnected)
-      this.#options.clock.after(timeouts.heartbeat, () => this.#redialWhenClosed(connected));
+    const retry = (): void => this.#redialWhenClosed(connected);
+    const { link } = connected;
+    if (link.isConnected) link.onceDisconnected(() => this.#options.clock.after(timeouts.heartbeat / 2, retry));
     else this.#dial(connected);
   }
 
