@@ -46,6 +46,7 @@ type Clients = "local" | "spread";
 interface Layout {
   readonly pids: Readonly<Record<string, number>>;
   readonly ports: Readonly<Record<string, number>>;
+  readonly options?: Readonly<Record<string, number>>;
 }
 
 function onPath(program: string): string | undefined {
@@ -83,7 +84,7 @@ cluster { name: bench, listen: "${address}", routes: ${routes} }
   for (const { port } of servers)
     await runGenerator({ workload: "flow", options: { port, rate: 5, warmup: 0, milliseconds: 200, awake: 0 } });
   const pids = Object.fromEntries(servers.map(({ pid }, index) => [`nats ${index}`, pid]));
-  return { pids, ports: portsOf(clients, servers) };
+  return { pids, ports: portsOf(clients, servers), options: { serial: 1 } };
 }
 
 function portsOf(clients: Clients, servers: readonly { readonly port: number }[]): Layout["ports"] {
@@ -127,7 +128,7 @@ async function measure(layout: Layout, rate: number): Promise<object> {
     }
   };
   const times = { milliseconds: seconds * 1000, warmup: seconds * 1000 };
-  const options = { ...workload?.options, ...layout.ports, ...times, rate, awake: 0 };
+  const options = { ...workload?.options, ...layout.ports, ...layout.options, ...times, rate, awake: 0 };
   const result = await runGenerator({ workload: workload?.generator ?? "", options, onMark });
   const percentOf = (time: number): number => Math.round(time / seconds / 1000) / 10;
   const threads = [...microseconds].map(([name, time]) => [name, percentOf(time)] as const);
@@ -157,14 +158,14 @@ const layouts: Readonly<Record<string, (stack: AsyncDisposableStack) => Promise<
   "flashmq-threads": (stack) => (flashmq === undefined ? null : startThreads(flashmqPeer(flashmq), 2, stack)),
 };
 
-async function run(name: string): Promise<void> {
+async function run(name: string, rates: readonly number[]): Promise<void> {
   const print = (fields: object): void => void process.stdout.write(`${JSON.stringify({ layout: name, ...fields })}\n`);
   await using stack = new AsyncDisposableStack();
   try {
     const layout = await layouts[name]?.(stack);
     if (layout === undefined) throw new Error("this is not a layout; see --help");
     if (layout === null) return print({ skipped: "its program is not in the PATH" });
-    for (const rate of values.rates.split(",").map(Number)) print({ rate, ...(await measure(layout, rate)) });
+    for (const rate of rates) print({ rate, ...(await measure(layout, rate)) });
   } catch (error) {
     print({ error: String(error) });
     process.exitCode = 1;
@@ -174,5 +175,9 @@ async function run(name: string): Promise<void> {
 if (values.help) process.stdout.write(usage);
 else {
   buildGenerator();
-  for (const name of values.layouts?.split(",") ?? Object.keys(layouts)) await run(name);
+  const rates = values.rates.split(",").map(Number);
+  for (const name of values.layouts?.split(",") ?? Object.keys(layouts)) {
+    // NATS gets new servers for each rate, so that an overload does not affect the next figure.
+    for (const batch of name.startsWith("nats") ? rates.map((rate) => [rate]) : [rates]) await run(name, batch);
+  }
 }

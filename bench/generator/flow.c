@@ -180,6 +180,7 @@ static void connect_all(void) {
     topic_of(topic, sizeof topic, i);
     const char *filter = options->shared ? "$share/backend/bench/flow/+/temperature" : topic;
     connection_subscribe(&flow.subscribers[i], options->queue ? "$queue/jobs" : filter, options->qos);
+    if (options->serial) loop_until(&loop.subscribed, i + 1, "subscriptions");
   }
   uint64_t wanted = subscribers;
   loop_until(&loop.subscribed, wanted, "subscriptions");

@@ -25,6 +25,7 @@ static const struct {
     {"rate", offsetof(struct options, rate), 0},
     {"tick", offsetof(struct options, tick), 50},
     {"awake", offsetof(struct options, awake), 1},
+    {"serial", offsetof(struct options, serial), 0},
     {"payload", offsetof(struct options, payload), 64},
     {"milliseconds", offsetof(struct options, milliseconds), 3000},
     {"warmup", offsetof(struct options, warmup), 2000},

@@ -17,6 +17,7 @@ struct options {
   long rate;             /* messages per second of all publishers; 0: closed loop */
   long tick;             /* microseconds between two moments of sending at an offered rate */
   long awake;            /* flow at a fixed rate: keeps the cores awake; see steady.h */
+  long serial;           /* flow: subscribes one client at a time, because a NATS cluster refuses a burst */
   long payload;          /* bytes */
   long milliseconds;     /* measured */
   long warmup;           /* milliseconds before the measured ones */
