@@ -336,8 +336,9 @@ export class Mesh implements SessionClaims {
       let record = reader.byte() as Record;
       let after = 0;
       if (record === Record.after) {
-        if (reader.short() === EntryState.committed) this.buffers.of(from)?.waitAgain();
+        const isCommitted = reader.short() === EntryState.committed;
         after = reader.number();
+        if (isCommitted) this.buffers.of(from)?.waitAgain(after);
         record = reader.byte() as Record;
       }
       hasOnlyMessages &&= record === Record.forward;

@@ -177,8 +177,16 @@ export class WillOrder implements WillPeers {
     return session?.online === true && session.hasPublished && session.claimedAt > timestamp;
   }
 
-  /** Handles a {@link Record.willSettled}. */
+  /** Handles a {@link Record.willSettled}. If this shard's receipt has timed out, the will is still in its inbox. */
   settled(from: number, { clientId }: ClaimName): void {
+    const { buffers } = this.#mesh;
+    const buffer = buffers.of(from);
+    const run = (): void => this.#delivered(from, clientId);
+    if (buffer?.mustWait(buffer.committed, null) !== true) run();
+    else buffers.add(from, { after: buffer.committed, publisherId: null, bytes: 0, run });
+  }
+
+  #delivered(from: number, clientId: string): void {
     const clients = this.#remote.get(from);
     const wills = clients?.get(clientId);
     if (clients === undefined || wills === undefined || --wills.count > 0) return;

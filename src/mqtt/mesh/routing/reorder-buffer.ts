@@ -21,6 +21,8 @@ export class ReorderBuffer {
   position = 0;
   /** Ticks for which records have waited without a new entry. The owner counts them. */
   idleTicks = 0;
+  /** The last entry that the sender has reported as committed. */
+  committed = 0;
   /** The last entry delivered. Infinity from {@link giveUp} until the next entry. */
   #delivered = 0;
   /** The last entry that has really arrived. */
@@ -79,8 +81,9 @@ export class ReorderBuffer {
     this.deliveredUpTo(Infinity);
   }
 
-  /** Reverts {@link giveUp}, because the sender's commits work again. */
-  waitAgain(): void {
+  /** Reverts {@link giveUp}, because the sender has committed an entry. */
+  waitAgain(committed: number): void {
+    this.committed = Math.max(this.committed, committed);
     this.#delivered = this.#arrived;
   }
 
