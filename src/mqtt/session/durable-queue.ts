@@ -66,6 +66,8 @@ export class DurableQueue {
   sent: { messages: number; bytes: number } | null = null;
   /** Handle of the event that created the session on this shard; 0 if the session was already stored. */
   begunAt = 0;
+  /** In a cluster, the handle of the event that resumed the session; otherwise 0. */
+  resumedAt = 0;
   /** The recorded Session Expiry Interval. */
   expirySeconds: number;
   /** True while a will is recorded. */

@@ -338,6 +338,7 @@ export class SendQueue {
     // A newest value can be replaced only until it is written, so it waits until the socket has taken all output.
     if (qos === 0) return writer.isLagging === true ? "pending" : this.#sendFirst(writer, outbox, position);
     if (outbox.room(writer) <= 0) return "blocked";
+    if (qos === 2 && this.#awaitsResume()) return this.#storeAttempt;
     if (outbox.state(position) !== OutState.queued) return this.#resend(writer, outbox, position);
     // Gaps let the packet identifiers wrap early. Only the derived identifier is known after a restart.
     const hasGaps = this.mailbox.subscriptions.hasShared || Boolean(writer.consumers);
@@ -348,6 +349,15 @@ export class SendQueue {
       return this.#storeAttempt;
     }
     return this.#yieldsToStreams(writer, outbox) ? "blocked" : this.#sendFirst(writer, outbox, position);
+  }
+
+  /** An evicted node may resume a session whose messages its successor has delivered, but it cannot commit that. */
+  #awaitsResume(): boolean {
+    const { durable } = this.mailbox;
+    if (durable === null || this.#context.journal.isSafe(durable.resumedAt)) return false;
+    durable.log.hasten(durable.resumedAt);
+    this.#context.pumpWhenCommitted(this.mailbox);
+    return true;
   }
 
   /** The last place in the window is for streams and work queues. A window of one message alternates. */

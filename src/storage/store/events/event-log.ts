@@ -322,6 +322,14 @@ export class EventLog {
     if (this.live.size > 0) this.#wait();
   }
 
+  /** Makes the next commit prompt if a lazy event with this handle is still unsealed. */
+  hasten(handle: number): void {
+    if (handle < this.#base || this.lazy === 0) return;
+    this.awaited++;
+    this.promised = this.#number;
+    this.isPrompt = true;
+  }
+
   /** Records that the message was delivered or dropped. */
   finished(session: number, sequence: number, body: number): void {
     this.#progress(EventType.finished, session, sequence, body);
