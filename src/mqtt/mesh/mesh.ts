@@ -293,7 +293,8 @@ export class Mesh implements SessionClaims {
       this.#missing.add(shard);
     }
     this.replication.gone(shard);
-    this.unswitched.gone(shard);
+    // The shard's waiting messages still belong to the old shards of the sessions that have moved here.
+    this.buffers.of(shard)?.afterWaiting(() => this.unswitched.gone(shard));
     this.wills.gone(shard);
     this.claims.gone(shard);
     this.sessions.groups.backlogs.peerChanged(shard);
