@@ -1,0 +1,70 @@
+// A node whose links work, but which hears nothing from the replicated log.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
+import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
+
+const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
+
+function start(folder: string): Promise<DurableCluster> {
+  return DurableCluster.start({ folder, shards: 2, seed: 5, leaseMilliseconds: 1e9 });
+}
+
+/** Holds back the store's responses to the first shard. */
+function lag({ answers: [responses = assert.fail()] }: DurableCluster): Disposable {
+  const { onSent } = responses;
+  responses.onSent = () => {};
+  return {
+    [Symbol.dispose]() {
+      responses.onSent = onSent;
+      for (let { waiting } = responses; waiting > 0; waiting--) onSent();
+    },
+  };
+}
+
+async function elapse(cluster: DurableCluster, milliseconds: number): Promise<void> {
+  for (let passed = 0; passed < milliseconds; passed += 100) {
+    do await cluster.pass();
+    while (cluster.network.waiting > 0);
+    await cluster.journals[1]?.settled();
+    cluster.clock.advance(100);
+  }
+}
+
+test("a resumed session gets QoS 2 messages only after its connection is committed", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const older = await cluster.persistent(0, "c");
+  older.subscribe("a", { qos: 2 });
+  (await cluster.persistent(1, "publisher")).publish("a", "once", { qos: 2 });
+  await cluster.settled();
+  const resumed = cluster.stream(0);
+  {
+    using _ = lag(cluster);
+    resumed.connect("c", persistent);
+    await elapse(cluster, 1000);
+    assert.deepEqual(resumed.words(), ["connack present"]);
+  }
+  await cluster.settled();
+  assert.match(resumed.words().join(), /^once qos2 #1[^,]*$/);
+});
+
+test("a client's new status follows its will even if the will's receipt times out", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const watcher = await cluster.persistent(0, "watcher");
+  watcher.subscribe("status", { qos: 1 });
+  const will = { topic: "status", payload: Buffer.from("offline"), qos: 1, retain: false, properties: {} } as const;
+  cluster.stream(1).connect("device", { will });
+  await cluster.settled();
+  watcher.take();
+  {
+    using _ = lag(cluster);
+    const device = cluster.stream(0);
+    device.connect("device");
+    device.publish("status", "online", { qos: 1 });
+    await elapse(cluster, 4000);
+  }
+  await cluster.settled();
+  assert.deepEqual(watcher.words(), ["offline qos1 #1", "online qos1 #2"]);
+});
