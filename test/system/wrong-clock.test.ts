@@ -133,12 +133,16 @@ for (const [shards, signal] of [
   it(`an outage counts when the clock is set after the start (${shards} shards, ${signal})`, async () => {
     await using site = await openSite(shards);
     const hour = { properties: [[prop.messageExpiryInterval, 3600] satisfies Property] };
-    await boot(site, "before", 0);
+    const bootedAt = Date.now();
+    await boot(site, "before", 0, bootedAt);
     await subscribeOffline(site, "door", "commands");
     await subscribeOffline(site, "watcher", "later/#");
     const will = { topic: "later/will", payload: "will", qos: 1 } as const;
     const dying = await site.connect("dying", { will: { ...will, properties: [[prop.willDelayInterval, 3600]] } });
     await dying.disconnect({ reasonCode: 4 });
+    // Nothing acknowledges a DISCONNECT. If a kill loses it, the will's delay rightly begins at the next start.
+    await site.stop("SIGTERM");
+    await boot(site, "before", 0, bootedAt);
     await publish(site, "$delayed/3600/later/message", ["delayed"]);
     await publish(site, "commands", ["open"], { ...hour, retain: true });
     await site.stop(signal);
