@@ -1,6 +1,7 @@
 import { createPublicKey } from "node:crypto";
 import { createConnection as createSocket, isIPv4, type Socket } from "node:net";
 import { isAbsolute } from "node:path";
+import type * as MysqlLibrary from "mysql2/promise";
 import type { Connection, ConnectionOptions } from "mysql2/promise";
 import { AkasaError, readPemFile } from "../base/mod.ts";
 import { databaseLogin, type DatabaseSettings } from "./database-login.ts";
@@ -30,13 +31,18 @@ export interface MysqlSession {
   readonly multipleStatements: boolean;
 }
 
+/** Loads the library. @throws SetupError with installation instructions if it is missing */
+export function mysqlLibrary(): Promise<typeof MysqlLibrary> {
+  return optionalLibrary("mysql2", () => import("mysql2/promise"));
+}
+
 /** Connects, and returns the result of `use`. The connection is closed if that fails. */
 export async function connectMysql<Result>(
   { connection: settings, signal }: { readonly connection: MysqlSettings; readonly signal: AbortSignal },
   { setupSql, multipleStatements }: MysqlSession,
   use: (connected: MysqlConnection) => Promise<Result>,
 ): Promise<Result> {
-  const library = await optionalLibrary("mysql2", () => import("mysql2/promise"));
+  const library = await mysqlLibrary();
   const { host, port, database, user, password, tls } = databaseLogin("mysql", settings);
   const path = settings.socket ?? (isAbsolute(host) ? host : null);
   const protection = passwordProtection(settings, host, path);

@@ -1,16 +1,22 @@
 import { Socket } from "node:net";
+import type * as PostgresqlLibrary from "pg";
 import type { Client, ClientConfig } from "pg";
 import { databaseLogin, type DatabaseSettings } from "./database-login.ts";
 import { optionalLibrary } from "./installed-packages.ts";
 import { postgresqlSetupErrorOr } from "./postgresql-errors.ts";
 import { readTls } from "./tls.ts";
 
+/** Loads the library. @throws SetupError with installation instructions if it is missing */
+export function postgresqlLibrary(): Promise<typeof PostgresqlLibrary> {
+  return optionalLibrary("pg", () => import("pg"));
+}
+
 /** Connects, and returns the result of `use`. The connection is closed if that fails. */
 export async function connectPostgresql<Result>(
   { connection, signal }: { readonly connection: DatabaseSettings; readonly signal: AbortSignal },
   use: (client: Client, socket: Socket) => Promise<Result>,
 ): Promise<Result> {
-  const { default: library } = await optionalLibrary("pg", () => import("pg"));
+  const { default: library } = await postgresqlLibrary();
   const { host, port, database, user, password, applicationName, tls } = databaseLogin("postgresql", connection);
   const anyName = tls?.verify_hostname === false ? { checkServerIdentity: (): undefined => undefined } : {};
   const ssl = tls === null ? false : { ...readTls(tls), ...anyName, rejectUnauthorized: true };

@@ -575,8 +575,8 @@ const operations: Operations = {
     7000,
   ),
   connections: onAllShards([], readConnections, (parts) => parts.flat()),
-  // Longer than the test's own timeout.
-  testConnection: onFlowsShard(testConnection, 7000),
+  // Includes the start of the flow thread and of a library, which precede the test's own timeout.
+  testConnection: onFlowsShard(testConnection, 30_000),
   setFlowPaused: onFlowsShard(
     (shard, { flow, paused }) => steerFlow(shard, { flow, action: paused ? "pause" : "resume" }),
     5000,
@@ -591,7 +591,7 @@ const operations: Operations = {
   sampleMessages: { ...onAllShards([], sampleMessages, joinSamples), answerMilliseconds: sampleMillisecondsMax + 2000 },
   previewFlow: onFlowsShard(previewFlow, 5000),
   previewRule: onAnyShard(null, previewRule),
-  testDraftConnection: onFlowsShard(testDraftConnection, 7000),
+  testDraftConnection: onFlowsShard(testDraftConnection, 30_000),
   sendToFlow: onFlowsShard(sendToFlow, 9000),
   deadLetters: onFlowsShard(listDeadLetters),
   removeDeadLetters: onFlowsShard(removeDeadLetters),

@@ -1,6 +1,7 @@
 import { AkasaError, assert } from "../../../foundation/base/mod.ts";
 import { type KeySchema, section, withDefaults } from "../../../foundation/config/mod.ts";
-import { http, influxdb, kafka, mysql, postgresql, s3 } from "../../../integrations/mod.ts";
+import { mysqlLibrary, postgresqlLibrary } from "../../../foundation/outbound/mod.ts";
+import { http, influxdb, kafka, kafkaLibrary, mysql, postgresql, s3 } from "../../../integrations/mod.ts";
 import type { ConnectionSettings, Driver, DriverSettings, WriteOverlap } from "../driver.ts";
 import type { ExpressionText, Settings } from "../definition/flow-definition.ts";
 import { broker } from "./broker.ts";
@@ -109,6 +110,18 @@ export function holdsTopics(name: SinkType, target: Settings): boolean {
 /** The expressions of a target by name. */
 export function expressionsOf(name: SinkType, target: Settings): Readonly<Record<string, ExpressionText>> {
   return sinkOf(name).expressions(target);
+}
+
+const libraries = new Map<SinkType, () => Promise<unknown>>([
+  ["kafka", kafkaLibrary],
+  ["mqtt", () => import("mqtt")],
+  ["mysql", mysqlLibrary],
+  ["postgresql", postgresqlLibrary],
+]);
+
+/** Loads the client library of a bundled sink, which takes seconds on a small or busy machine. */
+export async function loadLibrary(name: SinkType): Promise<void> {
+  await libraries.get(name)?.();
 }
 
 /** Connects to a sink and authenticates. Rejects on failure. */

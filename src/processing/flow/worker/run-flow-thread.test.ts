@@ -3,8 +3,10 @@ import { once } from "node:events";
 import net from "node:net";
 import { it } from "node:test";
 import { MessageChannel } from "node:worker_threads";
+import { freePorts } from "../../../../test/kit/mod.ts";
 import { ManualClock } from "../../../foundation/base/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { completeSettings } from "../sinks/mod.ts";
 import { runFlowThread } from "./run-flow-thread.ts";
 import type { FromFlowThread, ToFlowThread } from "./thread-message.ts";
 import { heartbeatBytes, ThreadHeartbeat } from "./thread-heartbeat.ts";
@@ -60,4 +62,20 @@ it("a message that waits for local capacity is not fetched again when its flow i
   tell({ kind: "stop" });
   await once(shard, "close");
   server.close();
+});
+
+it("the time for loading a library does not count towards the timeout of a connection test", async () => {
+  const [port] = await freePorts(1);
+  const { port1: shard, port2: thread } = new MessageChannel();
+  const clock = new ManualClock();
+  runFlowThread(thread, new ThreadHeartbeat(new SharedArrayBuffer(heartbeatBytes)), clock);
+  thread.once("message", () => clock.advance(6000));
+  const login = { host: "127.0.0.1", port, database: "plant", user: "akasa" };
+  const settings = completeSettings("postgresql", { connection: login, target: {} }).connection;
+  const connection = { name: "plant", system: "postgresql", settings };
+  shard.postMessage({ kind: "test", test: 1, connection, directory: "." } satisfies ToFlowThread);
+  const [{ outcome }] = await once(shard, "message");
+  shard.postMessage({ kind: "stop" });
+  await once(shard, "close");
+  assert.match(outcome.error, /refused/i);
 });

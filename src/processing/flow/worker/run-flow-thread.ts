@@ -28,7 +28,15 @@ import type { BrokerSettings } from "../sinks/broker.ts";
 import type { Source } from "../sources/source.ts";
 import { SinkGuard } from "./sink-guard.ts";
 import { UnhandledErrorTracker } from "./unhandled-errors.ts";
-import { expressionsOf, holdsTopics, openDriver, overlapOf, sinkOrigins, testConnection } from "../sinks/mod.ts";
+import {
+  expressionsOf,
+  holdsTopics,
+  loadLibrary,
+  openDriver,
+  overlapOf,
+  sinkOrigins,
+  testConnection,
+} from "../sinks/mod.ts";
 import type { ConnectionTest, FromFlowThread, StepsTest, ToFlowThread } from "./thread-message.ts";
 import { ThreadBridges } from "./thread-bridges.ts";
 import type { ThreadHeartbeat } from "./thread-heartbeat.ts";
@@ -37,7 +45,7 @@ import { checkModel, type ModelCandidate } from "../steps/check-model.ts";
 
 type Published = Extract<ToFlowThread, { readonly kind: "published" }>;
 
-/** Timeout of a connection test. It is short because an operator is waiting. */
+/** Timeout of a connection test, once its library is loaded. It is short because an operator is waiting. */
 const testMilliseconds = 5000;
 
 type OpenRequest = Extract<ToFlowThread, { kind: "open" }>;
@@ -293,10 +301,12 @@ class FlowThread {
     };
     const deadline = { clock: this.#clock, milliseconds: testMilliseconds, closing: this.#closing.signal };
     const guard = this.#guardOf(connection.system, this.#loggerOf({ connection: connection.name }), secrets);
-    const outcome = await withDeadline((signal) => guard?.test(connect, signal) ?? connect(signal), deadline).then(
-      (): Outcome => ({ ok: true }),
-      (error: unknown): Outcome => ({ ok: false, error: secrets.redact(problemOf(error).text) }),
-    );
+    const outcome = await loadLibrary(connection.system)
+      .then(() => withDeadline((signal) => guard?.test(connect, signal) ?? connect(signal), deadline))
+      .then(
+        (): Outcome => ({ ok: true }),
+        (error: unknown): Outcome => ({ ok: false, error: secrets.redact(problemOf(error).text) }),
+      );
     this.#post({ kind: "tested", test, outcome });
   }
 

@@ -10,8 +10,9 @@ import {
   connectPostgresql,
   databaseLogin,
   type DatabaseSettings,
+  mysqlLibrary,
   type MysqlSettings,
-  optionalLibrary,
+  postgresqlLibrary,
   readTls,
   SetupError,
   withSecrets,
@@ -57,10 +58,10 @@ export async function openDriver(database: UserDatabase, redactor: Redactor): Pr
   const { tls } = databaseLogin(kind, current(database.settings));
   if (tls !== null) readTls(tls);
   if (database.kind === "mysql") {
-    await optionalLibrary("mysql2", () => import("mysql2/promise"));
+    await mysqlLibrary();
     return (signal) => openMysql(current(database.settings), signal);
   }
-  await optionalLibrary("pg", () => import("pg"));
+  await postgresqlLibrary();
   return (signal) => openPostgresql(current(database.settings), signal);
 }
 
