@@ -7,22 +7,25 @@ import { ClusterMachines, loopbackMachines } from "../test/kit/cluster-machines.
 import { freePorts } from "../test/kit/free-ports.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
 import { type BrokerProcess, startBroker } from "./broker-process.ts";
-import { buildGenerator, runGenerator } from "./generator.ts";
-import { selectPeer } from "./options.ts";
+import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
+import { isFaulty, medianOf } from "./median.ts";
+import { positive, selectPeer } from "./options.ts";
 import { asBuilt, brokerEnvironment, flashmqPeer, type Peer } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
 import { threadTimes } from "./thread-times.ts";
 
 const usage = `node bench/layouts.ts [options]
 
-Runs the load of retained-500 at several rates, and prints a line of JSON for each layout and rate. Each figure is the
-sum of all nodes and etcd members.
+Runs a load at several rates, and prints a line of JSON for each layout and rate. The layouts alternate, and each figure
+is the median of the runs. Totals include all nodes and etcd members.
 
   --layouts LIST     single, shards, local (three nodes, all clients on one) and spread (subscribers on another);
                      nats-local and nats-spread, if nats-server is in the PATH; flashmq-single and flashmq-threads,
                      if flashmq is in the PATH (default: all)
   --rates LIST       messages per second (default 5,500,5000)
   --seconds N        measured time, which follows a warm-up of the same length (default 15)
+  --repeat N         runs of each layout and rate (default 3)
+  --workload NAME    a workload of npm run bench that has a fixed rate (default retained-500)
   --checkout FOLDER  measures the build of another checkout
 `;
 
@@ -31,11 +34,14 @@ const { values } = parseArgs({
     layouts: { type: "string" },
     rates: { type: "string", default: "5,500,5000" },
     seconds: { type: "string", default: "15" },
+    repeat: { type: "string", default: "3" },
+    workload: { type: "string", default: "retained-500" },
     checkout: { type: "string", default: join(import.meta.dirname, "..") },
     help: { type: "boolean", default: false },
   },
 });
-const [checkout, seconds] = [resolve(values.checkout), Number(values.seconds)];
+const [checkout, seconds] = [resolve(values.checkout), positive(values.seconds, "seconds")];
+const [workload] = selectWorkloads(values.workload);
 
 /** NATS opens its MQTT port before JetStream has a leader, which can take nine seconds. */
 const electionMilliseconds = 10_000;
@@ -110,8 +116,7 @@ function sumOfField({ pids }: Layout, file: string, field: string): number {
   return Object.values(pids).reduce((sum, pid) => sum + read(pid), 0);
 }
 
-async function measure(layout: Layout, rate: number): Promise<object> {
-  const [workload] = selectWorkloads("retained-500");
+async function measure(layout: Layout, rate: number): Promise<Measurement> {
   const microseconds = new Map<string, number>();
   const totals = { writtenBytes: 0, residentKilobytes: 0, anonymousKilobytes: 0, wakeUps: 0 };
   const onMark = (mark: "begin" | "end"): void => {
@@ -130,16 +135,19 @@ async function measure(layout: Layout, rate: number): Promise<object> {
   const times = { milliseconds: seconds * 1000, warmup: seconds * 1000 };
   const options = { ...workload?.options, ...layout.ports, ...layout.options, ...times, rate, awake: 0 };
   const result = await runGenerator({ workload: workload?.generator ?? "", options, onMark });
+  if (isFaulty(result)) throw new Error("messages were lost, duplicated or reordered");
   const percentOf = (time: number): number => Math.round(time / seconds / 1000) / 10;
-  const threads = [...microseconds].map(([name, time]) => [name, percentOf(time)] as const);
+  const threads = [...microseconds].map(([name, time]) => [`${name} %`, percentOf(time)] as const);
   return {
     cpuPercent: percentOf([...microseconds.values()].reduce((sum, time) => sum + time)),
     residentMB: Math.round(totals.residentKilobytes / 1000),
     anonymousMB: Math.round(totals.anonymousKilobytes / 1000),
     wakeUpsPerSecond: Math.round(totals.wakeUps / seconds),
     writtenKBPerSecond: Math.round(totals.writtenBytes / seconds / 1000),
-    ...Object.fromEntries(["delivered", "lost", "latency_p50_us", "latency_p99_us"].map((key) => [key, result[key]])),
-    threads: Object.fromEntries(threads.filter(([, percent]) => percent > 0)),
+    ...Object.fromEntries(
+      ["delivered", "latency_p50_us", "latency_p99_us"].map((key) => [key, result[key] ?? Number.NaN]),
+    ),
+    ...Object.fromEntries(threads.filter(([, percent]) => percent > 0)),
   };
 }
 
@@ -158,26 +166,40 @@ const layouts: Readonly<Record<string, (stack: AsyncDisposableStack) => Promise<
   "flashmq-threads": (stack) => (flashmq === undefined ? null : startThreads(flashmqPeer(flashmq), 2, stack)),
 };
 
-async function run(name: string, rates: readonly number[]): Promise<void> {
-  const print = (fields: object): void => void process.stdout.write(`${JSON.stringify({ layout: name, ...fields })}\n`);
+function print(fields: object): void {
+  process.stdout.write(`${JSON.stringify(fields)}\n`);
+}
+
+/** Each run has new servers, because the sessions and retained messages of an earlier run would add to its load. */
+async function run(name: string, rate: number): Promise<Measurement | null> {
   await using stack = new AsyncDisposableStack();
   try {
     const layout = await layouts[name]?.(stack);
     if (layout === undefined) throw new Error("this is not a layout; see --help");
-    if (layout === null) return print({ skipped: "its program is not in the PATH" });
-    for (const rate of rates) print({ rate, ...(await measure(layout, rate)) });
+    if (layout !== null) return await measure(layout, rate);
+    print({ layout: name, rate, skipped: "its program is not in the PATH" });
   } catch (error) {
-    print({ error: String(error) });
+    print({ layout: name, rate, error: String(error) });
     process.exitCode = 1;
   }
+  return null;
+}
+
+async function compareAt(rate: number, names: readonly string[]): Promise<void> {
+  const runs = new Map(names.map((name): [string, Measurement[]] => [name, []]));
+  for (let round = 0; round < positive(values.repeat, "repeat"); round++) {
+    for (const [name, results] of runs) {
+      const result = await run(name, rate);
+      if (result === null) runs.delete(name);
+      else results.push(result);
+    }
+  }
+  for (const [layout, results] of runs) print({ layout, rate, ...medianOf(results) });
 }
 
 if (values.help) process.stdout.write(usage);
 else {
   buildGenerator();
-  const rates = values.rates.split(",").map(Number);
-  for (const name of values.layouts?.split(",") ?? Object.keys(layouts)) {
-    // NATS gets new servers for each rate, so that an overload does not affect the next figure.
-    for (const batch of name.startsWith("nats") ? rates.map((rate) => [rate]) : [rates]) await run(name, batch);
-  }
+  const names = values.layouts?.split(",") ?? Object.keys(layouts);
+  for (const rate of values.rates.split(",")) await compareAt(positive(rate, "rates"), names);
 }
