@@ -6,8 +6,8 @@ import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 
 const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
 
-function start(folder: string): Promise<DurableCluster> {
-  return DurableCluster.start({ folder, shards: 2, seed: 5, leaseMilliseconds: 1e9 });
+function start(folder: string, shards = 2): Promise<DurableCluster> {
+  return DurableCluster.start({ folder, shards, seed: 5, leaseMilliseconds: 1e9 });
 }
 
 /** Holds back the store's responses to the first shard. */
@@ -68,3 +68,27 @@ test("a client's new status follows its will even if the will's receipt times ou
   await cluster.settled();
   assert.deepEqual(watcher.words(), ["offline qos1 #1", "online qos1 #2"]);
 });
+
+// With the shorter time, the handoff begins only after the crash.
+for (const milliseconds of [400, 2500]) {
+  test(`a session claimed ${milliseconds} ms before a shard's crash gets none of its uncommitted messages`, async () => {
+    using folder = testFolder();
+    await using cluster = await start(folder.path, 3);
+    (await cluster.persistent(0, "bystander")).subscribe("a", { qos: 1 });
+    (await cluster.persistent(1, "mover")).subscribe("b", { qos: 2 });
+    const [doomed, healthy] = [await cluster.persistent(2, "doomed"), await cluster.persistent(1, "healthy")];
+    cluster.server.detach(2);
+    // The preview of the second message waits on shard 0 for the inbox entry of the first.
+    doomed.publish("a", "first", { qos: 1 });
+    doomed.publish("b", "will be resent", { qos: 2, retain: true });
+    await elapse(cluster, 300);
+    const moved = cluster.stream(0);
+    moved.connect("mover", persistent);
+    await elapse(cluster, milliseconds);
+    cluster.crash(2);
+    await elapse(cluster, 3000);
+    healthy.publish("b", "later", { qos: 1 });
+    while (moved.inbox.length < 2) await elapse(cluster, 100);
+    assert.deepEqual(moved.words(), ["connack present", "later qos1 #1"]);
+  });
+}

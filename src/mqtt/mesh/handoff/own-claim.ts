@@ -214,12 +214,17 @@ export class OwnClaim implements ClaimName {
 
   /** Accepts an offer: subscribes on behalf of the session, and tells all shards to send its messages here. */
   #subscribe({ from, ...offer }: NonNullable<Searching["offer"]>): void {
-    const { peers, links, unswitched, confirmations } = this.#mesh;
+    const { peers, links, buffers, unswitched, confirmations } = this.#mesh;
     const { clientId, timestamp } = this;
     const arrival = new Arrival({ ...offer, clientId, timestamp, owner: peers.slotOf(from) }, this.#mesh);
     for (const shard of links.keys()) {
       unswitched.add(shard, this);
       peers.send(shard, Record.moving, this)?.word(from);
+    }
+    // A shard that has ended cannot confirm, but all its waiting messages precede the handoff.
+    for (const [shard, buffer] of buffers.ofEndedShards()) {
+      unswitched.add(shard, this);
+      unswitched.switched(shard, this, buffer);
     }
     const round = confirmations.request();
     const state: Subscribing = { name: "subscribing", arrival, from, round, awaited: new Set(["release", "routes"]) };

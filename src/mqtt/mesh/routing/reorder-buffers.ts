@@ -33,6 +33,11 @@ export class ReorderBuffers {
     return this.#buffers.get(shard);
   }
 
+  /** The buffers that have outlived their senders, by shard. */
+  ofEndedShards(): readonly (readonly [number, ReorderBuffer])[] {
+    return [...this.#buffers].filter(([shard]) => !this.#mesh.links.has(shard));
+  }
+
   /** Call when this shard begins to read its inbox. */
   start(): void {
     this.#isStarted = true;
