@@ -95,6 +95,36 @@ it("a message for an offline session on another shard is durable after one commi
   assert.equal(cluster.server.statistics.commits, commits + 1);
 });
 
+it("written messages move from an inbox to a queue in one commit, and survive a kill meanwhile", async () => {
+  using folder = testFolder();
+  await using test = await start(folder.path);
+  const { cluster, pace, publisher, subscriber } = test;
+  subscriber.disconnect();
+  await cluster.settled();
+  const { commits } = cluster.server.statistics;
+  const payloads = ["one", "two", "three"];
+  for (const payload of payloads) {
+    publisher.publish("t/a", payload, { qos: 1, retain: true });
+    await next(cluster, publisher);
+    await passes(cluster);
+  }
+  assert.deepEqual(await afterKill(folder.path, ["subscriber"]), [payloads]);
+  assert.equal(cluster.server.statistics.commits, commits + payloads.length);
+  pace.advance(10);
+  while (cluster.server.statistics.commits === commits + payloads.length) await cluster.pass();
+  assert.deepEqual(await afterKill(folder.path, ["subscriber"]), [payloads]);
+});
+
+it("a QoS 2 message from an inbox does not wait for the commit delay", async () => {
+  using folder = testFolder();
+  await using test = await start(folder.path);
+  const { cluster, publisher, subscriber } = test;
+  subscriber.subscribe("t/#", { qos: 2 });
+  await next(cluster, subscriber);
+  publisher.publish("t/a", "one", { qos: 2 });
+  assert.deepEqual(await next(cluster, subscriber), ["one qos2 #1"]);
+});
+
 it("a frozen shard delays only the first PUBACK, and later delivers each message once", async () => {
   using folder = testFolder();
   await using test = await start(folder.path);

@@ -3,6 +3,7 @@ import { PendingCalls } from "../../../foundation/async/mod.ts";
 import { roomBytesMax, type StoreState, type WriteAdmission, type WriteKind } from "../admission.ts";
 import { numberBefore } from "../body-numbers.ts";
 import { initialSteps } from "../clock-steps.ts";
+import { commitDelayMillisecondsMax } from "../commit-scheduler.ts";
 import { CommitClaim } from "../engine/commit-claim.ts";
 import { asBuffer } from "../engine/entries.ts";
 import { EventJournal, type JournalDependencies } from "../event-journal.ts";
@@ -337,6 +338,7 @@ export class SharedJournal extends EventJournal {
 
   #takeEntries({ values, numbers }: ForwardedPage): void {
     const bytes = asBuffer(values);
+    const reader = this.#reader;
     for (let index = 0, at = 0, end = 0; at < bytes.length; index++, at = end) {
       end = at + 4 + bytes.readUInt32BE(at);
       const number = numbers[index] as number;
@@ -344,12 +346,16 @@ export class SharedJournal extends EventJournal {
       this.#taken = Math.max(this.#taken, number);
       // The store deletes the written copy of a live message itself.
       if (number <= this.#takenLive) continue;
-      if (this.#reader?.deliver(bytes, at + 4, end) !== true) {
+      // The inbox keeps the message until the commit, so no publisher waits for its queue entries.
+      this.log.allowedDelayMilliseconds = commitDelayMillisecondsMax;
+      const isDelivered = reader !== null && reader.deliver(bytes, at + 4, end);
+      this.log.allowedDelayMilliseconds = 0;
+      if (!isDelivered) {
         this.#takeOther(number, bytes.subarray(at + 4, end));
         continue;
       }
-      this.log.delivered(this.#shardIndex, number, end - at < inboxBodyBytesMin ? 0 : this.#reader.bodyIn(this.log));
-      this.#reader.end();
+      this.log.delivered(this.#shardIndex, number, end - at < inboxBodyBytesMin ? 0 : reader.bodyIn(this.log));
+      reader.end();
     }
   }
 
