@@ -3,7 +3,6 @@ import { dirname, isAbsolute, join } from "node:path";
 import { build, type Rolldown } from "vite";
 import { constantBindings } from "./constant-bindings.ts";
 import { layerChunks } from "./layer-chunks.ts";
-import { ordinaryMethods } from "./ordinary-methods.ts";
 
 const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
@@ -32,7 +31,7 @@ async function buildChunks(names: ReadonlyMap<string, string> | null): Promise<R
     root,
     publicDir: false,
     logLevel: "warn",
-    plugins: isDraft ? [] : [ordinaryMethods(), constantBindings()],
+    plugins: isDraft ? [] : [constantBindings()],
     ssr: { noExternal: [bundledLibrary] },
     build: {
       ssr: true,
