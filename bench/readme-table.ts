@@ -8,6 +8,7 @@ const texts = {
     workload: "Workload",
     ratio: "Akasa ÷ fastest peer",
     latency: "Median latency, µs: Akasa / fastest peer",
+    tail: "p99 latency, µs",
     version: "Measured version of Akasa: ",
     guarantee: "Acknowledged messages of persistent sessions survive a crash",
     yes: "yes",
@@ -17,6 +18,7 @@ const texts = {
     workload: "负载",
     ratio: "Akasa ÷ 最快的对手",
     latency: "延迟中位数（微秒）：Akasa / 最快的对手",
+    tail: "p99 延迟（微秒）",
     version: "测量的 Akasa 版本：",
     guarantee: "持久会话中已确认的消息在崩溃后不丢失",
     yes: "是",
@@ -38,13 +40,13 @@ function costCells({ cells }: SummaryRow): string[] {
     cost === best && cost < Infinity ? `**${shortNumber(cost)}**` : shortNumber(cost),
   );
   const ratio = shortNumber(bestPeer < Infinity ? own / bestPeer : undefined);
-  return [...shown, ratio, latencyCell(cells)];
+  return [...shown, ratio, latencyCell(cells, "latency_p50_us"), latencyCell(cells, "latency_p99_us")];
 }
 
 /** Only a fixed message rate has a meaningful latency. At saturation, latency is the time in queues. */
-function latencyCell(cells: SummaryRow["cells"]): string {
+function latencyCell(cells: SummaryRow["cells"], field: string): string {
   if (cells[0]?.result.median["offered"] === undefined) return "-";
-  const [own, ...others] = cells.map((cell) => cell?.result.median["latency_p50_us"] ?? Infinity);
+  const [own, ...others] = cells.map((cell) => cell?.result.median[field] ?? Infinity);
   return `${shortNumber(own)} / ${shortNumber(Math.min(...others))}`;
 }
 
@@ -61,11 +63,11 @@ function versionsOf(rows: readonly SummaryRow[]): string {
 
 /** The table of CPU times: each broker's cost with the lowest in bold, and what each broker guarantees. */
 export function writeCosts(rows: readonly SummaryRow[], language: Language): string {
-  const { workload, ratio, latency, version, guarantee, yes, no } = texts[language];
+  const { workload, ratio, latency, tail, version, guarantee, yes, no } = texts[language];
   const guarantees = summaryPeers.map(({ name }) => (name === "akasa" ? yes : no));
   const table = markdownTable(
-    [workload, ...summaryPeers.map(({ title }) => title), ratio, latency],
-    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", ""]],
+    [workload, ...summaryPeers.map(({ title }) => title), ratio, latency, tail],
+    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, "", "", ""]],
   );
   return `${table}\n${version}${versionsOf(rows)}\n`;
 }

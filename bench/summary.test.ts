@@ -25,21 +25,21 @@ test("the table marks a peer that is ahead of Akasa, and compares Akasa with tha
   const results = Object.entries({ akasa: 3, mosquitto: 20, flashmq: 2 });
   assert.equal(
     figures(...results.map(([peer, cpu_us]) => resultOf(peer, { cpu_us }))),
-    "3.00 | 20.0 | **2.00** | 1.50 | -",
+    "3.00 | 20.0 | **2.00** | 1.50 | - | -",
   );
 });
 
 test("the table omits a result with lost messages and a result from an earlier invocation", () => {
   const lossy = resultOf("flashmq", { cpu_us: 1, lost: 1 });
   const earlier = resultOf("mosquitto", { cpu_us: 1 }, "2026-01-01T00:00:00Z");
-  assert.equal(figures(resultOf("akasa", { cpu_us: 3 }), lossy, earlier), "**3.00** | - | - | - | -");
+  assert.equal(figures(resultOf("akasa", { cpu_us: 3 }), lossy, earlier), "**3.00** | - | - | - | - | -");
 });
 
-test("a workload with a fixed rate shows the median latency of Akasa and of the quickest peer", () => {
+test("a workload with a fixed rate shows the median and p99 latency of Akasa and of the quickest peer", () => {
   const results = Object.entries({ akasa: 90, mosquitto: 70, flashmq: 80 });
-  const fixedRate = { cpu_us: 1, offered: 1 };
+  const fixedRate = { cpu_us: 1, offered: 1, latency_p99_us: 200 };
   const shown = figures(...results.map(([peer, latency_p50_us]) => resultOf(peer, { ...fixedRate, latency_p50_us })));
-  assert.match(shown ?? "", / 90\.0 \/ 70\.0$/);
+  assert.match(shown ?? "", / 90\.0 \/ 70\.0 \| 200 \/ 200$/);
 });
 
 test("the table names the measured version, and each row that has another version", () => {
