@@ -130,7 +130,9 @@ export class DurableQueue {
   save(): StoredPart {
     const { session, lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes } = this;
     const sums = { lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes };
-    return { session, ...sums, expirySeconds: this.expirySeconds, hasWill: this.hasWill, isUnsettled: this.#unsettled };
+    // A pending read may still wait for the commit.
+    const isUnsettled = this.#unsettled || this.loading;
+    return { session, ...sums, expirySeconds: this.expirySeconds, hasWill: this.hasWill, isUnsettled };
   }
 
   /** The sequence number after which a restarted process may continue. */

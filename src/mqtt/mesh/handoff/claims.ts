@@ -206,7 +206,7 @@ export class Claims {
 
   /** Handles a claim from another shard. */
   #claimed(from: number, claim: RemoteClaim): void {
-    const { sessions, links, pauses, loop } = this.#mesh;
+    const { sessions, links, pauses, loop, journal } = this.#mesh;
     const { clientId, timestamp, cleanStart, claimant } = claim;
     // The claiming shard may have crashed while its claim was queued here.
     const link = links.get(from);
@@ -230,6 +230,9 @@ export class Claims {
       else this.#after(active, retry);
       return active instanceof OwnClaim ? active.supersede() : undefined;
     }
+    // Only this shard learns if the session loses against another in the log, so the session cannot move before that.
+    const isUndecided = journal.isReplicated === true && !journal.isSafe(session?.durable?.begunAt ?? 0);
+    if (isUndecided && !cleanStart) return void journal.settled().then(retry);
     // The new connection of a stored session waits for this shard, however late the claim is.
     const isLate = pauses.isLate(link) && session?.persistent !== true;
     // The claim may have overtaken the old connection's last messages and its DISCONNECT.
