@@ -30,6 +30,7 @@ const usage = `npm run bench -- [options]
   --warmup N        seconds of load before the measured time, for every peer; implies --no-record
   --built           run the build of Akasa (npm run build) instead of its sources, unless the sources are newer
   --fsync-milliseconds N  add this time to each fsync, like a slower disk; implies --no-record
+  --all-cores       let the brokers also use the core of the load generator; implies --no-record
   --no-record       do not append to bench/results.ndjson
   --list            list the workloads and exit
 `;
@@ -63,6 +64,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
       warmup: { type: "string" },
       "fsync-milliseconds": { type: "string" },
       record: { type: "boolean", default: true },
+      "all-cores": { type: "boolean", default: false },
       built: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
@@ -78,7 +80,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
     ...values.peers.split(",").map((name) => (values.built ? asBuilt(selectPeer(name)) : selectPeer(name))),
     ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
     ...values.peer.map(namedPeer),
-  ];
+  ].map((peer) => (values["all-cores"] ? { ...peer, onAllCores: true } : peer));
   const fsync = values["fsync-milliseconds"];
   const warmup = values.warmup === undefined ? null : { warmup: positive(values.warmup, "warmup") * 1000 };
   return {
@@ -86,6 +88,6 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
     peers: fsync === undefined ? chosen : chosen.map((peer) => onSlowDisk(peer, positive(fsync, "fsync-milliseconds"))),
     repeat: Math.ceil(positive(values.repeat, "repeat")),
     seconds: positive(values.seconds, "seconds"),
-    record: values.record && fsync === undefined && warmup === null,
+    record: values.record && fsync === undefined && warmup === null && !values["all-cores"],
   };
 }
