@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { workedMilliseconds } from "../../../test/kit/thread-work.ts";
 import { hashOf, type Linked, LinkedTable } from "./linked-table.ts";
 
 interface Entry extends Linked<Entry> {
@@ -77,11 +76,17 @@ test("a table holds what a Map would hold while it grows and shrinks, even if th
 
 test("keys with equal hashes, as a hostile client chooses them, are found as fast as others", () => {
   const count = 30_000;
-  const pair = new Pair(() => 7);
-  const before = workedMilliseconds();
-  for (let number = 0; number < count; number++) pair.add(number);
-  for (let number = 0; number < count; number++) pair.delete(number);
-  // One chain of all would be walked 900 million steps: several seconds.
-  assert.ok(workedMilliseconds() - before < 1500);
-  assert.equal(pair.table.size, 0);
+  const table = new LinkedTable<Entry>(keyOf);
+  let steps = 0;
+  const counting: ProxyHandler<Entry> = {
+    get(entry, name: keyof Entry) {
+      // One chain of all would be walked 900 million steps.
+      if (name === "next") assert.ok(++steps < 100 * count, "the chains stay short");
+      return entry[name];
+    },
+  };
+  const entries = Array.from({ length: count }, (_, key) => new Proxy({ key: `${key}`, hash: 7, next: null }, counting));
+  for (const entry of entries) table.add(entry);
+  for (const entry of entries) assert.equal(table.delete(entry), true);
+  assert.equal(table.size, 0);
 });
