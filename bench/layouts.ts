@@ -170,7 +170,7 @@ function print(fields: object): void {
   process.stdout.write(`${JSON.stringify(fields)}\n`);
 }
 
-/** Each run has new servers, because the sessions and retained messages of an earlier run would add to its load. */
+/** Each run has new servers, because the retained messages of an earlier run would break its sequence checks. */
 async function run(name: string, rate: number): Promise<Measurement | null> {
   await using stack = new AsyncDisposableStack();
   try {
