@@ -85,7 +85,10 @@ test("keys with equal hashes, as a hostile client chooses them, are found as fas
       return entry[name];
     },
   };
-  const entries = Array.from({ length: count }, (_, key) => new Proxy({ key: `${key}`, hash: 7, next: null }, counting));
+  const entries = Array.from(
+    { length: count },
+    (_, key) => new Proxy({ key: `${key}`, hash: 7, next: null }, counting),
+  );
   for (const entry of entries) table.add(entry);
   for (const entry of entries) assert.equal(table.delete(entry), true);
   assert.equal(table.size, 0);
