@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, it } from "node:test";
+import { after, it, type TestContext } from "node:test";
 
 import { type Clock, createBroker, rule, systemClock } from "../../src/mod.ts";
+import { TaskWorker } from "../../src/foundation/async/mod.ts";
 import { previousOf, silentLogger } from "../../src/foundation/base/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { akasa, fileOf, fixtures, start } from "./model-broker.ts";
@@ -137,9 +138,16 @@ it("on_error: pass excuses a failed change, but no failure of the model before i
   assert.deepEqual(await broker.next(), [10]);
 });
 
-it("a model that hangs or exhausts its memory fails one message, and costs other rules none", async () => {
+it("a model that hangs or exhausts its memory fails one message, and costs other rules none", async (t) => {
+  // The test ends the model's time, of which 59 s remain when its neighbors leave the thread.
+  const timeout = Promise.withResolvers<() => void>();
+  const wait = systemClock.after.bind(systemClock);
+  t.mock.method(systemClock, "after", (delay: number, run: () => void) => {
+    if (delay === 59_000) timeout.resolve(run);
+    return wait(delay, run);
+  });
   await using broker = await start({
-    loop: { timeout_milliseconds: 1500 },
+    loop: { timeout_milliseconds: 60_000 },
     allocate: { memory_mb: 64 },
     double: {},
   });
@@ -149,16 +157,15 @@ it("a model that hangs or exhausts its memory fails one message, and costs other
   const hanging = culprit.publishAcked("loop", "1000000000000");
   assert.deepEqual(await Promise.race([hanging, broker.burst("allocate", [[10]])]), [0]);
   // This neighbor shares the runtime that hangs.
-  assert.deepEqual(
-    await broker.burst("double", [
-      [1, 2],
-      [3, 4],
-    ]),
-    [
-      [2, 4],
-      [6, 8],
-    ],
-  );
+  const doubled = broker.burst("double", [
+    [1, 2],
+    [3, 4],
+  ]);
+  void timeout.promise.then((expire) => expire());
+  assert.deepEqual(await doubled, [
+    [2, 4],
+    [6, 8],
+  ]);
   assert.equal((await hanging).reasonCode, 0x83);
   assert.match((await broker.report("loop"))?.problem ?? "", /time limit.*timeout_milliseconds/);
   assert.equal((await culprit.publishAcked("allocate", "[50000000]")).reasonCode, 0x83);
@@ -377,44 +384,56 @@ it("small models and their uploads start no further thread", async (t) => {
   assert.equal(onWorker.mock.callCount(), 0);
 });
 
-/** Starts a broker whose wait for its model is over immediately. */
-async function startImpatiently(model: string, more: object = {}) {
+/** Starts a broker whose wait for its model is over immediately. The thread gets the model only after `load()`. */
+async function startImpatiently(t: TestContext, name: string, more: object = {}) {
+  // The model of a known file could still be loaded from an earlier test.
+  const model = join(temporaryFolder("late-model"), "model.onnx");
+  copyFileSync(fileOf(name), model);
+  const { promise: mayLoad, resolve: load } = Promise.withResolvers<void>();
+  t.after(() => load());
+  const send = TaskWorker.prototype.run;
+  t.mock.method(TaskWorker.prototype, "run", async function hold(this: TaskWorker<unknown, unknown>, task: unknown) {
+    await mayLoad;
+    return send.call(this, task);
+  });
   const clock: Clock = { ...systemClock, after: (delay, run) => systemClock.after(delay === 3000 ? 0 : delay, run) };
   const hooks = [
     { module: "akasa:rule", options: { filter: "scored", model, input: "payload", select: "output", ...more } },
   ];
   const broker = createBroker({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, hooks }, { clock, logger: silentLogger });
   await broker.start();
-  return Object.assign(broker, { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 });
+  return Object.assign(broker, { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0, model, load });
 }
 
-it("while a model loads, the broker serves other topics, and the messages of its rule wait in order", async () => {
-  await using broker = await startImpatiently(fileOf("double"));
+it("while a model loads, the broker serves other topics, and the messages of its rule wait in order", async (t) => {
+  await using broker = await startImpatiently(t, "double");
   assert.equal((await broker.call("rules", null))[0]?.model, null);
   await using device = await MqttJs.connected(broker, 4);
   await using bystander = await MqttJs.connected(broker, 5);
   await bystander.client.subscribeAsync("+");
   for (const payload of ["[1,1]", "[2,2]"]) device.client.publish("scored", payload, { qos: 1 });
   bystander.client.publish("other", "first");
+  assert.equal((await bystander.next()).text, "first");
+  broker.load();
   assert.deepEqual(
-    (await bystander.receive(3)).map(({ text }) => text),
-    ["first", "[2,2]", "[4,4]"],
+    (await bystander.receive(2)).map(({ text }) => text),
+    ["[2,2]", "[4,4]"],
   );
 });
 
-it("a model that fails after the start refuses its messages until a reload finds a valid file", async () => {
-  const model = join(temporaryFolder("late-model"), "model.onnx");
-  copyFileSync(fileOf("external-data"), model);
-  await using broker = await startImpatiently(model);
+it("a model that fails after the start refuses its messages until a reload finds a valid file", async (t) => {
+  await using broker = await startImpatiently(t, "external-data");
+  broker.load();
   await using device = await MqttJs.connected(broker, 5);
   await assert.rejects(device.client.publishAsync("scored", "[1,1]", { qos: 1 }), { code: 0x83 });
-  copyFileSync(fileOf("double"), model);
+  copyFileSync(fileOf("double"), broker.model);
   await broker.reload();
   await device.client.publishAsync("scored", "[1,1]", { qos: 1 });
 });
 
-it("a rule with on_error: pass delivers its messages although its model has failed after the start", async () => {
-  await using broker = await startImpatiently(fileOf("external-data"), { on_error: "pass" });
+it("a rule with on_error: pass delivers its messages although its model has failed after the start", async (t) => {
+  await using broker = await startImpatiently(t, "external-data", { on_error: "pass" });
+  broker.load();
   await using device = await MqttJs.connected(broker, 4);
   await device.client.subscribeAsync("scored");
   device.client.publish("scored", "[1,1]");
