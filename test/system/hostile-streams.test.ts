@@ -5,6 +5,7 @@ import { SeededRandom } from "../../src/foundation/base/mod.ts";
 import { malformedPackets } from "../fixtures/codec/vectors/malformed.ts";
 import { packetVectors } from "../fixtures/codec/vectors/packets.ts";
 import { packets, RawClient, type Version } from "../kit/mod.ts";
+import { closed } from "./closed.ts";
 import { versions } from "./protocol-versions.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -51,10 +52,9 @@ const connected =
 async function attack({ host, port }: RunningBroker, stream: Buffer, random: SeededRandom): Promise<void> {
   const socket = net.connect({ host, port, noDelay: true });
   // The broker may end it at any time; that is what it is for.
-  socket.on("error", () => {});
+  const ended = closed(socket);
   await once(socket, "connect");
   socket.resume();
-  const closed = once(socket, "close");
   for (let at = 0; at < stream.length && !socket.destroyed;) {
     const end = Math.min(stream.length, at + 1 + random.below(600));
     const piece = stream.subarray(at, end);
@@ -68,7 +68,7 @@ async function attack({ host, port }: RunningBroker, stream: Buffer, random: See
   else if (way === 1) socket.destroy();
   else socket.end();
   // A connection that is half closed the broker closes in its turn.
-  await closed;
+  await ended;
 }
 
 const makers: readonly (readonly [string, StreamMaker])[] = [

@@ -30,14 +30,11 @@ for (const version of [3, 4, 5] as const satisfies readonly Version[]) {
       const large = "x".repeat(200_000);
       for (const [index, { client }] of clients.entries()) {
         await client.publishAsync(`all/${index}`, `${index}${large}`, { qos: 2 });
-      }
-      for (const client of clients) {
-        const texts = [];
-        for (let count = 0; count < clients.length; count++) texts.push((await client.next()).text);
-        assert.deepEqual(
-          texts.map((text) => [text[0], text.length]),
-          clients.map((_, index) => [`${index}`, large.length + 1]),
-        );
+        // Messages of different clients have no order across shards.
+        for (const reader of clients) {
+          const { text } = await reader.next();
+          assert.deepEqual([text[0], text.length], [`${index}`, large.length + 1]);
+        }
       }
     },
   );

@@ -126,17 +126,24 @@ for (const version of versions) {
   });
 
   scenario(`MQTT.js keeps an idle connection alive with its pings (${name})`, async () => {
-    await using broker = await startTestBroker();
-    // With one second a pause of half a second would end it.
-    await using client = await MqttJs.connected(broker, version, { keepalive: 2 });
-    const pongs = Promise.withResolvers<void>();
-    let count = 0;
-    client.client.on("packetreceive", (packet) => {
-      if (packet.cmd === "pingresp") count += 1;
-      if (count === 2) pongs.resolve();
-    });
-    client.client.on("close", () => pongs.reject(new Error("the broker closed the connection")));
-    await pongs.promise;
+    await using broker = await startTestBroker({}, { manualClock: true });
+    // MQTT.js has an interval of half its Keep Alive, which the test runs in step with the broker's clock.
+    let tick = (): void => {};
+    const set = (run: unknown): number => {
+      tick = run as typeof tick;
+      return 1;
+    };
+    const timerVariant = { set, clear: () => {} };
+    await using client = await MqttJs.connected(broker, version, { keepalive: 2, timerVariant });
+    const closed = client.closed().then(() => "closed");
+    for (let pings = 0; pings < 2; pings++) {
+      const response = new Promise((resolve) => void client.client.once("packetreceive", ({ cmd }) => resolve(cmd)));
+      for (let second = 0; second < 2; second++) {
+        await broker.advance(1000);
+        tick();
+      }
+      assert.equal(await Promise.race([closed, response]), "pingresp");
+    }
     assert.ok(client.client.connected);
   });
 }

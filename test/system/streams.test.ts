@@ -195,8 +195,15 @@ describe("a stream", () => {
         const worker = await subscribed(broker, "$stream/telemetry", persistent("worker", window));
         for (const filter of ["$share/pool/job", "own"]) await worker.subscribe(filter, { qos: 1 });
         const messages = topics.flatMap((topic) => numbers(0, 200).map(() => [topic, topic] as const));
-        await publishAll(await RawClient.connected(broker, 5), messages);
-        const early = (await payloads(worker, messages.length)).slice(0, 190);
+        const publisher = await RawClient.connected(broker, 5);
+        await publishAll(publisher, messages);
+        const early: string[] = [];
+        while (early.length < 190) {
+          early.push(...(await payloads(worker, 10)));
+          // Only the stream needs reads. Waiting for a commit keeps the others from outrunning a stalled store thread.
+          await publisher.publishAcked("commit", String(early.length), { retain: true });
+        }
+        await payloads(worker, messages.length - early.length);
         for (const topic of topics) assert.ok(early.filter((text) => text === topic).length > 5, early.join());
       });
 

@@ -7,7 +7,8 @@ import { it } from "node:test";
 import { hashSync } from "bcryptjs";
 import type { ConfigSettings } from "../../src/foundation/config/mod.ts";
 import { Mariadb } from "../kit/mariadb.ts";
-import { RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { RawClient, startTestBroker, type Target, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { Postgresql } from "../kit/postgresql.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -105,23 +106,20 @@ async function checkIdentity(site: Site, password_query: string, spellings: read
 async function checkHang(site: Site): Promise<void> {
   const authenticators = [site.authenticator({ timeout_milliseconds: 300 }), { name: "open", anyone: {} }];
   const listeners = { mqtt: { addr: "127.0.0.1:0", authenticators: [...Object.keys(site.authenticator()), "open"] } };
-  await using broker = await startRunningBroker({
-    auth: { enable: true },
-    authenticators,
-    listeners,
-    temporary_refusals: "reason_code",
-  });
+  await using broker = await startTestBroker(
+    { auth: { enable: true }, authenticators, listeners, temporary_refusals: "reason_code" },
+    { manualClock: true },
+  );
   await site.hang(true);
   try {
-    const codes = await Promise.all(Array.from({ length: 12 }, () => codeFor(broker, "ann")));
-    assert.deepEqual(new Set(codes), new Set([0x88]));
+    const codes = Promise.all(Array.from({ length: 12 }, () => codeFor(broker, "ann")));
+    while (!Array.isArray(await Promise.race([codes, pollInterval()]))) await broker.advance(10);
+    assert.deepEqual(new Set(await codes), new Set([0x88]));
   } finally {
     await site.hang(false);
   }
-  // The short timeout can also expire on a busy machine.
-  let code: number | "closed" = 0x88;
-  for (let attempt = 0; attempt < 100 && code === 0x88; attempt++) code = await codeFor(broker, "ann");
-  assert.equal(code, 0);
+  // The clock stands still now, because a new connection can take longer than the short timeout.
+  assert.equal(await codeFor(broker, "ann"), 0);
 }
 
 async function checkSite(site: Site): Promise<void> {
