@@ -49,8 +49,8 @@ export interface CountingHooks extends Hooks {
   ready(): Promise<void>;
   /** Logs every failure from now on, not only the first. Before the start, also makes a model log its tensors. */
   reportAll(): void;
-  /** Returns the current status, and samples an upcoming message for the next report. */
-  report(): RuleReport;
+  /** Returns the current status. Unless `keepsSample` is set, it takes the sampled output and requests the next. */
+  report(options?: { readonly keepsSample: boolean } | null): RuleReport;
   /** Returns the latest input messages, and starts sampling for the next call. */
   samples(): readonly TrialMessage[];
   /** Replaces one of the rule's files. @throws AkasaError if that fails, in which case nothing has changed */

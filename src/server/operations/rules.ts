@@ -17,9 +17,15 @@ export interface ChangeRuleArgs {
   readonly change: RuleChange;
 }
 
+/** Options of {@link readRules}. */
+export interface ReadRulesArgs {
+  /** A sampled output is reported only once. A caller that does not show it must leave it for the next caller. */
+  readonly keepsSample: boolean;
+}
+
 /** Returns this shard's rule reports. */
-export function readRules({ context }: OperationShard): readonly RuleReport[] {
-  return context.dependencies.hooks.modules.flatMap(({ hooks }) => (isRuleHooks(hooks) ? [hooks.report()] : []));
+export function readRules({ context }: OperationShard, args: ReadRulesArgs | null): readonly RuleReport[] {
+  return context.dependencies.hooks.modules.flatMap(({ hooks }) => (isRuleHooks(hooks) ? [hooks.report(args)] : []));
 }
 
 /** Merges the shards' reports. All shards have the same rules but see different messages. */

@@ -120,6 +120,7 @@ import {
   previewRule,
   type PreviewRuleArgs,
   readRules,
+  type ReadRulesArgs,
   type RuleDraft,
   tryRule,
   type TryRuleArgs,
@@ -314,7 +315,7 @@ export interface Operations extends TenantOperations {
   /** Waits briefly until the connected subscribers of these topics have room in their queues. */
   readonly awaitRoom: Operation<RoomArgs, Room, RoomReport>;
   /** Returns the status of all rules (`akasa:rule`). */
-  readonly rules: Operation<null, readonly RuleReport[], readonly RuleReport[]>;
+  readonly rules: Operation<ReadRulesArgs | null, readonly RuleReport[], readonly RuleReport[]>;
   /** Replaces a rule's file. Returns an error message, "" on success, or null if the rule does not exist. */
   readonly changeRule: Single<ChangeRuleArgs, string | null>;
   /** Validates a change to a rule's file, for a cluster to commit. Returns null if the rule does not exist. */

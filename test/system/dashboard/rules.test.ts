@@ -22,6 +22,8 @@ scenario("the dashboard shows what a rule does, and goes back to its version fro
   await page.getByRole("link", { name: "hot" }).click();
   const client = await RawClient.connected(api.admin, 5);
   await client.publishAcked("r", "50");
+  // The pane reads the rule's file at any time, which must not use up the sample.
+  for (const part of ["definition", "expressions"]) assert.equal((await api.request(`/rules/hot/${part}`)).status, 200);
   await page.getByText("r 50").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
   await page.getByRole("button", { name: "Roll back" }).click();

@@ -164,7 +164,7 @@ export function ruleKind(dependencies: Dependencies): ModuleOwnerKind {
     withShadow: (values, shadow) =>
       ("wasm" in values || "model" in values) && !("shadow" in values) ? { ...values, shadow } : null,
     async fileOf(name) {
-      const running = (await broker.call("rules", null)).find((rule) => rule.name === name);
+      const running = (await broker.call("rules", { keepsSample: true })).find((rule) => rule.name === name);
       if (running?.file?.isText === true) {
         const path = localRulePath(dependencies.control?.current, name, running.file.path);
         return readDefinitionFile(`rules-dir/${name}`, path);

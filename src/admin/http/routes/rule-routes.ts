@@ -211,7 +211,7 @@ const draftBytesMax = 2 * textBytesMax;
 function addExpressionRoutes(api: FastifyInstance, broker: Broker, control: ConfigControl | null): void {
   api.addSchema(Draft);
   const fileOf = async (name: string): Promise<string> => {
-    const found = (await broker.call("rules", null)).find((rule) => rule.name === name);
+    const found = (await broker.call("rules", { keepsSample: true })).find((rule) => rule.name === name);
     if (found === undefined) throw new Problem("rule-not-found", `no rule named ${name}`);
     if (found.file?.isText === true) return localRulePath(control?.current, name, found.file.path);
     throw new Problem("rule-unchanged", `the rule ${name} is not configured with an expression file`);

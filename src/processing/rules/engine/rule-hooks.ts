@@ -242,7 +242,7 @@ export class RuleHooks implements CountingHooks {
     return this.#samples.take();
   }
 
-  report(): RuleReport {
+  report(options?: { readonly keepsSample: boolean } | null): RuleReport {
     const rule = this.#rule;
     const dataFile = rule.guest?.dataFile;
     const model = this.#background?.isLoaded === false ? null : (this.#version.gate?.model ?? null);
@@ -265,7 +265,7 @@ export class RuleHooks implements CountingHooks {
       comparison: this.#version.shadow?.read() ?? null,
       counts: { ...this.#counts },
       problem: this.#background?.problem ?? this.#notes.problem,
-      last: this.#notes.take(),
+      last: options?.keepsSample === true ? null : this.#notes.take(),
     };
   }
 
