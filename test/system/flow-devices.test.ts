@@ -37,9 +37,10 @@ scenario(
     const files = filesOf(guideBlocks(page, "yaml").map((yaml) => yaml.replace('"http://127.0.0.1:8086"', login)));
     const url = `postgres://akasa@127.0.0.1:${postgresql.port}/postgres`;
     const environment = ["env", "TZ=America/Los_Angeles", `DATABASE_URL=${url}`];
+    // The broker derives times from a monotonic clock, so an arrival can seem slightly earlier than its PUBLISH.
+    const started = new Date();
     await using akasa = await startAkasaProcess(`flows_dir: ${join(folderWith(files), "flows")}\n`, environment);
     await using client = await MqttJs.connected(akasa, 4);
-    const started = new Date();
     for (const [topic, payload] of deviceSamples.flatMap(({ messages }) => messages)) {
       await client.client.publishAsync(topic, payloadOf(payload), { qos: 1, retain: true });
     }

@@ -95,9 +95,12 @@ class Publisher {
   }
 }
 
-async function numbersIn(mariadb: Mariadb, expected: number): Promise<number[]> {
+/** Waits for `expected` rows with a number of at least `first`, and returns the numbers of all rows. */
+async function numbersIn(mariadb: Mariadb, expected: number, first = 0): Promise<number[]> {
   for (;;) {
-    const [row] = await mariadb.query("SELECT COUNT(*) AS count, SLEEP(0.05) FROM plant.readings");
+    const [row] = await mariadb.query(
+      `SELECT COUNT(*) AS count, SLEEP(0.05) FROM plant.readings WHERE number >= ${first}`,
+    );
     if (Number(row?.["count"]) >= expected) break;
   }
   const rows = await mariadb.query("SELECT number FROM plant.readings ORDER BY id");
@@ -153,7 +156,8 @@ describe("a flow to MariaDB", () => {
         acknowledged.push(...publisher.acknowledged);
       }
       await broker.line(/flow started/);
-      const rows = await numbersIn(mariadb, acknowledged.length);
+      // The total is unknown, because the killed broker may have stored messages that it did not acknowledge.
+      const rows = await numbersIn(mariadb, 500, 100_000);
       assert.deepEqual(rows, [...new Set(rows)], "each is there once");
       assert.deepEqual(
         rows,

@@ -40,7 +40,7 @@ scenario(
     const readers: RawClient[] = [];
     for (let number = 0; number < 999; number += 1) {
       const reader = await RawClient.connected(broker, number % 2 === 0 ? 4 : 5);
-      await reader.subscribe("load/small");
+      await reader.subscribe("+/small");
       readers.push(reader);
     }
     const publisher = await RawClient.connected(broker, 5);
@@ -50,16 +50,18 @@ scenario(
       for (let count = 0; count < 20; count += 1) publisher.publish("load/large", block);
       await publisher.ping();
     }
+    // PINGRESP says nothing about other shards. A shard has counted its drops when its readers have a later message.
+    publisher.publish("fence/small", "");
+    for (const reader of readers) await reader.next("publish");
     const before = await dropped(broker, "slow_consumer");
     const count = 30;
     for (let number = 0; number < count; number += 1) publisher.publish("load/small", `${number}`);
-    await publisher.ping();
-    assert.equal((await dropped(broker, "slow_consumer")) - before, count);
     for (const reader of readers) {
       for (let number = 0; number < count; number += 1) {
         assert.equal((await reader.next("publish")).payload.toString(), `${number}`);
       }
     }
+    assert.equal((await dropped(broker, "slow_consumer")) - before, count);
     // It is slow, not gone: when it reads again it gets what was on its way, and new messages.
     frozen.resumeReading();
     // PINGRESP passes the messages that wait.

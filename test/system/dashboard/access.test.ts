@@ -186,6 +186,7 @@ scenario(
     const { page } = dashboard;
     await logIn(page, site.keys.admin);
     await goTo(page, "Access");
+    await page.getByRole("rowheader", { name: "meter-0" }).waitFor();
     await page.getByLabel("Certificate expiry").selectOption("true");
     await page.getByRole("rowheader", { name: "meter-0" }).waitFor({ state: "detached" });
     await page.getByRole("row", { name: "meter-7" }).locator("time").waitFor();

@@ -11,9 +11,10 @@ scenario("the Nodes page reports a failed request, and retries it", async () => 
   await using dashboard = await browser.open(`${api.admin.url}/#/nodes`);
   const { page } = dashboard;
   const detail = "the broker is busy";
-  await page.route("**/api/v1/node", (route) => route.fulfill({ status: 503, json: { detail } }), { times: 1 });
+  await page.route("**/api/v1/node", (route) => route.fulfill({ status: 503, json: { detail } }));
   await logIn(page, api.keys.admin);
   await page.getByRole("alert").getByText(detail).waitFor();
+  await page.unroute("**/api/v1/node");
   await page.getByText("This broker is not part of a cluster.").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
 });
