@@ -70,7 +70,7 @@ test("a table holds what a Map would hold while it grows and shrinks, even if th
       }
       pair.check(Array.from({ length: 4500 }, (_, number) => number));
     }),
-    { numRuns: 100 },
+    { seed: 1, numRuns: 100 },
   );
 });
 

@@ -39,7 +39,7 @@ test("it holds what a Map would hold, whatever its size", () => {
       assert.equal(entries.length, model.size);
       assert.deepEqual(new Map(entries), model);
     }),
-    { numRuns: 100 },
+    { seed: 1, numRuns: 100 },
   );
 });
 
@@ -61,7 +61,7 @@ test("a walk meets once what stays, though entries come and go meanwhile", () =>
       }
       for (const key of staying) assert.equal(met.get(key), 1, key);
     }),
-    { numRuns: 100 },
+    { seed: 1, numRuns: 100 },
   );
 });
 
@@ -97,7 +97,7 @@ test("a walk from page to page meets once what stays, though entries come and go
       } while (key !== null);
       for (const each of staying) assert.equal(met.get(each) ?? 0, Number(each.slice(4)) % 7 === 3 ? 0 : 1, each);
     }),
-    { numRuns: 20 },
+    { seed: 1, numRuns: 20 },
   );
 });
 

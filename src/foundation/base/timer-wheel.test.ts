@@ -187,6 +187,7 @@ function checkAgainstModel(start: number, steps: readonly Step[]): void {
 
 test("any history of scheduling, cancelling and waiting fires what a plain list of times would", () => {
   fc.assert(fc.property(fc.nat(1_000_000), fc.array(arbitraryStep, { maxLength: 60 }), checkAgainstModel), {
+    seed: 1,
     numRuns: 1000,
   });
 });

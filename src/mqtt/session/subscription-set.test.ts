@@ -38,6 +38,6 @@ test("a set finds what was added and not deleted, few or many, shared or not", (
         assert.deepEqual([set.hasShared, new Set(set.shared)], [shared.size > 0, shared]);
       }
     }),
-    { numRuns: 300 },
+    { seed: 1, numRuns: 300 },
   );
 });

@@ -218,7 +218,7 @@ describe("export and import", () => {
         await importLines(folder.path("two"), exportLines(folder.path("one")));
         assert.deepEqual(await exported(folder.path("two")), [head, session("a"), ...queued]);
       }),
-      { numRuns: 15 },
+      { seed: 1, numRuns: 15 },
     );
   });
 

@@ -267,5 +267,5 @@ test("in any history, a ticket completes only when each of its messages is store
     assert.ok(journal.log.promised <= journal.committed);
     assert.deepEqual([...store.keys(KeySpace.queued), ...store.keys(KeySpace.body)], []);
   });
-  fc.assert(check, { numRuns: 200 });
+  fc.assert(check, { seed: 1, numRuns: 200 });
 });

@@ -229,7 +229,7 @@ test("a kept message has every property but alias and expiry, in order, wherever
       assert.deepEqual([kept.aliasAt, kept.expiryAt], [-1, -1]);
       assert.equal(kept.messageExpiryInterval, list.includes(expiry) ? 9 : -1);
     }),
-    { numRuns: 500 },
+    { seed: 1, numRuns: 500 },
   );
 });
 

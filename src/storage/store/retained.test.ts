@@ -235,7 +235,7 @@ test("a filter finds exactly the topics that match it, whatever came and went be
         assert.equal(store.bytes, messageBytes + levels.size * levelBytes);
       },
     ),
-    { numRuns: 1000 },
+    { seed: 1, numRuns: 1000 },
   );
 });
 
@@ -264,7 +264,7 @@ test("a walk meets once whatever stays, though messages come and go between its 
         assert.equal(times, topicMatches(filter as TopicFilter, topicName(topic)) ? 1 : 0, topic);
       }
     }),
-    { numRuns: 1000 },
+    { seed: 1, numRuns: 1000 },
   );
 });
 
@@ -329,7 +329,7 @@ test("a large store returns every field of a message unchanged, and frees its by
       store.delete(name);
       assert.equal(store.bytes, bytes);
     }),
-    { numRuns: 1000 },
+    { seed: 1, numRuns: 1000 },
   );
 });
 

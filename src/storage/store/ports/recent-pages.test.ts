@@ -45,5 +45,5 @@ test("a reader that alternates between memory and the database gets every messag
       assert.ok(expected.length <= limits.entriesMax);
     }
   });
-  fc.assert(check, { numRuns: 300 });
+  fc.assert(check, { seed: 1, numRuns: 300 });
 });
