@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { akasaMain } from "../test/kit/akasa-main.ts";
 import { completion, manualPage, readHelp } from "./release/command-pages.ts";
 
 test("bash completes commands, those below them, and their options", () => {
-  const script = completion("bash");
+  const script = completion("bash", akasaMain);
   const complete = (...words: readonly string[]): string[] => {
     const line = `COMP_WORDS=(${words.map((word) => `"${word}"`).join(" ")}); COMP_CWORD=${words.length - 1}`;
     const program = `${script}\n${line}\n_akasa\nprintf '%s\\n' "\${COMPREPLY[@]}"`;
@@ -33,7 +34,7 @@ test("zsh is offered the same", (context) => {
   const offers = `compdef() {}; compadd() { shift; print -l -- "$@" }; _files() { print files }`;
   const complete = (...words: readonly string[]): string[] => {
     const line = `words=(${words.map((word) => `"${word}"`).join(" ")}); CURRENT=${words.length}`;
-    const program = `${offers}\n${completion("zsh")}\n${line}\n_akasa`;
+    const program = `${offers}\n${completion("zsh", akasaMain)}\n${line}\n_akasa`;
     return execFileSync("zsh", ["-f", "-c", program], { encoding: "utf8" }).split("\n").filter(Boolean);
   };
   assert.ok(complete("akasa", "expl").includes("explain"));
@@ -48,7 +49,7 @@ test("and so is fish", (context) => {
     context.skip("fish is not installed");
     return;
   }
-  const script = completion("fish");
+  const script = completion("fish", akasaMain);
   const complete = (line: string): string[] => {
     const program = `${script}\ncomplete -C "${line}"`;
     return execFileSync("fish", ["--no-config", "-c", program], { encoding: "utf8" }).split("\n").filter(Boolean);

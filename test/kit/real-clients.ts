@@ -54,6 +54,8 @@ export function mosquittoPasswd(argv: readonly string[], options: RunOptions = {
   return run(locate("/usr/bin/mosquitto_passwd", "mosquitto"), argv, options);
 }
 
+let pahoProbe: Promise<Finished> | undefined;
+
 /** A Python program that may `import paho.mqtt.client`. Debian's Python is meant: others on the machine lack paho. */
 export async function paho(
   program: string,
@@ -61,7 +63,7 @@ export async function paho(
   options: RunOptions = {},
 ): Promise<RealClient> {
   const python = locate("/usr/bin/python3", "python3");
-  const probe = await run(python, ["-c", "import paho.mqtt.client"], options).finished;
+  const probe = await (pahoProbe ??= run(python, ["-c", "import paho.mqtt.client"]).finished);
   if (probe.exitCode !== 0) throw new SkipTest("paho is not installed (Debian package python3-paho-mqtt)");
   return run(python, ["-u", "-c", program, ...argv], options);
 }

@@ -10,6 +10,9 @@ import { isRuleHooks, stopHooks } from "../../mqtt/hooks/mod.ts";
 import { countingModule } from "../../../test/fixtures/rules/counting-module.ts";
 import { textModule } from "../../../test/fixtures/rules/text-module.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
+import { useBuiltThreads } from "../../../test/kit/built-threads.ts";
+
+useBuiltThreads();
 
 function moduleFile(bytes: Uint8Array): string {
   const file = join(temporaryFolder("rule-batches"), "guard.wasm");
