@@ -36,7 +36,6 @@ export { ServerViolation } from "./byte-reader.ts";
 export { collectGarbage, heldBytes } from "./collect-garbage.ts";
 export { freePort, freePorts } from "./free-ports.ts";
 export { closedWithinMilliseconds, type Within } from "./inbox.ts";
-export { leastOf, longestStretch } from "./loop-stretch.ts";
 export { type Mosquitto, startMosquitto } from "./mosquitto.ts";
 export { PacketReader } from "./packet-reader.ts";
 export * as packets from "./packet-writer.ts";
@@ -81,7 +80,7 @@ export { difference31, pitfall, type Standard, statement, type TestBody, trap } 
 export { pingWork, workedMilliseconds } from "./thread-work.ts";
 export { transportUnderTest } from "./transport-under-test.ts";
 export { temporaryFolder } from "./temporary-folder.ts";
-export { TestAuthority, type TestCertificate, type TestCertificateOptions } from "./test-certificates.ts";
+export { needsOpenssl, TestAuthority, type TestCertificate, type TestCertificateOptions } from "./test-certificates.ts";
 export { openStream, type TestListener } from "./test-listener.ts";
 export { uniqueName } from "./unique-name.ts";
 export { lengthPrefixed, propertyBlock, u16, u32, varint } from "./wire-bytes.ts";

@@ -7,6 +7,10 @@ import { temporaryFolder } from "./temporary-folder.ts";
 
 const program = "/usr/bin/openssl";
 const newKey = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"];
+const missing = `${program} is not installed (Debian package openssl)`;
+
+/** The options of a test or suite that creates a {@link TestAuthority}. */
+export const needsOpenssl: { readonly skip: string | false } = { skip: !existsSync(program) && missing };
 
 /** A certificate with its key, as PEM files. */
 export interface TestCertificate {
@@ -36,7 +40,7 @@ export class TestAuthority implements Disposable {
 
   /** `parent` signs its certificate. Throws SkipTest where there is no openssl. */
   constructor(name = "Test Authority", parent: TestAuthority | null = null) {
-    if (!existsSync(program)) throw new SkipTest(`${program} is not installed (Debian package openssl)`);
+    if (!existsSync(program)) throw new SkipTest(missing);
     this.folder = temporaryFolder("certificates");
     this.caFile = join(this.folder, "ca.pem");
     this.#keyFile = join(this.folder, "ca.key");

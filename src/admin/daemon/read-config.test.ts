@@ -3,9 +3,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { leastOf, longestStretch } from "../../../test/kit/loop-stretch.ts";
+import { assertYields } from "../../../test/kit/count-work.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { changesBetween, readConfigInThread } from "./read-config.ts";
+import { useBuiltThreads } from "../../../test/kit/built-threads.ts";
+
+useBuiltThreads();
 
 const file = join(temporaryFolder("read-config"), "akasa.yaml");
 
@@ -22,9 +25,7 @@ test("clients are served while a configuration with thousands of users is read a
   write(3000, "cd".repeat(16), "max_sessions: 7\n");
   let after = before;
   const read = async (): Promise<void> => void (after = await readConfigInThread(file));
-  const longest = await leastOf(() => longestStretch(read), 40);
-  // Milliseconds of work; read here it would take more than 300.
-  assert.ok(longest < 40, `the event loop was busy for ${longest.toFixed(0)} ms at a time`);
+  await assertYields(read);
   assert.deepEqual(changesBetween(before, after), ["max_sessions", "scram_users"]);
   assert.deepEqual(changesBetween(after, after), []);
 });

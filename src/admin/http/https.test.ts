@@ -9,7 +9,7 @@ import { describe, it } from "node:test";
 import { connect as secure, type TLSSocket } from "node:tls";
 import { startTestAdmin, type TestAdmin } from "../../../test/kit/admin-under-test.ts";
 import { startTestApi } from "../../../test/kit/api-under-test.ts";
-import { TestAuthority, type TestCertificate } from "../../../test/kit/mod.ts";
+import { needsOpenssl, TestAuthority, type TestCertificate } from "../../../test/kit/mod.ts";
 import type { LogFields } from "../../foundation/base/mod.ts";
 
 interface Answer {
@@ -31,7 +31,7 @@ function tlsOf({ certFile, keyFile }: TestCertificate): { readonly cert_file: st
 }
 
 describe("listeners.http.tls", () => {
-  it("serves everything over HTTPS, and shows when the certificate ends", async () => {
+  it("serves everything over HTTPS, and shows when the certificate ends", needsOpenssl, async () => {
     using authority = new TestAuthority();
     await using admin = await startTestAdmin({ listeners: { http: { tls: tlsOf(authority.server()) } } });
     const ca = authority.caPem;
@@ -41,7 +41,7 @@ describe("listeners.http.tls", () => {
     assert.match(body, /akasa_handshakes_failed_total\{listener="http",reason="tls"\} 0/);
   });
 
-  it("gives new connections a new certificate", async () => {
+  it("gives new connections a new certificate", needsOpenssl, async () => {
     using authority = new TestAuthority();
     const used = authority.issue("used", { subject: "/CN=old" });
     await using admin = await startTestAdmin({ listeners: { http: { tls: tlsOf(used) } } });
@@ -54,7 +54,7 @@ describe("listeners.http.tls", () => {
     assert.equal((await ask("/health", admin, { rejectUnauthorized })).name, "new");
   });
 
-  it("lets the API be used from other machines, which plain HTTP does not", async () => {
+  it("lets the API be used from other machines, which plain HTTP does not", needsOpenssl, async () => {
     using authority = new TestAuthority();
     // Loopback for the system, but nothing that the configuration knows to be local.
     const addr = "127.1:0";
@@ -65,7 +65,7 @@ describe("listeners.http.tls", () => {
     assert.equal((await ask("/api/v1/node", api.admin, { ca: authority.caPem, headers })).status, 200);
   });
 
-  it("works behind a proxy, whose header comes first and names the client in the log", async () => {
+  it("works behind a proxy, whose header comes first and names the client in the log", needsOpenssl, async () => {
     using authority = new TestAuthority();
     const addresses: unknown[] = [];
     const note = (_message: string, fields?: LogFields): void => void addresses.push(fields?.["address"]);
@@ -108,7 +108,7 @@ describe("a listener on loopback", () => {
 });
 
 for (const scheme of ["HTTP", "HTTPS"]) {
-  it(`readiness is reported over ${scheme} while slow publishers occupy every connection`, async () => {
+  it(`readiness is reported over ${scheme} while slow publishers occupy every connection`, needsOpenssl, async () => {
     using authority = new TestAuthority();
     const tls = scheme === "HTTP" ? null : tlsOf(authority.server());
     await using api = await startTestApi({ listeners: { http: { tls } } }, { manualClock: true });

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HashedNumbers } from "./hashed-numbers.ts";
 import { hashOf } from "./linked-table.ts";
-import { leastOf } from "../../../test/kit/loop-stretch.ts";
-import { workedMilliseconds } from "../../../test/kit/thread-work.ts";
+import { observeReads } from "../../../test/kit/count-work.ts";
 
 test("numbers are found by the text that they were added with, in their order", () => {
   const numbers = new HashedNumbers();
@@ -37,17 +36,14 @@ test("texts with the same hash get each other's numbers", () => {
   for (const text of texts) assert.deepEqual(numbers.of(text), [0, 1]);
 });
 
-test("no number takes long to add, however many there are", async () => {
-  const longest = await leastOf(async () => {
-    const numbers = new HashedNumbers();
-    let [most, last] = [0, workedMilliseconds()];
-    for (let index = 0; index < 1_100_000; index++) {
-      numbers.add(`user${index}`, index);
-      if (index % 1000 !== 999) continue;
-      const now = workedMilliseconds();
-      [most, last] = [Math.max(most, now - last), now];
-    }
-    return most;
-  }, 50);
-  assert.ok(longest < 50, `a thousand took ${longest} ms`);
+test("no number takes long to add, however many there are", () => {
+  let reads = 0;
+  using _ = observeReads(() => reads++);
+  const numbers = new HashedNumbers();
+  for (let index = 0; index < 20_000; index++) {
+    reads = 0;
+    numbers.add(`user${index}`, index);
+    // Without any read, the entries would be objects, which cause long garbage collections.
+    assert.ok(reads > 0 && reads < 200, `number ${index} took ${reads} reads`);
+  }
 });

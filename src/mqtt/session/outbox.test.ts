@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectGarbage } from "../../../test/kit/collect-garbage.ts";
-import { workedMilliseconds } from "../../../test/kit/thread-work.ts";
 import { AssertionError } from "../../foundation/base/mod.ts";
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
 import { type FilterNode, makeSubscription } from "../router/mod.ts";
@@ -67,30 +66,43 @@ test("all 65,535 identifiers can be in flight concurrently, each once", () => {
   assert.equal(outbox.inflight, 0);
 });
 
+/** Allows 100 reads of the ring per message. One search takes tens of thousands. */
+function outboxWithoutSearches(messages: number): Outbox {
+  let reads = 0;
+  const counted = (position: number): number => {
+    if (++reads > 100 * messages) assert.fail("the ring is searched");
+    return position;
+  };
+  return new (class extends Outbox {
+    override state(position: number): OutState {
+      return super.state(counted(position));
+    }
+
+    override packetId(position: number): number {
+      return super.packetId(counted(position));
+    }
+  })();
+}
+
 test("a window of tens of thousands costs no search per message", () => {
-  const outbox = new Outbox();
-  const started = workedMilliseconds();
+  const outbox = outboxWithoutSearches(60_000);
   // Every second one is acknowledged, so the ring has gaps and grows with some: the worst order of things.
   for (let index = 0; index < 30_000; index++) {
     outbox.begin(message, subscription, 1, false);
     const packetId = outbox.begin(message, subscription, 1, false);
     outbox.finish(outbox.find(packetId));
   }
-  const milliseconds = workedMilliseconds() - started;
   assert.equal(outbox.inflight, 30_000);
-  assert.ok(milliseconds < 1500, `${milliseconds} ms for 60,000 messages`);
 });
 
 test("tens of thousands of unacknowledged messages cause no search when the identifiers wrap around", () => {
-  const outbox = new Outbox();
+  const outbox = outboxWithoutSearches(160_000);
   for (let index = 0; index < 30_000; index++) {
     outbox.begin(message, subscription, 1, false);
     pass(outbox, 1);
   }
-  const started = workedMilliseconds();
   pass(outbox, 100_000);
-  const milliseconds = workedMilliseconds() - started;
-  assert.ok(milliseconds < 1500, `${milliseconds} ms for 100,000 messages`);
+  assert.equal(outbox.inflight, 30_000);
 });
 
 test("messages are acknowledged in any order", () => {

@@ -5,7 +5,7 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
 import { after, describe, test } from "node:test";
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls";
-import { TestAuthority } from "../../../test/kit/test-certificates.ts";
+import { needsOpenssl, TestAuthority } from "../../../test/kit/test-certificates.ts";
 import { RecordClient } from "../../../test/kit/tls-records.ts";
 import { Denials, silentLogger } from "../../foundation/base/mod.ts";
 import { openNative, nativeSkipReason } from "../../../test/contract/transport/native-wire.ts";
@@ -26,7 +26,7 @@ interface OpenListener extends AsyncDisposable {
   connect(options?: ConnectionOptions): Promise<TLSSocket>;
 }
 
-describe("TLS of the native addon", { skip: nativeSkipReason("epoll") ?? false }, () => {
+describe("TLS of the native addon", { skip: nativeSkipReason("epoll") ?? needsOpenssl.skip }, () => {
   const authority = new TestAuthority();
   after(() => authority[Symbol.dispose]());
   const tls = tlsSettings(authority);

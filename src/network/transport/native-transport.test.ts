@@ -92,6 +92,11 @@ function awakeMilliseconds(pid: number | undefined): number {
   return (running + queued) / 1e6;
 }
 
+/** Excludes the threads of the compiler and the garbage collector, which wake up at any time. */
+function sleepsOfThisThread(): number {
+  return Number(/^voluntary_ctxt_switches:\s*(\d+)/m.exec(readFileSync("/proc/thread-self/status", "latin1"))?.[1]);
+}
+
 /**
  * Has clients send a byte each and wait for all responses, repeatedly. Returns the number of rounds in which both
  * processes slept for at least `milliseconds`. A busy machine delays them, but does not make them sleep.
@@ -264,13 +269,12 @@ for (const backend of ["epoll", "io_uring"] as const) {
         await owner.until(() => owner.length > received);
         await once(spawn("true"), "exit");
       }
-      // The system counts what wakes any thread of this process, and on a busy machine that is more. A timer that
-      // nobody had stopped would wake it 80 times in each of these periods.
+      // A timer that was not stopped would wake the thread 80 times in each of these periods.
       let wakeUps = Infinity;
       for (let period = 0; period < 20 && wakeUps >= 15; period++) {
-        const before = process.resourceUsage().voluntaryContextSwitches;
+        const before = sleepsOfThisThread();
         await once(spawn("sleep", ["0.2"]), "exit");
-        wakeUps = process.resourceUsage().voluntaryContextSwitches - before;
+        wakeUps = sleepsOfThisThread() - before;
       }
       assert.ok(wakeUps < 15, `${wakeUps} wake-ups`);
     });
@@ -305,8 +309,9 @@ for (const backend of ["epoll", "io_uring"] as const) {
       await using wire = await openSockets(loopback, transport);
       await wire.connect();
       const before = transport.waited;
-      // Something else than the transport ends the wait: another process, which takes some milliseconds.
-      await once(spawn(process.execPath, ["--version"], { stdio: "ignore" }), "exit");
+      // Another process ends the wait, but only after it has found this thread asleep 20 times.
+      const watching = 'for _ in $(seq 20); do until grep -q "^State:.S" /proc/$PPID/status; do :; done; done';
+      await once(spawn("sh", ["-c", watching], { stdio: "ignore" }), "exit");
       const waited = transport.waited - before;
       // With epoll the loop itself waits.
       if (backend === "epoll") assert.equal(waited, 0);

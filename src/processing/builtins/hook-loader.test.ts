@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 
 import { loadHookModules } from "./hook-loader.ts";
 import type { HookBroker, Message } from "../../mqtt/hooks/mod.ts";
-import { leastOf, longestStretch } from "../../../test/kit/loop-stretch.ts";
+import { assertYields } from "../../../test/kit/count-work.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 
 let generation = 0;
@@ -262,6 +262,5 @@ it("clients are served while three hundred rules are loaded", async () => {
       `test-${++generation}`,
     );
   await load(1);
-  const longest = await leastOf(() => longestStretch(() => load(300)), 40);
-  assert.ok(longest < 40, `the event loop was busy for ${longest.toFixed(0)} ms at a time`);
+  await assertYields(() => load(300));
 });

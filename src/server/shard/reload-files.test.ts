@@ -3,7 +3,8 @@ import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { leastOf, longestStretch, temporaryFolder } from "../../../test/kit/mod.ts";
+import { assertYields } from "../../../test/kit/count-work.ts";
+import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { RuleAuthorizer } from "../../security/authorization/mod.ts";
 import { BanList } from "../../mqtt/admission/mod.ts";
 import {
@@ -72,19 +73,6 @@ const tokenOptions = {
   tolerance_seconds: 0,
 } as const;
 
-/** Milliseconds of work: 20 on the machine that this was written on, and some for a slower one. */
-const waitMax = 40;
-
-/** @param change writes other lines than before into the file that `reload` reads */
-async function assertServed(change: () => void, reload: () => Promise<unknown>): Promise<void> {
-  const measure = (): Promise<number> => {
-    change();
-    return longestStretch(reload);
-  };
-  const longest = await leastOf(measure, waitMax);
-  assert.ok(longest < waitMax, `the event loop was busy for ${longest.toFixed(0)} ms at a time`);
-}
-
 describe("clients are served while a file is replaced", () => {
   for (const [what, lineOf, open] of kinds) {
     it(`with 30,000 ${what}`, async () => {
@@ -94,9 +82,8 @@ describe("clients are served while a file is replaced", () => {
       };
       write(0);
       const reader = await open(file);
-      let first = 0;
-      const change = (): void => write((first = 15_000 - first));
-      await assertServed(change, () => reader.reload());
+      write(15_000);
+      await assertYields(() => reader.reload());
       reader.close();
     });
   }
@@ -110,11 +97,8 @@ describe("clients are served while a file is replaced", () => {
     writeFileSync(file, JSON.stringify({ keys: keys.slice(1) }));
     const source = { secret_file: null, keys_file: file, keys_url: null, keys_cache_seconds: 0 };
     const reader = await openJwtAuthenticator({ ...source, ...tokenOptions }, { ...services, limits, counters });
-    const change = (): void => {
-      keys.push(...keys.splice(0, 1));
-      writeFileSync(file, JSON.stringify({ keys }));
-    };
-    await assertServed(change, async () => reader.reload?.());
+    writeFileSync(file, JSON.stringify({ keys }));
+    await assertYields(async () => reader.reload?.());
     reader.close();
   });
 });

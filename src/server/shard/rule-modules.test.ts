@@ -4,12 +4,15 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { silentLogger } from "../../foundation/base/mod.ts";
+import { silentLogger, systemClock } from "../../foundation/base/mod.ts";
 import { rule, type RuleOptions } from "../../processing/builtins/mod.ts";
 import { type Hooks, replaceHooks, stopHooks } from "../../mqtt/hooks/mod.ts";
 import { countingModule } from "../../../test/fixtures/rules/counting-module.ts";
 import { textModule } from "../../../test/fixtures/rules/text-module.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
+import { useBuiltThreads } from "../../../test/kit/built-threads.ts";
+
+useBuiltThreads();
 
 /** The first byte of the payload selects the work: a digit uses that many million units of fuel. */
 const worker = textModule({
@@ -57,23 +60,33 @@ async function start(t: TestContext, options: RuleOptions, earlier: readonly Hoo
   return { broker, subscriber, problems, send, topics };
 }
 
+/** A module reads the clock after every 32,768 units of fuel. Each unit then takes a nanosecond, as on a slow CPU. */
+function timeByFuel(t: TestContext): { readonly milliseconds: number } {
+  const [began, used] = [systemClock.now(), { milliseconds: 0 }];
+  t.mock.method(systemClock, "now", () => began + (used.milliseconds += 0.033));
+  t.mock.method(process, "threadCpuUsage", () => ({ user: used.milliseconds * 1000, system: 0 }));
+  return used;
+}
+
 describe("the default fuel of a rule", () => {
   it("allows occasional expensive messages", async (t) => {
     const { send } = await start(t, { wasm: moduleFile(worker) });
+    timeByFuel(t);
     assert.equal(await send("9000000".repeat(4)), "+".repeat(28));
   });
 
   it("limits the average, however many cheap messages came first", async (t) => {
     const { send } = await start(t, { wasm: moduleFile(worker) });
+    timeByFuel(t);
     assert.equal(await send(`${"0".repeat(20)}990`), `${"+".repeat(21)}-+`);
   });
 
   it("stops an endless loop within milliseconds", async (t) => {
     const { send } = await start(t, { wasm: moduleFile(worker) });
-    const before = process.threadCpuUsage();
+    const used = timeByFuel(t);
     assert.equal(await send("lllllllll0"), "---------+");
-    const milliseconds = process.threadCpuUsage(before).user / 1000 / 9;
-    assert.ok(milliseconds < 20, `${milliseconds} ms of CPU time per message`);
+    const milliseconds = used.milliseconds / 9;
+    assert.ok(milliseconds > 0.5 && milliseconds < 20, `${milliseconds} ms per message`);
   });
 });
 

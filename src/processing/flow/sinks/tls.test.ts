@@ -6,12 +6,12 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { temporaryFolder, TestAuthority } from "../../../../test/kit/mod.ts";
+import { needsOpenssl, temporaryFolder, TestAuthority } from "../../../../test/kit/mod.ts";
 import { withSecrets } from "../../../foundation/outbound/mod.ts";
 import type { Settings } from "../definition/flow-definition.ts";
 import { completeSettings, type SinkType, testConnection } from "./mod.ts";
 
-describe("the tls section of a connection", () => {
+describe("the tls section of a connection", needsOpenssl, () => {
   let authority: TestAuthority;
   let server: Server;
   let port = 0;

@@ -8,10 +8,14 @@ import type { Worker } from "node:worker_threads";
 import { temporaryFolder } from "../../../../test/kit/temporary-folder.ts";
 import { ManualClock, nextTurn, silentLogger } from "../../../foundation/base/mod.ts";
 import { textModule } from "../../../../test/fixtures/rules/text-module.ts";
+import { Guest } from "./guest.ts";
 import type { GuestMessage } from "./guest-message.ts";
 import { LiveGuest } from "./live-guest.ts";
 import { compiledHereMax } from "./read-module.ts";
 import { WebAssembly } from "./web-assembly.ts";
+import { useBuiltThreads } from "../../../../test/kit/built-threads.ts";
+
+useBuiltThreads();
 
 const limits = { fuel: 100_000, startFuel: 1_000_000, memoryMegabytes: 16 };
 const output = { messages: 1, bytes: 100 };
@@ -53,24 +57,26 @@ describe("a guest in a file", () => {
     assert.equal(instances.mock.callCount(), 1);
   });
 
-  it("blocks no client if its start never ends", async () => {
+  it("blocks no client if its start never ends", async (t) => {
     const forever = textModule({ more: "(func $begin (loop $again (br $again))) (start $begin)" });
     const file = join(temporaryFolder("guest"), "rule.wasm");
     writeFileSync(file, forever);
-    const before = process.threadCpuUsage();
+    const starts = t.mock.method(Guest, "start").mock;
     const opening = LiveGuest.open({ file, name: "module", limits: { ...limits, startFuel: 300_000_000 }, output });
     await assert.rejects(opening, { message: /failed to start: the module ran out of fuel$/ });
-    // Here, so many units take about a second.
-    assert.ok(process.threadCpuUsage(before).user < 300_000);
+    const fuelOnThisThread = starts.calls.map(({ arguments: [program] }) => program.limits.startFuel);
+    assert.deepEqual(fuelOnThisThread, [100_000]);
   });
 
-  it("resumes from the state in which another thread started it, so that its first message does not wait", async () => {
+  it("resumes from the state in which another thread started it, so that its first message does not wait", async (t) => {
     /** Takes a tenth of a second or two, and leaves traces in a global, in its memory and in the size of that. */
-    const starting = `(global $ready (mut i32) (i32.const 0)) (global $left (mut i64) (i64.const 5000000))
+    const starting = `(import "akasa_1" "now" (func $now (result f64)))
+      (global $ready (mut i32) (i32.const 0)) (global $left (mut i64) (i64.const 5000000))
       (func $begin
         (loop $again
           (global.set $left (i64.sub (global.get $left) (i64.const 1)))
           (br_if $again (i64.ne (global.get $left) (i64.const 0))))
+        (drop (call $now))
         (drop (memory.grow (i32.const 2)))
         (i32.store (i32.const 150000) (i32.const 7))
         (global.set $ready (i32.const 1)))
@@ -81,11 +87,10 @@ describe("a guest in a file", () => {
     writeFileSync(file, textModule({ more: starting, run }));
     const guest = await LiveGuest.open({ file, name: "module", limits: { ...limits, startFuel: 300_000_000 }, output });
     const services = { clock: new ManualClock(), logger: silentLogger };
+    const clockReads = t.mock.method(services.clock, "wallTime").mock;
     for (let count = 0; count < 3; count++) {
-      const before = process.threadCpuUsage();
       assert.deepEqual(guest.run([message], services), []);
-      // Microseconds: much less than it takes to start, also beside a collection of garbage.
-      assert.ok(process.threadCpuUsage(before).user < 50_000);
+      assert.equal(clockReads.callCount(), 0, "the start function has run on this thread");
       guest.discard();
     }
   });

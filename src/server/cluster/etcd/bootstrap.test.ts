@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { freePort } from "../../../../test/kit/free-ports.ts";
-import { TestAuthority } from "../../../../test/kit/test-certificates.ts";
+import { needsOpenssl, TestAuthority } from "../../../../test/kit/test-certificates.ts";
 import { silentLogger, systemClock } from "../../../foundation/base/mod.ts";
 import { probePeer, bootstrapStep, type ProbeResult, serveEmptyStatus } from "./bootstrap.ts";
 
@@ -64,7 +64,9 @@ test("an empty node says so until its member takes the port", async () => {
   assert.equal((await ask()).kind, "silent");
 });
 
-test("an empty node does not wait for a caller that is in its TLS handshake", { timeout: 10_000 }, async () => {
+const tlsTest = { ...needsOpenssl, timeout: 10_000 };
+
+test("an empty node does not wait for a caller that is in its TLS handshake", tlsTest, async () => {
   const authority = new TestAuthority();
   const { certFile, keyFile } = authority.server();
   const [ca = "", cert = "", key = ""] = [authority.caFile, certFile, keyFile].map((file) =>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { TestAuthority, type TestCertificate } from "../../../../test/kit/test-certificates.ts";
+import { needsOpenssl, TestAuthority, type TestCertificate } from "../../../../test/kit/test-certificates.ts";
 import { temporaryFolder } from "../../../../test/kit/temporary-folder.ts";
 import { type Logger, readPemFile, silentLogger, systemClock } from "../../../foundation/base/mod.ts";
 import { CertificateRenewal } from "./certificate-renewal.ts";
@@ -21,33 +21,37 @@ function nodeWith(authority: TestAuthority, certificate: TestCertificate) {
   return { tls, files, warnings, ofEtcd, renewal: new CertificateRenewal(options) };
 }
 
-test("a node and its etcd member keep their certificate until the files have a pair that peers accept", async () => {
-  using authority = new TestAuthority();
-  using other = new TestAuthority("Other");
-  const { tls, files, warnings, ofEtcd, renewal } = nodeWith(authority, authority.server());
-  const before = { ...tls };
-  const renewed = pairOf(authority.server("renewed"));
-  for (const invalid of [
-    { cert: renewed.cert },
-    { ...renewed, cert: renewed.cert.slice(0, 200) },
-    { cert: "", key: "" },
-    pairOf(authority.expired("expired", "127.0.0.1")),
-    pairOf(authority.issue("elsewhere", { subject: "/CN=other", names: "IP:127.0.0.2" })),
-    { ...pairOf(other.server()), ca: other.caPem },
-  ]) {
-    Object.assign(files, before, invalid);
+test(
+  "a node and its etcd member keep their certificate until the files have a pair that peers accept",
+  needsOpenssl,
+  async () => {
+    using authority = new TestAuthority();
+    using other = new TestAuthority("Other");
+    const { tls, files, warnings, ofEtcd, renewal } = nodeWith(authority, authority.server());
+    const before = { ...tls };
+    const renewed = pairOf(authority.server("renewed"));
+    for (const invalid of [
+      { cert: renewed.cert },
+      { ...renewed, cert: renewed.cert.slice(0, 200) },
+      { cert: "", key: "" },
+      pairOf(authority.expired("expired", "127.0.0.1")),
+      pairOf(authority.issue("elsewhere", { subject: "/CN=other", names: "IP:127.0.0.2" })),
+      { ...pairOf(other.server()), ca: other.caPem },
+    ]) {
+      Object.assign(files, before, invalid);
+      await renewal.check();
+      assert.deepEqual(tls, before);
+      assert.ok(ofEtcd().startsWith(before.cert));
+    }
+    assert.match(warnings.join(), /keeping the previous certificate.*CA file has changed/);
+    Object.assign(files, before, renewed);
     await renewal.check();
-    assert.deepEqual(tls, before);
-    assert.ok(ofEtcd().startsWith(before.cert));
-  }
-  assert.match(warnings.join(), /keeping the previous certificate.*CA file has changed/);
-  Object.assign(files, before, renewed);
-  await renewal.check();
-  assert.deepEqual(tls, files);
-  assert.ok(ofEtcd().startsWith(renewed.cert));
-});
+    assert.deepEqual(tls, files);
+    assert.ok(ofEtcd().startsWith(renewed.cert));
+  },
+);
 
-test("a cluster certificate that expires soon is logged once", async () => {
+test("a cluster certificate that expires soon is logged once", needsOpenssl, async () => {
   using authority = new TestAuthority();
   const { warnings, renewal } = nodeWith(authority, authority.issue("node", { subject: "/CN=node", days: 3 }));
   await renewal.check();

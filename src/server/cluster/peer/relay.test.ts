@@ -4,9 +4,16 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { MessagePort } from "node:worker_threads";
-import { type Clock, readPemFile, silentLogger, systemClock } from "../../../foundation/base/mod.ts";
+import {
+  type Clock,
+  ManualClock,
+  readPemFile,
+  repeat,
+  silentLogger,
+  systemClock,
+} from "../../../foundation/base/mod.ts";
 import { ShapedProxy } from "../../../../test/kit/shaped-proxy.ts";
-import { TestAuthority } from "../../../../test/kit/test-certificates.ts";
+import { needsOpenssl, TestAuthority } from "../../../../test/kit/test-certificates.ts";
 import { Frame, frameHead } from "./frame.ts";
 import { type NodeTls, type OwnShard, Relay, type RelayOptions } from "./relay.ts";
 
@@ -112,16 +119,16 @@ test("batches arrive once and in order, even if the connection between two nodes
   assert.deepEqual(came, [...came.keys()]);
 });
 
-/** Runs ten times as fast as real time. */
-const fastClock: Clock = {
-  ...systemClock,
-  now: () => systemClock.now() * 10,
-  after: (milliseconds, run) => systemClock.after(milliseconds / 10, run),
-};
-
-/** Two nodes with a proxy between them. */
-async function shapedPair(clock: Clock) {
+/**
+ * Two nodes with a proxy between them. Their clock advances in small steps, between which the sockets are read, so a
+ * stall of this process does not look like a stall of the link.
+ */
+async function shapedPair(stepMilliseconds = 2) {
   const stack = new AsyncDisposableStack();
+  const clock = new ManualClock();
+  const step = (): void => clock.advance(stepMilliseconds);
+  const stepping = repeat(systemClock, () => 1, step);
+  stack.defer(() => stepping.cancel());
   const one = stack.use(await OneShard.start(0, { clock, waitingBytesMax: 1e9 }));
   const other = stack.use(await OneShard.start(1, { clock, waitingBytesMax: 1e9 }));
   const proxy = stack.use(await ShapedProxy.start(clock, { host: "127.0.0.1", port: other.relay.port }));
@@ -132,7 +139,7 @@ async function shapedPair(clock: Clock) {
 }
 
 test("large batches cross a slow link once, in both directions at the same time", async () => {
-  await using pair = await shapedPair(fastClock);
+  await using pair = await shapedPair(10);
   // Five seconds on the nodes' clock.
   pair.proxy.bytesPerSecond = 200_000;
   pair.one.send(1, new Uint8Array(1_000_000));
@@ -142,7 +149,7 @@ test("large batches cross a slow link once, in both directions at the same time"
 });
 
 test("a log record waits for the earlier frames of its node for as long as they keep arriving", async () => {
-  await using pair = await shapedPair(systemClock);
+  await using pair = await shapedPair();
   pair.proxy.bytesPerSecond = 1_000_000;
   pair.one.send(1, new Uint8Array(1_200_000));
   await pair.other.relay.arrived(0, { run: "run-0", sent: pair.one.relay.sent() });
@@ -150,7 +157,7 @@ test("a log record waits for the earlier frames of its node for as long as they 
 });
 
 test("a request for statistics does not wait behind a large batch", async () => {
-  await using pair = await shapedPair(systemClock);
+  await using pair = await shapedPair();
   pair.other.relay.onQuestion = () => Promise.resolve(Uint8Array.of(7));
   // The control connection is ready after these round trips.
   for (let trips = 0; trips < 5; trips++) await pair.one.relay.askAll();
@@ -253,26 +260,30 @@ function tlsOf(signer: TestAuthority, trusted: TestAuthority = signer, names = "
   return { ca: readPemFile(trusted.caFile), cert: readPemFile(certFile), key: readPemFile(keyFile) };
 }
 
-test("nodes show each other certificates, and refuse one of another authority with the reason", async () => {
-  using authority = new TestAuthority();
-  using stranger = new TestAuthority("Another Authority");
-  const refused = Promise.withResolvers<void>();
-  const logger = { ...silentLogger, warn: () => refused.resolve() };
-  await using one = await OneShard.start(0, { tls: tlsOf(authority), logger });
-  await using other = await OneShard.start(1, { tls: tlsOf(authority) });
-  await using third = await OneShard.start(2, { tls: tlsOf(stranger, authority) });
-  one.relay.setPeers([peerOf(1, other.relay.port), peerOf(2, third.relay.port)]);
-  other.relay.setPeers([peerOf(0, one.relay.port)]);
-  third.relay.setPeers([peerOf(0, one.relay.port)]);
-  const [, to] = await Promise.all([one.port, other.port]);
-  const came = once(to, "message");
-  one.send(1, Uint8Array.of(7));
-  assert.deepEqual((await came)[0], Uint8Array.of(7));
-  await refused.promise;
-  assert.deepEqual(one.relay.connected, [1]);
-});
+test(
+  "nodes show each other certificates, and refuse one of another authority with the reason",
+  needsOpenssl,
+  async () => {
+    using authority = new TestAuthority();
+    using stranger = new TestAuthority("Another Authority");
+    const refused = Promise.withResolvers<void>();
+    const logger = { ...silentLogger, warn: () => refused.resolve() };
+    await using one = await OneShard.start(0, { tls: tlsOf(authority), logger });
+    await using other = await OneShard.start(1, { tls: tlsOf(authority) });
+    await using third = await OneShard.start(2, { tls: tlsOf(stranger, authority) });
+    one.relay.setPeers([peerOf(1, other.relay.port), peerOf(2, third.relay.port)]);
+    other.relay.setPeers([peerOf(0, one.relay.port)]);
+    third.relay.setPeers([peerOf(0, one.relay.port)]);
+    const [, to] = await Promise.all([one.port, other.port]);
+    const came = once(to, "message");
+    one.send(1, Uint8Array.of(7));
+    assert.deepEqual((await came)[0], Uint8Array.of(7));
+    await refused.promise;
+    assert.deepEqual(one.relay.connected, [1]);
+  },
+);
 
-test("a node whose certificate is rejected by its peers reports why", async () => {
+test("a node whose certificate is rejected by its peers reports why", needsOpenssl, async () => {
   using authority = new TestAuthority();
   using stranger = new TestAuthority("Another Authority");
   const toldWith = async (tls: NodeTls): Promise<string> => {
@@ -290,7 +301,7 @@ test("a node whose certificate is rejected by its peers reports why", async () =
   assert.match(await toldWith(tlsOf(stranger)), /^peer connection failed: .*certificate/);
 });
 
-test("a node that ends as soon as it listens does not blame its certificate", async () => {
+test("a node that ends as soon as it listens does not blame its certificate", needsOpenssl, async () => {
   using authority = new TestAuthority();
   await using other = await OneShard.start(1);
   const told: string[] = [];
