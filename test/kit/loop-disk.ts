@@ -86,24 +86,35 @@ export class LoopDisk implements Disposable {
     return () => this.#whileUnmounted(() => fs.renameSync(copy, this.#image));
   }
 
-  /** Zeroes each block of the device that has these incompressible bytes. Returns the number of blocks. */
-  zeroBlocksWith(marker: Buffer): number {
-    let count = 0;
+  /** Zeroes the device's blocks that hold these bytes for the files of a folder. Returns the number of blocks. */
+  zeroBlocksWith(marker: Buffer, folder: string): number {
+    this.#sync();
+    const addresses: number[] = [];
+    for (const name of fs.readdirSync(folder)) {
+      const bytes = fs.readFileSync(join(folder, name));
+      for (let at = bytes.indexOf(marker); at >= 0; at = bytes.indexOf(marker, at + 1))
+        addresses.push(blockAddressOf(join(folder, name), at));
+    }
     this.#whileUnmounted(() => {
-      const bytes = fs.readFileSync(this.#image);
       const file = fs.openSync(this.#image, "r+");
-      for (let at = bytes.indexOf(marker); at >= 0; at = bytes.indexOf(marker, at + 1), count++) {
-        fs.writeSync(file, Buffer.alloc(blockBytes), 0, blockBytes, at - (at % blockBytes));
-      }
+      for (const address of addresses)
+        fs.writeSync(file, Buffer.alloc(blockBytes), 0, blockBytes, this.#deviceOffsetOf(address));
       fs.closeSync(file);
     });
-    return count;
+    return addresses.length;
   }
 
   [Symbol.dispose](): void {
     process.off("exit", this.#detach);
     this.#detach();
     fs.rmSync(this.#folder, { recursive: true });
+  }
+
+  /** btrfs has its own address space, which it maps to its devices. */
+  #deviceOffsetOf(address: number): number {
+    if (this.#kind !== "btrfs") return address;
+    const output = String(execFileSync("btrfs-map-logical", ["-l", `${address}`, "-b", `${blockBytes}`, this.#image]));
+    return Number(/physical (\d+)/.exec(output)?.[1]);
   }
 
   #mount(): void {
@@ -120,4 +131,15 @@ export class LoopDisk implements Disposable {
     change();
     this.#mount();
   }
+}
+
+/** Where the file system keeps the block at this offset of a file. A compressed extent counts as its first block. */
+function blockAddressOf(file: string, offset: number): number {
+  const block = Math.floor(offset / blockBytes);
+  const extents = String(execFileSync("filefrag", ["-v", `-b${blockBytes}`, file]));
+  for (const [line, first, last, address] of extents.matchAll(/^ *\d+: +(\d+)\.\. *(\d+): +(\d+)\.\..*/gm)) {
+    if (block < Number(first) || block > Number(last)) continue;
+    return (Number(address) + (line.includes("encoded") ? 0 : block - Number(first))) * blockBytes;
+  }
+  throw new Error(`no extent has block ${block}:\n${extents}`);
 }

@@ -226,15 +226,11 @@ for (const [kind, topicOf] of Object.entries(messageKinds)) {
         for (const packetId of ids) await client.take("puback", { packetId });
       }
     }
-    // Compression can hide a marker, which may then be found only in the freed blocks of the log.
-    const markers = [400, 150, 650].flatMap((number) =>
-      [20, 120, 220].map((at) => payloadOf(number, 500).subarray(at, at + 16)),
-    );
-    assert.ok(
-      markers.some(
-        (marker) => isStored(folder, marker) && disk.zeroBlocksWith(marker) > 0 && !isStored(folder, marker),
-      ),
-    );
+    // The end of a page can split one of the markers.
+    const markers = [20, 120].map((at) => payloadOf(400, 500).subarray(at, at + 16));
+    const marker = markers.find((each) => isStored(folder, each)) ?? assert.fail("the message is not stored");
+    assert.ok(disk.zeroBlocksWith(marker, join(folder, "store")) > 0);
+    assert.equal(isStored(folder, marker), false);
     const end = await collect(exportLines(folder)).then((lines) => String(lines.at(-1)), String);
     assert.match(end, /"missing"|akasa repair/);
     const losses = (await repairFolder(folder, { force: false })).losses.map(describeLoss);
@@ -256,7 +252,7 @@ faults["a bad block in the commit log stops the start, and a repair keeps the ot
   const restorePower = disk.cutPower();
   await first[Symbol.asyncDispose]();
   restorePower();
-  assert.ok(disk.zeroBlocksWith(payloadOf(10).subarray(20_000, 20_016)) > 0);
+  assert.ok(disk.zeroBlocksWith(payloadOf(10).subarray(20_000, 20_016), join(folder, "store")) > 0);
   await assert.rejects(start(folder), /akasa repair/);
   await repairFolder(folder, { force: false });
   assert.equal(countLines(await collect(exportLines(folder)), "queued"), 20);
