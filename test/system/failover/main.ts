@@ -111,6 +111,10 @@ async function runStep(site: Site, devices: Devices, step: string, given?: Fault
       (await site.status(survivor)).nodes.some(({ shards }) => shards > 1);
     await until("the surviving node has all sessions", isEvicted, 1000);
     await until("the failed node gives up the address", () => !victim.hasAddress);
+  } else {
+    // Without this wait, the status from before a short fault would pass for the recovery.
+    const isReported = async (): Promise<boolean> => (await site.status(survivor)).etcd.failuresTolerated === 0;
+    await until("the status reports the failed witness", isReported, 250);
   }
   await repair();
   await site.expectHealthy();
