@@ -251,7 +251,8 @@ test("a machine with a new address replaces the first node, with a token from th
   await first.kill();
   await second.sees(1);
   await spare.akasa(...join, "--replace", first.name);
-  assert.match(await second.akasa("cluster", "status"), new RegExp(`old keys still work.*${spare.name}`));
+  const pending = new RegExp(`old keys still work.*${spare.name}`);
+  await eventually(async () => assert.match(await second.akasa("cluster", "status"), pending));
   await spare.run();
   const { nodes } = await spare.sees(2);
   assert.deepEqual(new Set(nodes.map(({ name }) => name)), new Set([spare.name, second.name]));
