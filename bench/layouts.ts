@@ -110,19 +110,21 @@ async function startNodes(clients: Clients, stack: AsyncDisposableStack): Promis
   return { pids: Object.fromEntries(pids), ports: portsOf(clients, endpoints) };
 }
 
-function sumOfField({ pids }: Layout, file: string, field: string): number {
+/** Adds up a field of a file in /proc for the processes whose names start with `prefix`. */
+function sumOfField({ pids }: Layout, file: string, field: string, prefix = ""): number {
   const read = (pid: number): number =>
     Number(new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(readFileSync(`/proc/${pid}/${file}`, "utf8"))?.[1]);
-  return Object.values(pids).reduce((sum, pid) => sum + read(pid), 0);
+  return Object.entries(pids).reduce((sum, [name, pid]) => sum + (name.startsWith(prefix) ? read(pid) : 0), 0);
 }
 
 async function measure(layout: Layout, rate: number): Promise<Measurement> {
   const microseconds = new Map<string, number>();
-  const totals = { writtenBytes: 0, residentKilobytes: 0, anonymousKilobytes: 0, wakeUps: 0 };
+  const totals = { writtenBytes: 0, residentKilobytes: 0, etcdKilobytes: 0, anonymousKilobytes: 0, wakeUps: 0 };
   const onMark = (mark: "begin" | "end"): void => {
     const sign = mark === "begin" ? -1 : 1;
     totals.writtenBytes += sign * sumOfField(layout, "io", "write_bytes");
     totals.residentKilobytes = sumOfField(layout, "status", "VmRSS");
+    totals.etcdKilobytes = sumOfField(layout, "status", "VmRSS", "etcd");
     totals.anonymousKilobytes = sumOfField(layout, "status", "RssAnon");
     for (const [program, pid] of Object.entries(layout.pids)) {
       for (const thread of threadTimes(pid).values()) {
@@ -141,6 +143,7 @@ async function measure(layout: Layout, rate: number): Promise<Measurement> {
   return {
     cpuPercent: percentOf([...microseconds.values()].reduce((sum, time) => sum + time)),
     residentMB: Math.round(totals.residentKilobytes / 1000),
+    etcdResidentMB: Math.round(totals.etcdKilobytes / 1000),
     anonymousMB: Math.round(totals.anonymousKilobytes / 1000),
     wakeUpsPerSecond: Math.round(totals.wakeUps / seconds),
     writtenKBPerSecond: Math.round(totals.writtenBytes / seconds / 1000),

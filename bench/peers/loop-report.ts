@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { performance, PerformanceObserver } from "node:perf_hooks";
+import { fileURLToPath } from "node:url";
 import type { LoopPause, LoopReport } from "../loop-pauses.ts";
 import type { LoadedAddon } from "../../src/network/transport/mod.ts";
 
@@ -48,7 +49,7 @@ function trace(options: NativeOptions, open: (options: NativeOptions) => NativeH
 }
 
 if (existsSync(addonFile)) {
-  const addon = createRequire(import.meta.url)(addonFile.pathname) as NativeAddon;
+  const addon = createRequire(import.meta.url)(fileURLToPath(addonFile)) as NativeAddon;
   const { Transport } = addon;
   // Whoever loads the addon later gets this one. What a constructor returns takes the place of the new object.
   Object.assign(addon, {
