@@ -48,7 +48,7 @@ export { ownText } from "./own-text.ts";
 export { packageVersion, wireFormat } from "./package-version.ts";
 export { nameInPath, nameInProxiedPath, nameOfPart } from "./path-name.ts";
 export { type Peer, type UpgradeRequest, type PeerCertificate, type PeerTls, hostOf, peerText } from "./peer.ts";
-export { fileSignature, pollFiles } from "./poll-files.ts";
+export { fileSignature, fileSignatureSync, pollFiles } from "./poll-files.ts";
 export { type Random, SeededRandom, randomToken, unpredictableRandom } from "./random.ts";
 export {
   type CheckedFile,

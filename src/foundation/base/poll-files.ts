@@ -1,5 +1,6 @@
 // Detects file changes by polling, because fs.watch loses files that are renamed or mounted.
 
+import { type BigIntStats, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { type Clock, repeat, type Timer } from "./clock.ts";
 import { isError } from "./is-error.ts";
@@ -12,11 +13,23 @@ export function pollFiles(clock: Clock, check: () => Promise<void> | void): Time
 }
 
 /** Returns a string that changes whenever the file is written, replaced, removed or created. */
-export async function fileSignature(path: string): Promise<string> {
+export function fileSignature(path: string): Promise<string> {
+  return stat(path, { bigint: true }).then(signatureOf, signatureOfFailure);
+}
+
+/** Like {@link fileSignature}, for code that goes on to read the file synchronously. */
+export function fileSignatureSync(path: string): string {
   try {
-    const { dev, ino, size, mtimeNs, ctimeNs } = await stat(path, { bigint: true });
-    return [dev, ino, size, mtimeNs, ctimeNs].join(" ");
+    return signatureOf(statSync(path, { bigint: true }));
   } catch (error) {
-    return isError(error) && "code" in error ? `unreadable: ${String(error.code)}` : "unreadable";
+    return signatureOfFailure(error);
   }
+}
+
+function signatureOf({ dev, ino, size, mtimeNs, ctimeNs }: BigIntStats): string {
+  return [dev, ino, size, mtimeNs, ctimeNs].join(" ");
+}
+
+function signatureOfFailure(error: unknown): string {
+  return isError(error) && "code" in error ? `unreadable: ${String(error.code)}` : "unreadable";
 }

@@ -7,7 +7,7 @@ import { needsOpenssl, TestAuthority } from "../../../test/kit/test-certificates
 import { type Clock, finishNow, type LogFields, silentLogger, systemClock } from "../../foundation/base/mod.ts";
 import { loadTlsFiles, type TlsFiles } from "./tls-files.ts";
 import { TlsMaterial } from "./tls-material.ts";
-import { warnAboutTlsFiles } from "./tls-reload.ts";
+import { TlsReload, warnAboutTlsFiles } from "./tls-reload.ts";
 
 describe("TLS files", needsOpenssl, () => {
   const root = new TestAuthority("Root");
@@ -90,5 +90,22 @@ describe("TLS files", needsOpenssl, () => {
     assert.deepEqual(warningsOf(crlFile, later), [[expired, "CN=Root; CN=Intermediate"]]);
     const earlier = { ...systemClock, wallTime: () => systemClock.wallTime() + 29 * 86_400_000 };
     assert.deepEqual(warningsOf(crlFile, earlier), []);
+  });
+
+  test("a revocation list that is replaced while its listener opens is reloaded", async () => {
+    const files = { certificates, caFile, crlFile: joined("early.pem", lists[0]) };
+    const settings = { files, versionMin: "TLSv1.2", ticketSecret: null } as const;
+    const first = TlsMaterial.load(settings);
+    joined("early.pem", ...lists);
+    const { promise: reloaded, resolve: onChange } = Promise.withResolvers<TlsMaterial>();
+    const reload = new TlsReload(first, {
+      name: "mqtts",
+      settings,
+      clock: systemClock,
+      logger: silentLogger,
+      onChange,
+    });
+    const { digest } = await reloaded.finally(() => reload.close());
+    assert.equal(digest, TlsMaterial.load(settings).digest);
   });
 });

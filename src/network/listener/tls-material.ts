@@ -3,6 +3,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import {
   AkasaError,
   errorDetail,
+  fileSignatureSync,
   finishInSlices,
   finishNow,
   noUsersLine,
@@ -12,7 +13,7 @@ import type { TlsServerSettings } from "../transport/mod.ts";
 import { decodeCertificateMark, keyDigestOf } from "./certificate-mark.ts";
 import { choicesOf, defaultCiphersFor } from "./certificate-choice.ts";
 import { digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
-import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFiles } from "./tls-files.ts";
+import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, pathsOf, type TlsFiles } from "./tls-files.ts";
 
 /** A listener's TLS configuration. */
 export interface TlsSettings {
@@ -34,6 +35,8 @@ export class TlsMaterial {
   /** See {@link LoadedTlsFiles.preSharedKeys}. */
   readonly preSharedKeys: LoadedTlsFiles["preSharedKeys"];
   readonly digest: string;
+  /** The signatures of the files from before they were read, so that no later change is missed. */
+  readonly signature: string;
   /** See {@link LoadedTlsFiles.texts}. */
   readonly texts: LoadedTlsFiles["texts"];
   /** True if `psk_file` has no keys, and does not confirm that. */
@@ -44,7 +47,8 @@ export class TlsMaterial {
   readonly #loaded: LoadedTlsFiles;
   readonly #settings: TlsSettings;
 
-  private constructor(loaded: LoadedTlsFiles, settings: TlsSettings, contexts: Contexts) {
+  private constructor(loaded: LoadedTlsFiles, settings: TlsSettings, contexts: Contexts, signature: string) {
+    this.signature = signature;
     this.#loaded = loaded;
     this.#settings = settings;
     this.options = contexts.options;
@@ -73,11 +77,12 @@ export class TlsMaterial {
 
   static *#load(settings: TlsSettings): Steps<TlsMaterial> {
     const { files } = settings;
+    const signature = pathsOf(files).map(fileSignatureSync).join();
     const loaded = yield* loadTlsFiles(files);
     // A resumed session has no chain, so only the thread that has seen the chain may resume it.
     const effective = loaded.needsSentChain ? { ...settings, ticketSecret: null } : settings;
     try {
-      return new TlsMaterial(loaded, effective, yield* contextsOf(loaded, effective));
+      return new TlsMaterial(loaded, effective, yield* contextsOf(loaded, effective), signature);
     } catch (cause) {
       const names = files.pskFile ?? files.certificates.map(({ certFile }) => certFile).join(", ");
       const what = (settings.ciphers ?? null) === null ? "files" : "files or the ciphers";

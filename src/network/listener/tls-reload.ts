@@ -39,7 +39,7 @@ export interface TlsReloadOptions {
 export class TlsReload {
   #material: TlsMaterial;
   readonly #options: TlsReloadOptions;
-  #signature: string | null = null;
+  #signature: string;
   readonly #guards = new Map<string, TruncationGuard>();
   /** `retrying`: a poll reads the files only because the last read failed, which has been logged. */
   #access: "readable" | "unreadable" | "retrying" = "readable";
@@ -52,6 +52,7 @@ export class TlsReload {
   /** @param material the material currently in use */
   constructor(material: TlsMaterial, options: TlsReloadOptions) {
     this.#material = material;
+    this.#signature = material.signature;
     this.#options = options;
     this.#checkTruncation(material);
     void this.#poll();
@@ -108,9 +109,7 @@ export class TlsReload {
   async #poll(): Promise<void> {
     const signature = (await Promise.all(pathsOf(this.#options.settings.files).map(fileSignature))).join();
     if (this.#closed) return;
-    // The automatic certificate may have arrived between the first load and the first poll.
-    const isAutomatic = typeof this.#options.settings.files.automaticFile === "string";
-    const changed = (isAutomatic || this.#signature !== null) && signature !== this.#signature;
+    const changed = signature !== this.#signature;
     this.#signature = signature;
     if (!changed && this.#access === "unreadable") this.#access = "retrying";
     if (changed || this.#access === "retrying") await this.reload();
