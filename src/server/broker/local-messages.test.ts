@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { temporaryFolder } from "../../../test/kit/mod.ts";
+import { packets, RawClient, temporaryFolder } from "../../../test/kit/mod.ts";
 import { startEmbedded } from "../../../test/kit/embedded-under-test.ts";
+import { ManualClock } from "../../foundation/base/mod.ts";
 
 const smallQueues = { max_in_mem_pending_messages: 400 };
 
@@ -58,12 +59,24 @@ it("publish reports what a stalled subscriber loses, and keeps serving a bystand
 
 it("a publisher gets PINGRESP while its message waits for a hook", async () => {
   const { promise, resolve } = Promise.withResolvers<void>();
-  await using site = await startEmbedded({ hooks: { beforePublish: () => promise } });
-  const { client } = await site.connect({ keepalive: 4 });
-  client.on("packetreceive", ({ cmd }) => cmd === "pingresp" && resolve());
-  const acknowledged = client.publishAsync("a", "", { qos: 1 });
-  client.sendPing();
-  await assert.doesNotReject(acknowledged);
+  const [clock, called] = [new ManualClock(), Promise.withResolvers<void>()];
+  const beforePublish = (): Promise<void> => {
+    called.resolve();
+    return promise;
+  };
+  await using site = await startEmbedded({ clock, hooks: { beforePublish } });
+  using clients = new DisposableStack();
+  const adopt = (each: RawClient): void => clients.defer(() => each.close());
+  const target = { host: "127.0.0.1", port: site.broker.listeners[0]?.port ?? 0, adopt };
+  const client = await RawClient.connected(target, 4, { keepAlive: 4 });
+  // One write, so the broker has both packets when it calls the hook.
+  client.send(Buffer.concat([packets.publish({ version: 4, topic: "a", qos: 1, packetId: 1 }), packets.raw("c0 00")]));
+  await called.promise;
+  // MQTT.js waits for half of its Keep Alive.
+  clock.advance(2000);
+  await client.next("pingresp");
+  resolve();
+  await client.next("puback");
 });
 
 it("a subscription sees the publisher of a message that is delivered over several turns", async () => {

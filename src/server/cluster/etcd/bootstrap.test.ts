@@ -5,9 +5,11 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { freePort } from "../../../../test/kit/free-ports.ts";
 import { needsOpenssl, TestAuthority } from "../../../../test/kit/test-certificates.ts";
-import { silentLogger, systemClock } from "../../../foundation/base/mod.ts";
+import { ManualClock, silentLogger } from "../../../foundation/base/mod.ts";
 import { probePeer, bootstrapStep, type ProbeResult, serveEmptyStatus } from "./bootstrap.ts";
 
+/** Stands still, so that no probe times out. */
+const clock = new ManualClock();
 const founders = ["http://a:2", "http://b:2", "http://c:2"];
 const own = "http://a:2";
 const silent: ProbeResult = { kind: "silent", reason: "no answer" };
@@ -50,7 +52,7 @@ test("a node that has data, or only serves clients, begins no cluster", () => {
 
 test("an empty node says so until its member takes the port", async () => {
   const port = await freePort();
-  const ask = (): Promise<ProbeResult> => probePeer(`http://127.0.0.1:${port}`, { tls: null, clock: systemClock });
+  const ask = (): Promise<ProbeResult> => probePeer(`http://127.0.0.1:${port}`, { tls: null, clock });
   const saying = await serveEmptyStatus({
     host: "127.0.0.1",
     port,
@@ -77,6 +79,6 @@ test("an empty node does not wait for a caller that is in its TLS handshake", tl
   const caller = connect(slot).resume();
   await once(caller, "connect");
   // Callers are taken in their order.
-  assert.equal((await probePeer(`https://127.0.0.1:${slot.port}`, { ...slot, clock: systemClock })).kind, "empty");
+  assert.equal((await probePeer(`https://127.0.0.1:${slot.port}`, { ...slot, clock })).kind, "empty");
   await Promise.all([saying[Symbol.asyncDispose](), once(caller, "close")]);
 });
