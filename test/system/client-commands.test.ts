@@ -28,9 +28,12 @@ scenario("akasa pub and sub speak TLS with the options of mosquitto's commands",
   const unknown = await akasa("pub", "-h", "localhost", "-p", port, "--cafile", authority.caFile, "-t", "a", "-n")
     .finished;
   assert.equal(unknown.exitCode, 1);
+  // A listener on node:tls closes the connection without an alert.
   assert.match(
     unknown.errors,
-    /^akasa: localhost:\d+: the broker requires a client certificate \(--cert and --key\)\n$/,
+    broker.broker.transport.name === "node"
+      ? /closed without a CONNACK: .* requires a client certificate\n$/
+      : /^akasa: localhost:\d+: the broker requires a client certificate \(--cert and --key\)\n$/,
   );
 });
 

@@ -62,7 +62,7 @@ export async function unlessQuiet({ quiet }: ClientOptions, run: () => Promise<v
 
 const closedWithoutConnack =
   "the connection was closed without a CONNACK: the broker is unavailable or at a limit (see its log), " +
-  "or this listener is for TLS, WebSocket or a proxy";
+  "or this listener is for TLS, WebSocket or a proxy, or it requires a client certificate";
 
 /** Rejects when the connection ends, with the reason that the broker gave. */
 export function connectionEnd(client: MqttClient, options: ClientOptions): Promise<never> {
