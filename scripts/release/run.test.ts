@@ -18,7 +18,7 @@ await done.catch((error) => console.log(error.message));`;
 it("a slow release step reports progress, and a failed step quotes its program's output", () => {
   const refused = download(process.execPath, "--eval", "console.error('403 Forbidden'); process.exitCode = 3");
   assert.match(refused.stdout, /^ +\d+ s {2}download\n +\d+ s {2}not done yet\n/);
-  assert.match(refused.stdout, /\ndownload: \S+ ended with 3; the lines above say why\n$/);
+  assert.ok(refused.stdout.endsWith(`\ndownload: ${process.execPath} ended with 3; the lines above say why\n`));
   assert.equal(refused.stderr, "403 Forbidden\n");
   assert.match(download("/none/pip").stdout, /\n\/none\/pip is missing; \S+ says what is needed\n$/);
 });

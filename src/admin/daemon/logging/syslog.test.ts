@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { nativeSkipReason } from "../../../../test/contract/transport/native-wire.ts";
 import { run, temporaryFolder } from "../../../../test/kit/mod.ts";
 import { Syslog } from "./syslog.ts";
 
@@ -17,7 +18,10 @@ print("bound", flush=True)
 while True: print(s.recv(65536).decode(), flush=True)
 `;
 
-test("the socket of a machine's own syslog gets what programs in C send it", async (context) => {
+// Only the addon can write to a Unix datagram socket.
+const skip = nativeSkipReason("epoll") ?? false;
+
+test("the socket of a machine's own syslog gets what programs in C send it", { skip }, async (context) => {
   if (!existsSync("/usr/bin/python3")) {
     context.skip("/usr/bin/python3 is not installed");
     return;
