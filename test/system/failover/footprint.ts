@@ -46,7 +46,9 @@ export async function measureFootprint({ witness, standby, login }: Site, megaby
     for (let sent = 0; sent < megabytes * 1e6; sent += sessions * messageBytes)
       await Promise.all(Array.from({ length: sessions }, (_, number) => publish(number, messageBytes)));
   };
-  await phase("idle", () => pause(systemClock, 10_000));
+  // The nodes first report their positions and compact the log.
+  await phase("after the setup", () => pause(systemClock, 30_000));
+  await phase("idle", () => pause(systemClock, 60_000));
   await phase("10 messages of 200 bytes per second", async () => {
     for (let count = 0; count < 100; count++) await Promise.all([publish(0, 200), pause(systemClock, 100)]);
   });
