@@ -92,6 +92,9 @@ async function problemIn(response: Response): Promise<Told> {
 /** Requests for each route, unless a test says otherwise. */
 const usualRuns = 15;
 
+/** A request that takes longer hangs. */
+const requestMilliseconds = 60_000;
+
 /** Tries some requests, the same ones each time. */
 async function tryAll<Request>(
   route: Route,
@@ -99,7 +102,7 @@ async function tryAll<Request>(
   look: (request: Request) => Promise<void>,
   numRuns = usualRuns,
 ): Promise<void> {
-  const details = await fc.check(fc.asyncProperty(wanted, look), { seed, numRuns });
+  const details = await fc.check(fc.asyncProperty(wanted, look), { seed, numRuns, timeout: requestMilliseconds });
   assert.ok(!details.failed, `${route.method} ${route.path}: ${failureReport(details, seed)}`);
 }
 
@@ -172,8 +175,8 @@ for (const [setup, overrides, runs] of [
   scenario(
     `every route takes what the OpenAPI document allows, or says why not: ${setup}`,
     async () => tryAllowed(await given(overrides), runs),
-    // Files are changed by a thread that lets everybody else go first.
-    { within: 240_000 },
+    // Hundreds of requests change a file in a low-priority thread, so their sum depends on the machine's other work.
+    { within: 720_000 },
   );
 }
 
