@@ -17,7 +17,7 @@ export function fileSignature(path: string): Promise<string> {
   return stat(path, { bigint: true }).then(signatureOf, signatureOfFailure);
 }
 
-/** Like {@link fileSignature}, for code that goes on to read the file synchronously. */
+/** Like {@link fileSignature}, but synchronous. */
 export function fileSignatureSync(path: string): string {
   try {
     return signatureOf(statSync(path, { bigint: true }));
