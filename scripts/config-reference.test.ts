@@ -37,6 +37,10 @@ describe("the schema of the configuration", () => {
     assert.equal(configReference().match(/^\| `listeners\.\w+\.limits\.max_qos`/gm)?.length, 1);
   });
 
+  it("marks a key without a default as required only if the schema requires it", () => {
+    assert.deepEqual(configReference().match(/(?<=proxy_roles\.NUMBER\.)\w+(?=`.*\| required \|)/g), ["role"]);
+  });
+
   it("lists the keys that a reload applies, and no key that needs a restart", () => {
     const [, section = ""] = configReference().split("## Reloadable keys");
     const keys = ["log_level", "listeners.mqtts", "acl.check_rewritten_topics", "listeners.http", "acl", "shards"];

@@ -23,11 +23,9 @@ export function configReference(): string {
     "",
     "Generated from the schema by `npm run docs`; do not edit.",
     "",
-    "`akasa start --config FILE` reads a YAML file with these keys, all of which are optional. `akasa default-config`",
-    "prints a file with all defaults and explanations, and `akasa check-config FILE` checks a file without starting the",
-    "broker. Environment variables override the file, and their values are read as YAML:",
-    "`AKASA_LISTENERS_HTTP_ADDR=127.0.0.1:8881`, `AKASA_LISTENERS_MQTT=null`. [The guide](../guide/configuration.md)",
-    "explains the details. Files of the Rust original work unchanged: all of its keys are listed here.",
+    "These are the keys of the [configuration file](../guide/configuration.md), including all keys of the Rust original.",
+    "Numbers are integers, and sizes and durations may have a [suffix](topics/configuration.md#syntax). A key whose",
+    "default is `null` also accepts that value.",
     "",
     "Keys that several sections share are described once. A row such as `listeners.ws.*` lists them.",
   ];
@@ -65,10 +63,10 @@ interface Entry {
   readonly children: readonly Entry[];
 }
 
-function entriesOf(keys: KeySchemas, section: readonly string[]): Entry[] {
+function entriesOf(keys: KeySchemas, section: readonly string[], required?: readonly string[]): Entry[] {
   return Object.entries(keys).map(([name, key]) => {
     const path = [...section, name];
-    return { name, path, cells: cellsOf(key), children: childrenOf(key, path) };
+    return { name, path, cells: cellsOf(key, required?.includes(name) ?? true), children: childrenOf(key, path) };
   });
 }
 
@@ -77,7 +75,7 @@ function childrenOf(key: KeySchema, path: readonly string[]): Entry[] {
   const entry = key.additionalProperties;
   if (typeof entry === "object" && isSection(entry)) return entriesOf(entry.properties, [...path, "NAME"]);
   const item = itemOf(key);
-  return item !== undefined && isSection(item) ? entriesOf(item.properties, [...path, "NUMBER"]) : [];
+  return item !== undefined && isSection(item) ? entriesOf(item.properties, [...path, "NUMBER"], item.required) : [];
 }
 
 /** Equal for two keys that are documented identically, including the keys below them. */
@@ -107,18 +105,22 @@ function rows(entries: readonly Entry[], described: Map<string, string>): string
   return lines;
 }
 
-function cellsOf(key: KeySchema): string {
-  const list = key.listKey === undefined ? "" : `, list (of ${key.listKey})`;
-  const several = key.several === true ? ", list of such sections" : list;
-  const valueType = isSection(key)
-    ? key.type === "object"
-      ? "section"
-      : `section${several} or null`
-    : expectation(key);
-  const fallback = key.default === undefined ? "required" : `\`${JSON.stringify(key.default)}\``;
+/** The accepted values, in the wording of a table instead of an error message. */
+function valuesOf(key: KeySchema): string {
+  const list = key.listKey === undefined ? "" : ` or list (of ${key.listKey})`;
+  const section = `section${key.several === true ? " or list of sections" : list}${key.type === "object" ? "" : " or null"}`;
+  const values = (isSection(key) ? section : expectation(key))
+    .replace(/^an integer(?: of( \w+))? from (\d+ to \d+)/, "$2$1")
+    .replace("a list of values", "list");
+  return key.default === null ? values.replace(/(?<!,) or null$/, "") : values;
+}
+
+function cellsOf(key: KeySchema, isRequired: boolean): string {
+  const withoutDefault = isRequired ? "required" : "none";
+  const fallback = key.default === undefined ? withoutDefault : `\`${JSON.stringify(key.default)}\``;
   const noEffect = key.noEffect === undefined ? "" : ` Accepted without effect: ${sentence(key.noEffect)}.`;
-  const meaning = `${sentence(key.description)}${noEffect}`;
-  return `${valueType} | ${fallback} | ${meaning}`.replaceAll("`{}`", "");
+  const meaning = `${sentence(key.description)}${noEffect}`.replaceAll(/docs\/(\S+\/([\w-]+)\.md)/g, "[$2](../$1)");
+  return `${valuesOf(key)} | ${fallback} | ${meaning}`.replaceAll("`{}`", "");
 }
 
 /** The schema as a JSON Schema file, for editors. */

@@ -27,3 +27,27 @@ test("the CLI reference describes the options of the MQTT clients once", () => {
   assert.deepEqual(page.match(/--host|--qos/g), ["--host", "--qos"]);
   assert.match(page, /queues work[^]*Takes the \[MQTT connection options\]\(#mqtt-connection-options\)\.\n$/);
 });
+
+test("the CLI reference describes what subcommands share under their parent, and keeps another meaning in place", () => {
+  const json = "  --json  print JSON\n";
+  const subcommands = {
+    add: `  --yes  confirm\n${json}`,
+    remove: `  --yes  confirm\n${json}`,
+    prune: "  --yes  delete\n",
+  };
+  const commands = [
+    { name: "status", text: `Options:\n${json}` },
+    { name: "bans", text: "Commands:\n  add  Add a ban.\n" },
+    ...Object.entries(subcommands).map(([verb, options]) => ({
+      name: `bans ${verb}`,
+      text: `Usage: akasa bans ${verb} [options] <name>\n\nArguments:\n  name  the target\n\nOptions:\n${options}`,
+    })),
+  ];
+  const [parent = "", add = "", , prune = ""] = cliReference({ general: "", commands }).split("### ");
+  assert.match(
+    parent,
+    /name {3}the target\n {2}--yes {2}confirm\n```\n\nAll subcommands except `prune` take the \[API/,
+  );
+  assert.match(add, /add \[options\] \[--yes\] <name>\n```\n\n$/);
+  assert.match(prune, /prune \[options\] <name>\n\nOptions:\n {2}--yes {2}delete\n/);
+});

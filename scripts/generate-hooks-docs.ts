@@ -6,6 +6,18 @@ const folder = join(import.meta.dirname, "../src/mqtt/hooks");
 
 const lifecycle = new Set(["name", "start", "stop", "handOver", "takeOver"]);
 
+const chapters: readonly (readonly [title: string, file: string])[] = [
+  ["Events", "hook-events.ts"],
+  ["Clients", "hook-client.ts"],
+  ["Verdicts", "hook-verdict.ts"],
+  ["Actions", "hook-broker.ts"],
+];
+
+/** The types that have a heading in the hook reference. */
+export function hookTypeNames(): string[] {
+  return ["Hooks", ...chapters.flatMap(([, file]) => read(file).map(({ name }) => name))];
+}
+
 /** Returns the hook reference, generated from the hook types and keyed by repository path. */
 export function hooksDocs(): Map<string, string> {
   return new Map([["docs/reference/hooks.md", hooksReference()]]);
@@ -40,12 +52,6 @@ function hooksReference(): string {
     "## Start, stop and reload",
     "",
     ...hooks.members.filter(({ name }) => lifecycle.has(name)).map((member) => item(member)),
-  ];
-  const chapters: readonly (readonly [title: string, file: string])[] = [
-    ["Events", "hook-events.ts"],
-    ["Clients", "hook-client.ts"],
-    ["Verdicts", "hook-verdict.ts"],
-    ["Actions", "hook-broker.ts"],
   ];
   for (const [title, file] of chapters) {
     lines.push("", `## ${title}`);

@@ -154,7 +154,7 @@ function docOf(comment: string): Doc {
 /** Links become the plain name of what they link to. */
 function oneLine(text: string): string {
   return text
-    .replaceAll(/\{@link (\w+)\}/g, "`$1`")
+    .replaceAll(/\{@link ([\w.]+)\}/g, "`$1`")
     .replaceAll(/\s+/g, " ")
     .trim();
 }

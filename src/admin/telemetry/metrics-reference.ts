@@ -11,10 +11,6 @@ export function metricsReference(): string {
     "`GET /metrics` on the `http` listener returns these metrics in Prometheus' text format, unless",
     "`listeners.http.prometheus` is false. Counters start at 0 when the broker starts.",
     "[Monitoring](topics/monitoring.md) explains what to watch and has example alerts.",
-    "",
-    '`GET /health` returns 200 and `"status":"ok"` while the broker serves clients. During shutdown,',
-    "it returns 503, `stopping` or `stopped`, and a `reason`. Both responses include `version`, `node_id` and",
-    "`uptime_seconds`.",
   ];
   for (const { title, metrics } of metricChapters) {
     lines.push("", `## ${title}`, "", "| Metric | Type | Unit | Labels | Meaning |", "|---|---|---|---|---|");

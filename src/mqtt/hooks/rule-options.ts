@@ -9,7 +9,7 @@ export type RuleFailure = "refuse" | "drop" | "pass";
 
 /** Options of `rule`. They apply in this order. */
 export interface RuleOptions {
-  /** Name of the rule in metrics and logs. Default: its filters. */
+  /** Name of the rule in metrics and logs. Default: the name of its file, module or model, or its filters. */
   readonly name?: string;
   /** A YAML file with the other options, which is reloaded when it changes. */
   readonly file?: string;
@@ -45,7 +45,7 @@ export interface RuleOptions {
   readonly thread?: boolean;
   /** A fixed fuel limit per message, about one unit per instruction. Default: a limit on the average. */
   readonly fuel?: number;
-  /** Memory limit of the module in MiB. Default: 64, or 256 with `thread`, or 512 for a model. */
+  /** Memory limit of the module in MiB. Default: 64, or 256 with `thread: true`, or 512 for a model. */
   readonly memory_mb?: number;
   /** The new payload: an expression, or one for each key of a JSON object. */
   readonly select?: RuleExpression | Readonly<Record<string, RuleExpression>>;
@@ -59,7 +59,7 @@ export interface RuleOptions {
   readonly user_properties?: Readonly<Record<string, RuleExpression>>;
   /** What to do when decoding, a transformation or the module fails. Default: `refuse`, with 0x83. */
   readonly on_error?: RuleFailure;
-  /** Expressions that read a larger payload as text or JSON fail. Default: 256 KiB. */
+  /** A larger payload fails `decode`, and expressions that read it as text or JSON. Default: 256 KiB. */
   readonly max_text_bytes?: number;
   /** Maximum number of values and keys in a decoded payload. Default: depends on the format and the V8 heap limit. */
   readonly max_values?: number;

@@ -20,8 +20,8 @@ export interface ConsumerOptions {
 /** Options of `readStream`. */
 export interface ReadStreamOptions extends ConsumerOptions {
   /**
-   * An offset, or `earliest`, `latest`, `offset:N`, `last:N`, `since:TIME` or `since:AGE`. It is resolved when the
-   * iteration begins. Default: `latest`.
+   * An offset, or `earliest`, `latest`, `last-per-topic`, `offset:N`, `last:N`, `since:TIME` or `since:AGE`. It is
+   * resolved when the iteration begins. Default: `latest`.
    */
   readonly from?: string | number;
 }
