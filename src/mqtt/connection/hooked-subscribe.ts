@@ -1,8 +1,8 @@
-import type { HookPoint, Refused, SubscribeRequest, UnsubscribeRequest } from "../hooks/mod.ts";
+import type { HookPoint, HookRunner, Refused, SubscribeRequest, UnsubscribeRequest } from "../hooks/mod.ts";
 import {
   PacketType,
   type Properties,
-  type ReasonCode,
+  ReasonCode,
   type SubscribeEntry,
   type SubscribePacket,
   type UnsubscribePacket,
@@ -61,16 +61,26 @@ export function* subscribeThroughHooks(
   const event: SubscribeRequest = request;
   const verdict = yield* resultOf(hooks.decide(point, event));
   if (verdict !== null) request.refuseAll(verdict);
-  return { packet: { ...packet, entries: entriesOf(packet, request) }, decided: request.decided };
+  const entries = packet.entries.map((sent, index) => {
+    const entry = request.entries[index];
+    if (typeof entry?.filter === "string" && [0, 1, 2].includes(entry.qos)) return { ...sent, ...entry };
+    refuseInvalid(hooks, point, request, index);
+    return sent;
+  });
+  return { packet: { ...packet, entries }, decided: request.decided };
 }
 
-/** Returns the entries as modified by hooks. An invalid entry reverts to what the client sent. */
-function entriesOf(packet: SubscribePacket, request: Request<SubscribeEntry>): SubscribeEntry[] {
-  return packet.entries.map((sent, index) => {
-    const entry: { readonly filter?: unknown; readonly qos?: unknown } = request.entries[index] ?? sent;
-    const isValid = typeof entry.filter === "string" && [0, 1, 2].includes(entry.qos as number);
-    return isValid ? { ...sent, ...(entry as SubscribeEntry) } : sent;
-  });
+/** A hook that removes an entry or makes it invalid has not approved what the client sent. */
+function refuseInvalid(
+  hooks: HookRunner,
+  point: HookPoint<"beforeSubscribe"> | HookPoint<"beforeUnsubscribe">,
+  request: Request<unknown>,
+  index: number,
+): void {
+  if (request.decided[index] !== undefined) return;
+  request.refuse(index, ReasonCode.implementationSpecificError);
+  const error = new TypeError("a hook removed an entry or made it invalid: use request.refuse(index, reasonCode)");
+  hooks.report(point.name, point.calls.map(({ module }) => module).join(", "), error);
 }
 
 /** Runs the unsubscribe hooks. Returns the modified packet and the hooks' decisions. */
@@ -79,13 +89,16 @@ export function* unsubscribeThroughHooks(
   packet: UnsubscribePacket,
   point: HookPoint<"beforeUnsubscribe">,
 ): PacketSteps<{ packet: UnsubscribePacket; decided: Decided }> {
+  const { hooks } = connection.context.dependencies;
   const request = new Request(connection, packet.filters, packet.properties, PacketType.unsuback);
   const event: UnsubscribeRequest = request;
-  const verdict = yield* resultOf(connection.context.dependencies.hooks.decide(point, event));
+  const verdict = yield* resultOf(hooks.decide(point, event));
   if (verdict !== null) request.refuseAll(verdict);
   const filters = packet.filters.map((sent, index) => {
     const filter: unknown = request.entries[index];
-    return typeof filter === "string" ? filter : sent;
+    if (typeof filter === "string") return filter;
+    refuseInvalid(hooks, point, request, index);
+    return sent;
   });
   return { packet: { ...packet, filters }, decided: request.decided };
 }

@@ -411,7 +411,7 @@ export class HookRunner {
     if (!kept) message?.seal();
   }
 
-  /** Runs the `deliver` hooks. Returns false if a hook drops the message or fails. */
+  /** Runs the `deliver` hooks. Returns false if a hook withholds the message or fails. */
   admits(point: HookPoint<"deliver">, delivery: Delivery): boolean {
     this.#observing++;
     try {
@@ -423,7 +423,7 @@ export class HookRunner {
             result.then(undefined, () => {});
             throw withSummary(new TypeError("a deliver hook must be synchronous, but it returned a promise"));
           }
-          if (readVerdict(point.name, result)?.kind === "dropped") return false;
+          if (readVerdict(point.name, result) !== null) return false;
         } catch (error) {
           this.report(point.name, call.module, error);
           return false;

@@ -23,6 +23,11 @@ const denied = refuse(ReasonCode.notAuthorized);
  */
 export function readVerdict(point: HookPointName, result: unknown): Verdict | null {
   if (result === undefined || result === null) return null;
+  if (point === "beforePublish" || point === "deliver") {
+    const verdict = validateVerdict(result);
+    // Every verdict of these points withholds the message. An approval must not, nor may it skip a later rule.
+    return verdict.kind === "allowed" || verdict.kind === "accepted" ? null : verdict;
+  }
   if (point !== "authenticate" && !isAuthorizing(point)) return validateVerdict(result);
   if (result === false) return denied;
   if (result === true) return point === "authenticate" ? accept() : null;

@@ -216,6 +216,27 @@ describe("hooks of SUBSCRIBE", () => {
     assert.deepEqual(client.words().slice(-1), ["behind qos0"]);
   });
 
+  for (const [change, replacement] of [
+    ["remove an entry", []],
+    ["set an entry to null", [null]],
+    ["set an entry's QoS to 128", [{ filter: "secret", qos: 128 }]],
+  ] as const) {
+    it(`that ${change} refuse its filter`, async (t) => {
+      const broker = brokerOf(t, {
+        beforeSubscribe: ({ entries }) => void entries.splice(1, 1, ...(replacement as readonly never[])),
+      });
+      const client = broker.stream();
+      client.connect("c");
+      const rest = { qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+      const entries = ["open", "secret"].map((filter) => ({ filter, ...rest }));
+      client.send({ type: "subscribe", packetId: 1, entries, properties: {} });
+      await broker.settled();
+      assert.deepEqual(suback(client.take()).reasonCodes, [1, ReasonCode.implementationSpecificError]);
+      assert.equal(broker.shard.router.subscriptionCount, 1);
+      assert.equal(broker.hooks.statistics.errors.beforeSubscribe, 1);
+    });
+  }
+
   it("that fail refuse every filter with 0x83", async (t) => {
     const broker = brokerOf(t, {
       beforeSubscribe() {
@@ -232,6 +253,17 @@ describe("hooks of SUBSCRIBE", () => {
 });
 
 describe("hooks of UNSUBSCRIBE", () => {
+  it("that remove a filter keep its subscription", async (t) => {
+    const broker = brokerOf(t, { beforeUnsubscribe: ({ filters }) => void filters.pop() });
+    const client = broker.stream();
+    client.connect("c");
+    client.subscribe("a");
+    client.unsubscribe("a");
+    await broker.settled();
+    assert.deepEqual(unsuback(client.take()).reasonCodes, [ReasonCode.implementationSpecificError]);
+    assert.equal(broker.shard.router.subscriptionCount, 1);
+  });
+
   it("change, refuse and observe", async (t) => {
     const seen: unknown[] = [];
     const broker = brokerOf(t, {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { allow, defineHooks, drop, type Hooks, type Message, refuse } from "../../mqtt/hooks/mod.ts";
+import { accept, allow, defineHooks, delay, drop, type Hooks, type Message, refuse } from "../../mqtt/hooks/mod.ts";
 import { type AckPacket, type Packet, type PublishPacket, ReasonCode } from "../../foundation/protocol/mod.ts";
 import { MemoryBroker } from "../../../test/fixtures/shard/memory-broker.ts";
 import type { MemoryClient } from "../../../test/fixtures/shard/memory-client.ts";
@@ -43,6 +43,22 @@ function ack(packets: readonly Packet[]): AckPacket {
 }
 
 describe("a beforePublish hook", () => {
+  for (const [name, result] of Object.entries({
+    allow,
+    "accept()": accept(),
+    "a promise of allow": Promise.resolve(allow),
+  })) {
+    it(`that returns ${name} leaves the decision to later hooks`, async (t) => {
+      const { broker, publisher, subscriber } = await sceneOf(t, [
+        { beforePublish: () => result as never },
+        { beforePublish: ({ topic }) => (topic === "secret" ? drop : null) },
+      ]);
+      for (const topic of ["secret", "open"]) publisher.publish(topic, "x", { qos: 1 });
+      await broker.advance(2);
+      assert.deepEqual(payloads(subscriber), ["open x"]);
+    });
+  }
+
   it("changes topic, payload, QoS, retain and properties", async (t) => {
     const { broker, publisher, subscriber } = await sceneOf(t, {
       beforePublish(message) {
@@ -404,6 +420,19 @@ describe("observers of messages", () => {
 });
 
 describe("a deliver hook", () => {
+  for (const verdict of [refuse(ReasonCode.notAuthorized), delay(1), false]) {
+    it(`that returns ${JSON.stringify(verdict)} withholds live and retained messages`, async (t) => {
+      const { broker, publisher, subscriber } = await sceneOf(t, {
+        deliver: ({ message }) => (message.topic === "secret" ? verdict : allow) as never,
+      });
+      for (const topic of ["secret", "open"]) publisher.publish(topic, "x", { retain: true });
+      await broker.settled();
+      subscriber.subscribe("+");
+      await broker.advance(2);
+      assert.deepEqual(payloads(subscriber), ["open x", "open x"]);
+    });
+  }
+
   it("keeps a message from one subscriber, and changes it for another", async (t) => {
     const { broker, publisher, subscriber } = await sceneOf(t, {
       deliver({ clientId, message }) {
