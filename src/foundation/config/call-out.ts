@@ -36,7 +36,22 @@ const placeholders = [
 
 /** Finds the keys that would be ignored, which could leave a restriction unenforced. */
 export function callOutProblems({ authenticators }: Config): Problem[] {
-  return authenticators.flatMap(({ http }, index) => (http === null ? [] : problemsOf(http, index)));
+  return authenticators.flatMap((entry, index) => [
+    ...tlsProblems(entry, index),
+    ...(entry.http === null ? [] : problemsOf(entry.http, index)),
+  ]);
+}
+
+function tlsProblems(entry: AuthenticatorConfig, index: number): Problem[] {
+  const kind = entry.go_auth_http === null ? "http" : "go_auth_http";
+  const settings = entry[kind];
+  if (settings === null || settings.tls === null) return [];
+  return Object.entries(settings)
+    .filter(([key, value]) => key.endsWith("url") && typeof value === "string" && value.startsWith("http:"))
+    .map(([key]) => ({
+      path: ["authenticators", String(index), kind, key],
+      message: "expected an https URL, because tls is set",
+    }));
 }
 
 function problemsOf(settings: CallOutConfig, index: number): Problem[] {

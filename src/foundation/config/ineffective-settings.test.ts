@@ -14,8 +14,25 @@ const mqtt = (keys: string): string => `listeners: { mqtt: { addr: "127.0.0.1:1"
 const mqtts = (keys: string): string =>
   `listeners: { mqtts: { addr: "127.0.0.1:1", cert_file: c, key_file: k, ${keys} } }\n`;
 const http = (keys: string): string => `listeners: { mqtt: { addr: "127.0.0.1:1" }, http: { ${keys} } }\n`;
-const goAuth = (url: string): string =>
-  `${users}authenticators: [{ go_auth_http: { user_url: "${url}", tls: { ca_file: ca } } }]`;
+
+describe("tls with an http URL is an error", () => {
+  for (const [kind, required] of [
+    ["go_auth_http", "user_url"],
+    ["http", "url"],
+  ] as const) {
+    for (const key of [required, "recheck_url", "acl_url", "superuser_url"]) {
+      it(`in ${kind}.${key}`, () => {
+        const text = (url: string): string => {
+          const format = kind === "http" ? "go_auth" : undefined;
+          const settings = { format, [required]: "https://localhost/", [key]: url, tls: { ca_file: "ca" } };
+          return `${users}authenticators: [{ ${kind}: ${JSON.stringify(settings)} }]`;
+        };
+        assert.throws(() => load(text("http://localhost/")), new RegExp(`${kind}\\.${key}: expected an https URL`));
+        assert.deepEqual(keysOf(text("https://localhost/")), []);
+      });
+    }
+  }
+});
 
 describe("without auth.enable", () => {
   for (const [source, text, env] of [
@@ -64,7 +81,6 @@ describe("a security setting without effect gets a warning", () => {
       users + anyone + mqtt("authenticators: [password_file, anyone], allow_anonymous: false"),
       users + mqtt("allow_anonymous: false"),
     ],
-    ["authenticators.0.go_auth_http.user_url", goAuth("http://localhost/"), goAuth("https://localhost/")],
     ["listeners.mqtts.ca_file", mqtts("ca_file: ca"), mqtts("ca_file: ca, verify_peer: false")],
     [
       "listeners.mqtts.verify_peer",

@@ -72,19 +72,9 @@ function authenticatorUseProblems(config: Config): Problem[] {
   const lists = clientListeners(config.listeners).map(({ settings }) => settings.authenticators);
   // The clients of plugins use all authenticators.
   const isEveryOneUsed = lists.length === 0 || lists.some((names) => names.length === 0) || config.plugins.length > 0;
-  return namedAuthenticators(config).flatMap(({ name, path, from }) => {
-    const problems: Problem[] = [];
-    if (!isEveryOneUsed && !lists.some((names) => names.includes(name))) {
-      problems.push(ignored(path, `no configured listener has "${name}" in its authenticators`));
-    }
-    const service = typeof from === "string" ? null : from.go_auth_http;
-    if (service === null || service.tls === null) return problems;
-    for (const key of ["user_url", "superuser_url", "acl_url", "recheck_url"] as const) {
-      if (service[key]?.startsWith("http:") !== true) continue;
-      problems.push({ path: [...path, "go_auth_http", key], message: "tls does not apply to an http URL; use https" });
-    }
-    return problems;
-  });
+  return namedAuthenticators(config)
+    .filter(({ name }) => !isEveryOneUsed && !lists.some((names) => names.includes(name)))
+    .map(({ name, path }) => ignored(path, `no configured listener has "${name}" in its authenticators`));
 }
 
 function listenerProblems(config: Config, { path, settings }: ClientListener): Problem[] {
