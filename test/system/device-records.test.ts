@@ -207,6 +207,29 @@ scenario(
 );
 
 scenario(
+  "a fleet is renewed despite a missing and a damaged certificate, which are reported with exit code 1",
+  async () => {
+    using fleet = new Site("shared");
+    await fleet.init();
+    await fleet.akasa("ca", "issue", "m-", "--count", "3", "--days", "3");
+    // 0.5.0 recorded no keys.
+    writeFileSync(
+      fleet.at(`${deviceCa}/issued`),
+      fleet.read(`${deviceCa}/issued`).replaceAll(/^\w+ days=3,.*\n/gm, ""),
+    );
+    rmSync(fleet.at("devices/m-1.crt"));
+    writeFileSync(fleet.at("devices/m-2.crt"), "");
+    for (const line of ["ca renew --expiring --days 365", "ca issue m- --count 3"]) {
+      const { exitCode, errors } = await fleet.attempt(...line.split(" "));
+      assert.match(errors, /key of m-1 is not recorded.*\n.*m-2\.crt/);
+      assert.equal(exitCode, 1);
+      assert.match(fleet.openssl("x509 -in devices/m-3.crt -checkend 9000000"), /will not expire/);
+    }
+  },
+  within,
+);
+
+scenario(
   "a wrong password is logged with its user, but a password in place of the name is not",
   async () => {
     const secret = await akasa("users add ann --generate");

@@ -30,6 +30,8 @@ import { asOwnerOf } from "../data-owner.ts";
 import { changeCredentials } from "../change-credentials.ts";
 import { digitsInUse, numberedNames } from "../numbered-names.ts";
 import { counted } from "../output/counted.ts";
+import { ExitCode } from "../exit-code.ts";
+import { CommandError, exitCodeOf } from "../report-error.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { type CaOptions, dataDirectoryOf } from "./ca-options.ts";
 import { basePathOf, type PlacedCertificate, recordAt, saveCertificates } from "./device-folder.ts";
@@ -58,7 +60,7 @@ interface Order {
 /** The certificates to sign, and why other devices get no certificate. */
 interface Renewals {
   readonly orders: Order[];
-  readonly problems: string[];
+  readonly problems: AkasaError[];
 }
 
 const batchSize = 250;
@@ -104,7 +106,7 @@ export async function issueDevices(given: readonly string[], options: IssueOptio
     process.stdout.write(
       `Wrote ${written} certificates to ${output}${renewals}; ${count - written} were issued before.\n`,
     );
-  refuse(problems);
+  failWith(problems, ExitCode.failure);
 }
 
 /** `akasa ca renew`, with names or `--expiring` */
@@ -116,7 +118,7 @@ export async function renewDevices(given: readonly string[], options: IssueOptio
     records,
     options,
   );
-  refuse(named.problems);
+  failWith(named.problems, exitCodeOf(named.problems[0]));
   const holders = expiring === true ? dueHolders(records) : [];
   // One device with a problem must not keep a fleet from being renewed.
   const due = await renewalsOf(
@@ -132,7 +134,7 @@ export async function renewDevices(given: readonly string[], options: IssueOptio
     process.stderr.write(
       `akasa: a lifetime of up to ${deviceRenewalDays} days is always reported as expiring; see --days\n`,
     );
-  refuse(due.problems);
+  failWith(due.problems, ExitCode.failure);
 }
 
 /** `akasa ca list` */
@@ -164,27 +166,33 @@ async function renewalsOf(
 ): Promise<Renewals> {
   const result: Renewals = { orders: [], problems: [] };
   for (const user of await plan(users, { renews: true }, options)) {
-    const { userName } = user;
-    // A device that moves into a tenant keeps the key and the files of its certificate without a tenant.
-    const holder = longestLived(records?.of(user) ?? []) === undefined ? { userName } : user;
-    const base = basePathOf(holder, options.output, records);
-    // The file comes first, because its key is beside it. The key of a revoked certificate may be stolen.
-    const hasFile = (recordAt(base, userName, records)?.state ?? "revoked") !== "revoked";
-    const template = hasFile ? templateOf(readCertificateFile(`${base}.crt`)) : (records?.templateFor(holder) ?? null);
-    if (user.problem !== undefined) result.problems.push(user.problem);
-    else if (options.newKey === true) result.orders.push({ user, base, template });
-    else if (!hasFile && existsSync(`${base}.crt`))
-      result.problems.push(`${base}.crt is revoked or not listed; move it away, or use --output`);
-    else if (template === null)
-      result.problems.push(
-        `the key of ${userName} is not recorded; copy its certificate to ${base}.crt, or add --new-key`,
-      );
-    else {
-      if ((records?.templateFor(holder) ?? template).publicKey !== template.publicKey) warnOfEarlierKey(userName, base);
-      result.orders.push({ user, base, template });
+    try {
+      result.orders.push(renewalOf(user, records, options));
+    } catch (error) {
+      if (!(error instanceof AkasaError)) throw error;
+      result.problems.push(error);
     }
   }
   return result;
+}
+
+/** @throws AkasaError if the device cannot be renewed */
+function renewalOf(user: CredentialPlan, records: DeviceRecords | null, options: IssueOptions): Order {
+  if (user.problem !== undefined) throw usage(user.problem);
+  const { userName } = user;
+  // A device that moves into a tenant keeps the key and the files of its certificate without a tenant.
+  const holder = longestLived(records?.of(user) ?? []) === undefined ? { userName } : user;
+  const base = basePathOf(holder, options.output, records);
+  // The file comes first, because its key is beside it. The key of a revoked certificate may be stolen.
+  const hasFile = (recordAt(base, userName, records)?.state ?? "revoked") !== "revoked";
+  const template = hasFile ? templateOf(readCertificateFile(`${base}.crt`)) : (records?.templateFor(holder) ?? null);
+  if (options.newKey === true) return { user, base, template };
+  if (!hasFile && existsSync(`${base}.crt`))
+    throw usage(`${base}.crt is revoked or not listed; move it away, or use --output`);
+  if (template === null)
+    throw usage(`the key of ${userName} is not recorded; copy its certificate to ${base}.crt, or add --new-key`);
+  if ((records?.templateFor(holder) ?? template).publicKey !== template.publicKey) warnOfEarlierKey(userName, base);
+  return { user, base, template };
 }
 
 /** Only the operator knows whether the device has received its new key. */
@@ -277,8 +285,8 @@ function checkNew({ user, base }: Order, records: DeviceRecords | null, { csr }:
   throw usage(`${taken} exists; move it away, or use --output${renewal}`);
 }
 
-function refuse(problems: readonly string[]): void {
-  if (problems.length > 0) throw new AkasaError("usage", problems.map((problem) => safeText(problem)).join("\n"));
+function failWith(problems: readonly AkasaError[], exitCode: ExitCode): void {
+  if (problems.length > 0) throw new CommandError(exitCode, problems.map(({ message }) => message).join("\n"));
 }
 
 function usage(problem: string): AkasaError {
