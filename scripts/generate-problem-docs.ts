@@ -15,7 +15,7 @@ export interface AlertRule {
 }
 
 const page = "docs/reference/topics/troubleshooting.md";
-const heading = "| Problem | Severity | Meaning |\n|---|---|---|\n";
+const heading = "| Problem | Severity | Meaning | Remedy |\n|---|---|---|---|\n";
 
 /** Conditions that only Prometheus sees, because they span restarts, nodes or minutes. */
 const trendRules: readonly AlertRule[] = [
@@ -77,8 +77,8 @@ function ruleOf(problem: ProblemName): AlertRule {
 }
 
 function rowOf(name: ProblemName): string {
-  const { severity, summary } = problemTable[name];
-  return `| \`${name}\` | ${severity} | ${summary} |\n`;
+  const { severity, summary, remedy } = problemTable[name];
+  return `| \`${name}\` | ${severity} | ${summary} | ${remedy} |\n`;
 }
 
 /** Returns the rule file, and the troubleshooting reference with a current table, keyed by repository path. */
