@@ -6,7 +6,7 @@ export const passwordKeys = {
     description: [
       "true: clients have to authenticate, with password_file, scram_users or one of authenticators. false:",
       "everyone may connect. Required with authenticators, and if an MQTT listener can be reached from other",
-      "machines. If it is not set, password_file, users, users_file or scram_users turns it on.",
+      "machines. If it is not set, password_file, users, users_file or scram_users with sasl_mechanisms turns it on.",
     ],
   },
   enabled_by_hook: {

@@ -271,8 +271,8 @@ export const limitKeys = {
     maximum: 4294967295,
     default: null,
     description: [
-      "Maximum number of sessions, with connected and offline clients. A client that needs a new one is refused with",
-      "0x97. null: as many as fit into the memory budget, at most 1,000,000; see docs/reference/topics/limits.md.",
+      "Maximum number of sessions, with connected and offline clients. A client that needs a new one gets a temporary",
+      "refusal. null: as many as fit into the memory budget, at most 1,000,000; see docs/reference/topics/limits.md.",
     ],
   },
   max_subscription_bytes: {
@@ -376,7 +376,7 @@ export const limitKeys = {
     maximum: 4294967295,
     default: 65536,
     description: [
-      "With durability local, the number of messages that may be queued for a session on disk, in addition to",
+      "Unless durability is memory, the number of messages that may be queued for a session on disk, in addition to",
       "max_in_mem_pending_messages. The stored messages of an offline client are only on disk.",
     ],
   },

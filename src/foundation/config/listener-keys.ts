@@ -369,8 +369,8 @@ export const httpKeys = {
     type: ["string", "null"],
     default: null,
     description: [
-      "File with the API keys for /api/v1, managed with `akasa api-keys`. null: the HTTP API is disabled, leaving only",
-      "/health and /metrics.",
+      "File with the API keys for /api/v1, managed with `akasa api-keys`. Without this file, users_file,",
+      "proxy_user_header or managed_files, the listener serves only /health and /metrics.",
     ],
   },
   users_file: {

@@ -89,7 +89,10 @@ export const listenerLimitKeys: Readonly<
   max_topic_levels: limit(limitKeys.max_topic_levels, "Overrides max_topic_levels."),
   max_topic_bytes: limit(limitKeys.max_topic_bytes, "Overrides max_topic_bytes."),
   max_subscriptions: limit(limitKeys.max_subscriptions_per_session, "Overrides max_subscriptions_per_session."),
-  max_queued_messages: limit(limitKeys.max_in_mem_pending_messages, "Overrides max_in_mem_pending_messages."),
+  max_queued_messages: limit(
+    limitKeys.max_in_mem_pending_messages,
+    "Overrides the sum of max_in_mem_pending_messages and max_in_db_pending_messages.",
+  ),
   max_queued_bytes: limit(limitKeys.max_queued_bytes_per_session, "Overrides max_queued_bytes_per_session."),
   shared_subscription_available: {
     type: ["boolean", "null"],

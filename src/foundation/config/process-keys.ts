@@ -134,7 +134,7 @@ export const processKeys = {
     enum: ["auto", "io_uring", "epoll", "node"],
     default: "auto",
     description: [
-      "I/O backend of mqtt listeners: auto (the best that this system supports), io_uring, epoll or node.",
+      "I/O backend of the MQTT listeners: auto (the best that this system supports), io_uring, epoll or node.",
       "See docs/reference/topics/transport.md.",
     ],
   },

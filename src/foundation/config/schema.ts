@@ -137,7 +137,7 @@ const groupLimits: KeySchema = {
   type: "object",
   description: [
     "Limits that all clients of a group share, by group name. A client's groups come from its",
-    "token, from an HTTP authenticator, or from a hook.",
+    "token, a user database, an HTTP authenticator or a hook.",
   ],
   additionalProperties: section("One group.", groupLimitKeys),
   default: {},

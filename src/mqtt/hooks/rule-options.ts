@@ -53,7 +53,9 @@ export interface RuleOptions {
   readonly set?: Readonly<Record<string, RuleExpression>>;
   /** The new topic. */
   readonly topic?: RuleExpression;
+  /** The new QoS. */
   readonly qos?: RuleExpression;
+  /** The new retain flag. */
   readonly retain?: RuleExpression;
   /** User Properties to add, or to replace. */
   readonly user_properties?: Readonly<Record<string, RuleExpression>>;
