@@ -39,10 +39,17 @@ export function observeReads(onRead: () => void): Disposable {
   });
 }
 
-/** The steps that a call costs. A step stands for about a microsecond of a parser or of OpenSSL. */
-const costs: readonly (readonly [owner: object, names: readonly string[], steps: number])[] = [
-  [String.prototype, ["indexOf", "includes", "match", "replace", "slice", "split", "startsWith", "trim"], 1],
-  [Array.prototype, ["push", "sort", "toSorted"], 1],
+/** The steps that a call costs. A step stands for about a microsecond. */
+export type Cost = readonly [owner: object, names: readonly string[], steps: number | StepsOfCall];
+type StepsOfCall = (receiver: unknown, result: unknown, args: readonly unknown[]) => number;
+
+const lengthOf = (value: unknown): number => (Array.isArray(value) ? value.length : 0);
+const perElement: StepsOfCall = (_, result) => 1 + lengthOf(result);
+
+/** The work of parsers and of OpenSSL. */
+const parsingCosts: readonly Cost[] = [
+  [String.prototype, ["indexOf", "includes", "match", "replace", "slice", "split", "startsWith", "trim"], perElement],
+  [Array.prototype, ["push", "sort", "toSorted"], perElement],
   [Buffer.prototype as object, ["indexOf", "toString"], 1],
   [Map.prototype, ["delete", "get", "has", "set"], 1],
   [Set.prototype, ["add", "delete", "has"], 1],
@@ -50,35 +57,63 @@ const costs: readonly (readonly [owner: object, names: readonly string[], steps:
   [tls, ["createSecureContext"], 5000],
 ];
 
+/** The calls that make work quadratic if each item repeats them. Each call costs as much as its whole input. */
+export const scanningCosts: readonly Cost[] = [
+  [
+    Array.prototype,
+    ["concat", "filter", "find", "findIndex", "includes", "indexOf", "slice", "some"],
+    (array) => lengthOf(array) / 100,
+  ],
+  [Buffer.prototype as object, ["copy"], (_, bytes) => Number(bytes) / 10_000],
+];
+
+/** Counts the steps of this thread, until it is disposed of. */
+export class StepCounter implements Disposable {
+  steps = 0;
+  readonly #proxies = new DisposableStack();
+
+  constructor(costs: readonly Cost[]) {
+    this.#proxies.defer(syncBuiltinESMExports);
+    for (const [owner, names, steps] of costs) {
+      const count = <Result>(receiver: unknown, result: Result, args: readonly unknown[]): Result => {
+        this.steps += typeof steps === "number" ? steps : steps(receiver, result, args);
+        return result;
+      };
+      const counting: ProxyHandler<() => unknown> = {
+        apply: (target, receiver: unknown, args) =>
+          count<unknown>(receiver, Reflect.apply(target, receiver, args), args),
+        construct: (target, args) => count(null, Reflect.construct(target, args) as object, args),
+      };
+      for (const name of names) this.#proxies.use(intercept(owner, name, counting));
+    }
+    syncBuiltinESMExports();
+  }
+
+  /** Returns the steps that this thread takes until `work` has ended. */
+  async during(work: () => Promise<unknown>): Promise<number> {
+    const before = this.steps;
+    await work();
+    return Math.round(this.steps - before);
+  }
+
+  [Symbol.dispose](): void {
+    this.#proxies.dispose();
+  }
+}
+
 const stepsPerTurnMax = 20_000;
 
 /** Fails if `work` keeps this thread's event loop from turning. Meanwhile, the system clock advances by steps. */
 export async function assertYields(work: () => Promise<unknown>): Promise<void> {
-  const count = { steps: 0, before: 0, longest: 0, isRunning: true };
+  const count = { before: 0, longest: 0, isRunning: true };
   using stack = new DisposableStack();
-  stack.defer(syncBuiltinESMExports);
   stack.defer(() => void (count.isRunning = false));
+  const counter = stack.use(new StepCounter(parsingCosts));
   const start = systemClock.now();
-  stack.use(intercept(systemClock, "now", { apply: () => start + count.steps / 1000 }));
-  for (const [owner, names, steps] of costs) {
-    const counting: ProxyHandler<() => unknown> = {
-      apply(target, receiver: unknown, args) {
-        const result: unknown = Reflect.apply(target, receiver, args);
-        // Splitting and sorting cost a step per element.
-        count.steps += Array.isArray(result) && owner !== Map.prototype ? steps + result.length : steps;
-        return result;
-      },
-      construct(target, args) {
-        count.steps += steps;
-        return Reflect.construct(target, args) as object;
-      },
-    };
-    for (const name of names) stack.use(intercept(owner, name, counting));
-  }
-  syncBuiltinESMExports();
+  stack.use(intercept(systemClock, "now", { apply: () => start + counter.steps / 1000 }));
   const endTurn = (): void => {
-    count.longest = Math.max(count.longest, count.steps - count.before);
-    count.before = count.steps;
+    count.longest = Math.max(count.longest, counter.steps - count.before);
+    count.before = counter.steps;
     if (count.isRunning) setImmediate(endTurn);
   };
   setImmediate(endTurn);

@@ -77,7 +77,6 @@ export { shardsUnderTest } from "./shards-under-test.ts";
 export { SkipTest } from "./skip-test.ts";
 export type { ConfigOverrides } from "./start-akasa.ts";
 export { difference31, pitfall, type Standard, statement, type TestBody, trap } from "./statement.ts";
-export { pingWork, workedMilliseconds } from "./thread-work.ts";
 export { transportUnderTest } from "./transport-under-test.ts";
 export { temporaryFolder } from "./temporary-folder.ts";
 export { needsOpenssl, TestAuthority, type TestCertificate, type TestCertificateOptions } from "./test-certificates.ts";

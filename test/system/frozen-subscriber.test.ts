@@ -1,6 +1,8 @@
+// Needs its own process: it counts the calls of built-in functions.
 import assert from "node:assert/strict";
 import { dropReasonNames } from "../../src/mqtt/session/mod.ts";
-import { heldBytes, packets, pingWork, RawClient } from "../kit/mod.ts";
+import { heldBytes, packets, RawClient } from "../kit/mod.ts";
+import { countBrokerWork } from "../kit/thread-work.ts";
 import { persistent } from "./persistent.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -166,10 +168,11 @@ scenario("a client that subscribes a hundred thousand times without reading bloc
   const question = packets.subscribe({ version: 5, packetId: 1, filters: [{ filter: "kept" }] });
   const thousand = Buffer.concat(Array.from({ length: 1000 }, () => question));
   const other = await RawClient.connected(broker, 5);
+  using work = countBrokerWork();
   let worst = 0;
   for (let count = 0; count < 100; count += 1) {
     greedy.send(thousand);
-    worst = Math.max(worst, await pingWork(other));
+    worst = Math.max(worst, await work.during(() => other.ping()));
   }
-  assert.ok(worst < 250, `a ping waited for ${Math.round(worst)} ms of work`);
+  assert.ok(worst < 250_000, `a ping waited for ${worst} steps`);
 });

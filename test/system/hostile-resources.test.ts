@@ -1,15 +1,8 @@
+// Needs its own process: it counts the calls of built-in functions.
 import assert from "node:assert/strict";
 import { Limit } from "../../src/mqtt/session/mod.ts";
-import {
-  heldBytes,
-  packets,
-  pingWork,
-  RawClient,
-  shardsUnderTest,
-  startTestBroker,
-  type TestBroker,
-  workedMilliseconds,
-} from "../kit/mod.ts";
+import { heldBytes, packets, RawClient, shardsUnderTest, startTestBroker, type TestBroker } from "../kit/mod.ts";
+import { countBrokerWork } from "../kit/thread-work.ts";
 import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
@@ -112,11 +105,11 @@ scenario("a client that floods with tiny packets does not keep the others from b
   await using broker = await startTestBroker();
   const flooding = await RawClient.connected(broker, 4);
   const other = await RawClient.connected(broker, 5);
-  const flood = Buffer.concat(Array.from({ length: 100_000 }, () => packets.pingreq()));
-  flooding.send(flood);
+  using work = countBrokerWork();
+  flooding.send(Buffer.alloc(200_000, packets.pingreq()));
   let worst = 0;
-  for (let count = 0; count < 50; count += 1) worst = Math.max(worst, await pingWork(other));
-  assert.ok(worst < 1000, `a ping waited for ${Math.round(worst)} ms of work`);
+  for (let count = 0; count < 50; count += 1) worst = Math.max(worst, await work.during(() => other.ping()));
+  assert.ok(worst < 50_000, `a ping waited for ${worst} steps`);
 });
 
 scenario(
@@ -126,12 +119,10 @@ scenario(
     const other = await RawClient.connected(broker, 5);
     const heavy = await RawClient.open(broker, 5);
     const properties = Array.from({ length: 100_000 }, () => [0x26, ["", ""]] as const);
-    const sent = workedMilliseconds();
     heavy.send(packets.connect({ version: 5, clientId: "heavy", properties }));
-    await other.ping();
-    assert.ok(workedMilliseconds() - sent < 1000);
-    const answer = await heavy.next();
-    assert.equal(answer.type, "connack");
+    using work = countBrokerWork([Buffer.prototype as object, ["toString"], 1]);
+    const steps = await work.during(() => Promise.all([other.ping(), heavy.next("connack")]));
+    assert.ok(steps < 500_000, `${steps} steps`);
   },
 );
 
@@ -162,9 +153,11 @@ scenario("filters crafted to match in many ways, and topics of many levels, do n
   });
   for (let at = 0; at < filters.length; at += 500) await client.subscribe(filters.slice(at, at + 500));
   const other = await RawClient.connected(broker, 5);
+  using work = countBrokerWork();
   for (let count = 0; count < 20; count += 1)
     client.publish(Array.from({ length: levels }, () => "a").join("/"), `${count}`);
-  assert.ok((await pingWork(other)) < 1000);
+  const steps = await work.during(() => Promise.all([other.ping(), client.ping()]));
+  assert.ok(steps < 200_000, `${steps} steps`);
   const deep = "/".repeat(60_000);
   const answer = await other.publishAcked(deep, "x").catch(() => other.expectClosed());
   assert.ok(answer !== undefined);

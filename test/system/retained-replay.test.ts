@@ -1,5 +1,7 @@
+// Needs its own process: it counts the calls of built-in functions.
 import assert from "node:assert/strict";
-import { heldBytes, packets, pingWork, prop, RawClient } from "../kit/mod.ts";
+import { heldBytes, packets, prop, RawClient } from "../kit/mod.ts";
+import { countBrokerWork } from "../kit/thread-work.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
@@ -49,16 +51,17 @@ async function receiveAll(subscriber: RawClient): Promise<void> {
   await subscriber.expectNothing();
 }
 
-/** Pings one after the other until `done`; returns how many were answered and the most milliseconds of work for one. */
+/** Pings one after the other until `done`; returns how many were answered and the most steps for one. */
 async function pingUntil(client: RawClient, done: Promise<unknown>): Promise<{ count: number; worst: number }> {
   let over = false;
   const end = done.finally(() => {
     over = true;
   });
   let count = 0;
+  using work = countBrokerWork();
   let worst = 0;
   while (!over) {
-    worst = Math.max(worst, await pingWork(client));
+    worst = Math.max(worst, await work.during(() => client.ping()));
     count += 1;
   }
   await end;
@@ -78,7 +81,7 @@ for (const qos of [0, 1]) {
       const { count, worst } = await pingUntil(other, receiveAll(subscriber));
       // 256 messages a turn make almost four hundred turns; each of them lets others in.
       assert.ok(count >= 50, `only ${count} pings were answered during the replay`);
-      assert.ok(worst < 250, `a ping waited for ${Math.round(worst)} ms of work`);
+      assert.ok(worst < 10_000, `a ping waited for ${worst} steps`);
     },
     minute,
   );
@@ -94,14 +97,16 @@ scenario(
     for (let number = 0; number < 20; number += 1) {
       const client = await RawClient.connected(broker, 5);
       client.pauseReading();
-      client.send(packets.subscribe({ version: 5, packetId: 1, filters: [{ filter: "#", qos: 1 }] }));
       greedy.push(client);
     }
+    using work = countBrokerWork();
+    for (const client of greedy)
+      client.send(packets.subscribe({ version: 5, packetId: 1, filters: [{ filter: "#", qos: 1 }] }));
     let worst = 0;
     for (let count = 0; count < 200; count += 1) {
-      worst = Math.max(worst, await pingWork(other));
+      worst = Math.max(worst, await work.during(() => other.ping()));
     }
-    assert.ok(worst < 250, `a ping waited for ${Math.round(worst)} ms of work`);
+    assert.ok(worst < 100_000, `a ping waited for ${worst} steps`);
     const grown = heldBytes() - before;
     // A megabyte each is allowed to wait; all of it would be a hundred.
     assert.ok(grown < 60 * 1024 * 1024, `the process holds ${Math.round(grown / 1024 / 1024)} MB more`);
