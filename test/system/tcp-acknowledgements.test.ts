@@ -8,35 +8,63 @@ import { startTestBroker } from "../kit/mod.ts";
 const run = promisify(execFile);
 const noPython = spawnSync("python3", ["--version"]).status === 0 ? undefined : "python3 is not installed";
 
-/** Connects a client, publishes once at QoS 0, and pauses: so the kernel forgets that it was answered once. */
-const connect = `
+/**
+ * `publish` returns when a subscriber has the message, so the broker reads each message separately. A new publisher
+ * waits for its first acknowledgement, after which the kernel no longer expects responses like the CONNACK.
+ */
+const clients = String.raw`
 import socket, struct, sys, time
-s = socket.create_connection(("127.0.0.1", int(sys.argv[1])))
-s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-def publish(): s.sendall(b"\\x30\\x04\\x00\\x01am")
-def tcp(offset): return struct.unpack_from("I", s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 192), offset)[0]
-s.sendall(b"\\x10\\x0e\\x00\\x04MQTT\\x04\\x02\\x00\\x00\\x00\\x02py")
-s.recv(4)
-publish()
-time.sleep(0.2)
+def connect():
+    s = socket.create_connection(("127.0.0.1", int(sys.argv[1])))
+    s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    s.sendall(b"\x10\x0c\x00\x04MQTT\x04\x02\x00\x00\x00\x00")
+    s.recv(4, socket.MSG_WAITALL)
+    return s
+subscriber = connect()
+subscriber.sendall(b"\x82\x06\x00\x01\x00\x01a\x00")
+subscriber.recv(5, socket.MSG_WAITALL)
+def publish(s):
+    s.sendall(b"\x30\x04\x00\x01am")
+    assert subscriber.recv(6, socket.MSG_WAITALL)
+def tcp(s, at): return struct.unpack_from("I", s.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 192), at)[0]
+def unacknowledged(s): return tcp(s, 24)
+def segments_in(s): return tcp(s, 140)
+def await_acknowledgement(s):
+    while unacknowledged(s) > 0: time.sleep(0.001)
+def publisher():
+    s = connect()
+    publish(s)
+    await_acknowledgement(s)
+    return s
 `;
 
-/** Publishes 400 messages, one every 2 ms, and prints how many segments came back (tcpi_segs_in). */
-const quick = `${connect}
-for _ in range(400):
-    publish()
-    time.sleep(0.002)
-print(tcp(140))
+/**
+ * Prints the segments that came back for 40 messages, after the first 20. A publisher that the machine has paused for
+ * nearly the 40 ms of the kernel's timer is not fast, so another publisher replaces it.
+ */
+const quick = `${clients}
+while True:
+    with publisher() as s:
+        times, segments = [time.monotonic()], []
+        for _ in range(60):
+            publish(s)
+            segments.append(segments_in(s))
+            times.append(time.monotonic())
+    if all(end - start < 0.03 for start, end in zip(times, times[2:])): break
+print(segments[-1] - segments[19])
 `;
 
-/** Publishes 400 messages, each when TCP has acknowledged the last (tcpi_unacked); prints how often that took long. */
-const patient = `${connect}
+/**
+ * Publishes 400 messages, each when TCP has acknowledged the last. Prints how many the broker has read without an
+ * acknowledgement, which then waits for the kernel's timer.
+ */
+const patient = `${clients}
+s = publisher()
 late = 0
 for _ in range(400):
-    publish()
-    sent = time.monotonic()
-    while tcp(24) > 0: time.sleep(0.001)
-    if time.monotonic() - sent > 0.03: late += 1
+    publish(s)
+    late += unacknowledged(s)
+    await_acknowledgement(s)
 print(late)
 `;
 
@@ -51,8 +79,7 @@ for (const transport of ["io_uring", "epoll"] as const) {
   it(`one TCP acknowledgement for two messages of a fast publisher (${transport})`, { skip }, async () => {
     await using broker = await startTestBroker({ transport });
     const segments = await publishing(quick, broker.port);
-    // One for each would be more than 400; where the machine pauses there are more than 200.
-    assert.ok(segments > 100 && segments < 380, `${segments} segments`);
+    assert.ok(segments > 10 && segments < 30, `${segments} segments`);
   });
 
   it(

@@ -9,6 +9,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { freePort } from "../../../test/kit/free-ports.ts";
+import { pollInterval } from "../../../test/kit/poll-interval.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { addonFolder, openNative, nativeSkipReason } from "../../../test/contract/transport/native-wire.ts";
 import { fanOut, patterned } from "../../../test/contract/transport/packets.ts";
@@ -86,37 +87,21 @@ async function answers(socket: Socket, text: string): Promise<boolean> {
   return data !== null && String(data[0]) === text;
 }
 
-/** Milliseconds for which a process's main thread has run, or has waited for a core. */
-function awakeMilliseconds(pid: number | undefined): number {
-  const [running = 0, queued = 0] = readFileSync(`/proc/${pid}/schedstat`, "latin1").split(" ").map(Number);
-  return (running + queued) / 1e6;
-}
-
 /** Excludes the threads of the compiler and the garbage collector, which wake up at any time. */
 function sleepsOfThisThread(): number {
   return Number(/^voluntary_ctxt_switches:\s*(\d+)/m.exec(readFileSync("/proc/thread-self/status", "latin1"))?.[1]);
 }
 
-/**
- * Has clients send a byte each and wait for all responses, repeatedly. Returns the number of rounds in which both
- * processes slept for at least `milliseconds`. A busy machine delays them, but does not make them sleep.
- */
-async function stalledRounds(
-  echo: EchoProcess,
-  clients: number,
-  rounds: number,
-  milliseconds: number,
-): Promise<number> {
-  const sockets = await Promise.all(Array.from({ length: clients }, () => open(echo.port)));
-  const asleep = (): number => performance.now() - awakeMilliseconds(process.pid) - awakeMilliseconds(echo.child.pid);
-  let stalled = 0;
-  for (let round = 0; round < rounds; round++) {
-    const before = asleep();
-    const answered = await Promise.all(sockets.map((socket) => answers(socket, "x")));
-    assert.ok(answered.every(Boolean));
-    if (asleep() - before >= milliseconds) stalled++;
+/** The bytes in the kernel's send queue of a channel, without those in the receive buffer of its peer. */
+function sendQueueBytes({ remoteAddress }: Channel): number {
+  const port = Number(remoteAddress.split(":")[1]).toString(16).padStart(4, "0");
+  const established = new RegExp(`:${port} 01 (\\w+):`, "gi");
+  // The table can omit a socket while other sockets close.
+  for (;;) {
+    const rows = [...readFileSync("/proc/net/tcp", "latin1").matchAll(established)];
+    // The client of another test can have the same port.
+    if (rows.length > 0) return Math.min(...rows.map(([, queued = ""]) => Number.parseInt(queued, 16)));
   }
-  return stalled;
 }
 
 for (const backend of ["epoll", "io_uring"] as const) {
@@ -145,35 +130,19 @@ for (const backend of ["epoll", "io_uring"] as const) {
       for (const socket of [one, two]) socket.destroy();
     });
 
-    it("responds immediately to a single client", async () => {
-      await using echo = await startEcho({ backend, gatherMicroseconds: 200 });
-      // Some kernels report deferred io_uring work to the loop 10 ms late or more, in every round.
-      const stalled = await stalledRounds(echo, 1, 500, 5);
-      assert.ok(stalled < 250, `${stalled} rounds`);
-    });
-
-    const waits = backend === "epoll" ? "epoll waits for the clock alone" : false;
-    it("learns that clients that wait for a response send nothing before they have it", { skip: waits }, async () => {
-      const milliseconds = 10;
-      // Only a busy thread waits for more input. Without the backoff, about 40 rounds stall.
-      await using echo = await startEcho({ backend, gatherMicroseconds: milliseconds * 1000, workMicroseconds: 400 });
-      const stalled = await stalledRounds(echo, 4, 500, milliseconds);
-      assert.ok(stalled < 25, `${stalled} rounds`);
-    });
-
-    it("leaves less than a megabyte in the kernel for a client that does not read", async () => {
+    it("leaves less than half a megabyte in the kernel for a client that does not read", async () => {
       await using wire = await openSockets(loopback, openNative({ backend }));
       const { channel, peer } = await wire.connect();
       peer.stopReading();
-      let bytes = 0;
-      for (; channel.waitingBytes === 0; bytes += 50_000) {
+      while (channel.waitingBytes === 0) {
         fanOut(wire.turn, [channel], patterned(50_000, 1));
         await turnsOver();
       }
-      assert.ok(bytes < 1_000_000, `${bytes} bytes`);
+      const bytes = sendQueueBytes(channel);
+      assert.ok(bytes < 500_000, `${bytes} bytes`);
     });
 
-    it("passes the waiting bytes to the kernel once the send buffer is widened", async () => {
+    it("passes the waiting bytes to the kernel once the send buffer is widened", { timeout: 60_000 }, async (t) => {
       await using wire = await openSockets(loopback, openNative({ backend }));
       const { channel, peer } = await wire.connect();
       peer.stopReading();
@@ -182,7 +151,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
         await turnsOver();
       }
       channel.widenSendBuffer();
-      for (let round = 0; round < 10_000 && channel.waitingBytes > 0; round++) await turnsOver();
+      while (channel.waitingBytes > 0 && !t.signal.aborted) await pollInterval();
       assert.equal(channel.waitingBytes, 0);
     });
 

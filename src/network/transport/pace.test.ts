@@ -69,7 +69,7 @@ describe("waiting for more under load", { skip: hasCompiler ? false : "there is 
     assert.ok(with_.median <= without.median * 1.1, `${with_.median} ${without.median}`);
   });
 
-  for (const clients of [2, 3, 5]) {
+  for (const clients of [1, 2, 3, 5]) {
     it(`does not wait for messages that ${clients} clients send only after a response`, () => {
       const [with_, without] = [run(0, { clients }), run(0, { wait: 0, clients })];
       assert.ok(with_.messages > without.messages * 0.95, `${with_.messages} ${without.messages}`);
