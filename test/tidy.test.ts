@@ -245,6 +245,7 @@ describe("code", () => {
         "test/kit/cluster-machines.ts": "pauses between attempts to connect",
         "test/kit/inbox.ts": "the deadline of every wait for a packet",
         "test/kit/poll-interval.ts": "pauses between checks of a condition",
+        "test/kit/preload.ts": "holds back timers of the broker",
         "test/kit/real-clients.ts": "the deadline of a program",
         "test/kit/saved-compile-cache.ts": "saves the cache in the background",
         "test/soak/wait.ts": "idle periods are part of the soak test",

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { ManualClock } from "../../src/foundation/base/mod.ts";
 import { createConfig } from "../../src/foundation/config/mod.ts";
 import { textModule } from "../fixtures/rules/text-module.ts";
 import { DeniedAction } from "../../src/mqtt/session/mod.ts";
@@ -14,6 +15,7 @@ import {
   type Target,
   temporaryFolder,
 } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { startAkasaProcess } from "./akasa-process.ts";
 import { eventually } from "./cluster-processes.ts";
 import { portOf } from "./listener-port.ts";
@@ -50,6 +52,15 @@ async function leaveWills(broker: Target, payloads: readonly string[]): Promise<
   await RawClient.connected(broker, 5, { clientId: "heater" });
 }
 
+/** Advances the clock until no delayed message is left. A message waits for another tick after its sender's check. */
+async function passDelays({ broker }: RunningBroker, clock: ManualClock): Promise<void> {
+  clock.advance(5500);
+  while ((await broker.stats()).statistics.delayedMessages > 0) {
+    await pollInterval();
+    clock.advance(100);
+  }
+}
+
 for (const check of [limit, bySchema]) {
   scenario(`${check.module} discards an invalid will`, async () => {
     await using broker = await startRunningBroker({ hooks: [check] });
@@ -77,20 +88,22 @@ scenario("check_rewritten_topics applies to the topic that a rule gives to a wil
 });
 
 scenario("a will that is restored after a crash passes the rules of the new process", async () => {
-  const durable = ["env", "AKASA_DURABILITY=local", `AKASA_DATA_DIR=${join(temporaryFolder("deferred"), "data")}`];
-  await using first = await startAkasaProcess("", durable);
+  const data_dir = join(temporaryFolder("deferred"), "data");
+  await using first = await startAkasaProcess("", ["env", "AKASA_DURABILITY=local", `AKASA_DATA_DIR=${data_dir}`]);
   const target = { ...first, adopt: () => {} };
   await (await watch(target)).disconnect();
   for (const value of [900, 20]) {
     const will = { topic: "heater/1", payload: setpoint(value), qos: 1 } as const;
-    await RawClient.connected(target, 5, { ...persistent(5, `heater-${value}`), will, keepAlive: 2 });
+    await RawClient.connected(target, 5, { ...persistent(5, `heater-${value}`), will, keepAlive: 60 });
   }
   first.signal("SIGKILL");
   await first.stop();
-  await using second = await startAkasaProcess(`hooks: ${JSON.stringify([limit, increment])}\n`, durable);
-  const watcher = await RawClient.connected({ ...second, adopt: () => {} }, 5, persistent(5, "watcher"));
+  const clock = new ManualClock(Date.now());
+  await using second = await startRunningBroker({ durability: "local", data_dir, hooks: [limit, increment] }, clock);
+  const watcher = await RawClient.connected(second, 5, persistent(5, "watcher"));
+  clock.advance(91_000);
   assert.equal((await watcher.receive()).payload.toString(), setpoint(21));
-  await second.line(/will denied/);
+  while (!(await second.logged()).some(({ message }) => message === "will denied")) await pollInterval();
   await watcher.disconnect();
 });
 
@@ -134,7 +147,6 @@ const passwords = (names: readonly string[]): string =>
 async function expectOnly(broker: RunningBroker, payload: string, user = {}): Promise<void> {
   const watcher = await RawClient.connected(broker, 5, { ...persistent(5, "watcher"), ...user });
   assert.equal((await watcher.take("publish", { within: 20_000 })).payload.toString(), payload);
-  while ((await broker.broker.stats()).statistics.delayedMessages > 0) await watcher.ping();
   await watcher.expectNothing();
 }
 
@@ -155,7 +167,8 @@ for (const change of ["a reload", "a restart"]) {
       hooks: [delayed],
     };
     await using stack = new AsyncDisposableStack();
-    let broker = stack.use(await startRunningBroker(settings));
+    const clock = new ManualClock(Date.now());
+    let broker = stack.use(await startRunningBroker(settings, clock));
     await (await watch(broker, login("bystander"))).disconnect();
     for (const name of users) {
       const client = await RawClient.connected(broker, 5, { ...login(name), clientId: `device-${name}` });
@@ -166,8 +179,9 @@ for (const change of ["a reload", "a restart"]) {
     replace(accounts, passwords(users.slice(1)));
     replace(bans_file, "user banned\nclient device-banned-id\n");
     replace(rules, "deny publish door/# user=denied\nallow all #\n");
-    if (change === "a restart") broker = stack.use(await startRunningBroker(settings));
+    if (change === "a restart") broker = stack.use(await startRunningBroker(settings, clock));
     else await broker.broker.reload();
+    await passDelays(broker, clock);
     await expectOnly(broker, "bystander", login("bystander"));
   });
 }
@@ -188,7 +202,8 @@ for (const name of [
       listeners: { mqtt: { addr: "127.0.0.1:0" }, mqtts: { addr: "127.0.0.1:0", ...source.listener } },
       hooks: [delayed],
     };
-    const first = stack.use(await startRunningBroker(settings));
+    const clock = new ManualClock(Date.now());
+    const first = stack.use(await startRunningBroker(settings, clock));
     const connect = (broker: RunningBroker, user: "ann" | "bob", options: ConnectOptions): Promise<RawClient> =>
       source.connect({ ...broker, port: portOf(broker, "mqtts") }, user, options);
     const before = await connect(first, "bob", persistent(5, "watcher"));
@@ -202,12 +217,12 @@ for (const name of [
     }
     await first.broker.stop();
     await source.revoke();
-    const second = stack.use(await startRunningBroker(settings));
+    const second = stack.use(await startRunningBroker(settings, clock));
     const watcher = await connect(second, "bob", persistent(5, "watcher"));
+    await passDelays(second, clock);
     const received = [await watcher.receive({ within: 20_000 }), await watcher.receive({ within: 20_000 })];
     const lines = received.map(({ topic, payload }) => `${topic} ${String(payload)}`);
     assert.deepEqual(lines.toSorted(), ["door/open bob", "door/will bob"]);
-    while ((await second.broker.stats()).statistics.delayedMessages > 0) await watcher.ping();
     await watcher.expectNothing();
   });
 }
@@ -219,7 +234,7 @@ scenario(
     const source = await (sources["a certificate on a CRL"] ?? assert.fail())(stack);
     const listeners = { mqtt: { addr: "127.0.0.1:0" }, mqtts: { addr: "127.0.0.1:0", ...source.listener } };
     const settings = { durability: "local", data_dir: join(temporaryFolder("deferred"), "data"), listeners } as const;
-    const first = stack.use(await startRunningBroker(settings));
+    const first = stack.use(await startRunningBroker(settings, new ManualClock(Date.now())));
     for (const user of ["ann", "bob"] as const) {
       const will = { topic: `door/${user}`, payload: user, properties: [[prop.willDelayInterval, 5]] } as const;
       const target = { ...first, port: portOf(first, "mqtts") };

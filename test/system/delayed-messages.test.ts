@@ -2,27 +2,40 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
+import { preloadOption } from "../kit/preload.ts";
 import { akasa, type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
 import { persistent } from "./persistent.ts";
 import { scenario } from "./scenario.ts";
 
+/** Longer than the test may take, so that no message is due before the kill. */
+const delaySeconds = 200;
+
+/** Makes a broker start after a downtime of that delay. */
+const afterDelay = preloadOption(`import os from "node:os";
+  import { syncBuiltinESMExports } from "node:module";
+  const [now, uptime] = [Date.now, os.uptime];
+  Date.now = () => now() + ${delaySeconds * 1000};
+  os.uptime = () => uptime() + ${delaySeconds};
+  syncBuiltinESMExports();`);
+
 /** A broker that keeps what it acknowledges in `data`, and the clients of a test. */
 async function startOn(
   data: string,
+  ...variables: readonly string[]
 ): Promise<{ readonly broker: AkasaProcess; connect(clientId: string): Promise<RawClient> }> {
-  const keeps = ["env", "AKASA_DURABILITY=local", `AKASA_DATA_DIR=${data}`];
+  const keeps = ["env", "AKASA_DURABILITY=local", `AKASA_DATA_DIR=${data}`, ...variables];
   const broker = await startAkasaProcess("hooks: [akasa:delayed-publish]\n", keeps);
   const target = { ...broker, adopt: () => {} };
-  return { broker, connect: (clientId) => RawClient.connected(target, 5, persistent(5, clientId)) };
+  return { broker, connect: (clientId) => RawClient.connected(target, 5, persistent(5, clientId, 3600)) };
 }
 
 const count = 60;
 
-/** Publishes messages that are due in some seconds, and resolves when each is acknowledged. */
+/** Publishes delayed messages, and resolves when each is acknowledged. */
 async function publishDelayed(publisher: RawClient): Promise<void> {
   for (let index = 0; index < count; index++) {
     const qos = index % 2 === 0 ? 1 : 2;
-    await publisher.publishAcked(`$delayed/2/news/${index}`, `m${index}`, { qos });
+    await publisher.publishAcked(`$delayed/${delaySeconds}/news/${index}`, `m${index}`, { qos });
   }
 }
 
@@ -33,8 +46,7 @@ async function copyByExport(data: string, copy: string): Promise<void> {
     sessions: { queuedMessages: number }[];
   };
   const queued = told.sessions.reduce((sum, session) => sum + session.queuedMessages, 0);
-  assert.equal(told.delayedMessages + queued, count);
-  assert.ok(told.delayedMessages > 0, "all of them were due before the kill");
+  assert.deepEqual([told.delayedMessages, queued], [count, 0]);
   const exported = await akasa("export", data).finished;
   const importing = akasa("import", copy);
   importing.endInput(exported.output);
@@ -61,7 +73,7 @@ scenario(
       if (isExported) await copyByExport(data, copy);
 
       for (const path of isExported ? [data, copy] : [data]) {
-        const again = await startOn(path);
+        const again = await startOn(path, `NODE_OPTIONS=${afterDelay}`);
         const back = await again.connect("away");
         const payloads: string[] = [];
         for (let index = 0; index < count; index++) {

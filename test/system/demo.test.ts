@@ -43,8 +43,13 @@ describe("the demo's scene", () => {
   });
 
   it("has a client that publishes more than any other", async () => {
-    const { clients } = await get<{ clients: { name: string }[] }>("top?seconds=1");
-    assert.equal(clients[0]?.name, scene.flood.clientId);
+    // A sample in which the process was paused has few messages or none, so the messages decide when to stop.
+    const counts = new Map<string, number>();
+    while (Math.max(...counts.values()) < 25) {
+      const { clients } = await get<{ clients: { name: string; count: number }[] }>("top?seconds=1");
+      for (const { name, count } of clients) counts.set(name, (counts.get(name) ?? 0) + count);
+    }
+    assert.equal([...counts].toSorted(([, one], [, other]) => other - one)[0]?.[0], scene.flood.clientId);
   });
 });
 

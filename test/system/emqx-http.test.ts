@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { systemClock } from "../../src/foundation/base/mod.ts";
+import { type Clock, ManualClock } from "../../src/foundation/base/mod.ts";
 import { createConfig } from "../../src/foundation/config/mod.ts";
 import { type Reply, startHttpServer } from "../kit/http-server.ts";
 import { temporaryFolder } from "../kit/mod.ts";
@@ -14,11 +14,11 @@ const json = (body: object): Reply => ({ body: JSON.stringify(body) });
 const fieldsOf = (body: string): Readonly<Record<string, string>> => JSON.parse(body) as Record<string, string>;
 const placeholder = (name: string): string => `\${${name}}`;
 
-function brokerFor(url: string, keys: object = {}, rules = "allow all #\n"): Promise<RunningBroker> {
+function brokerFor(url: string, keys: object = {}, rules = "allow all #\n", clock?: Clock): Promise<RunningBroker> {
   const file = join(temporaryFolder("emqx-http"), "access.acl");
   writeFileSync(file, rules);
   const http = { format: "emqx", url, timeout_milliseconds: 20_000, ...keys } as const;
-  return startRunningBroker({ auth: { enable: true }, acl: { file }, authenticators: [{ http }] });
+  return startRunningBroker({ auth: { enable: true }, acl: { file }, authenticators: [{ http }] }, clock);
 }
 
 /** The service responds with the password. */
@@ -44,7 +44,7 @@ async function allowedOf({ client }: MqttJs, action: "publish" | "subscribe", to
   return allowed.join(" ");
 }
 
-scenario("result and expire_at decide on a login, and on its end", async () => {
+scenario("result and expire_at decide on a login", async () => {
   await using server = await startHttpServer(echo);
   await using broker = await brokerFor(server.url);
   for (const response of [
@@ -54,10 +54,19 @@ scenario("result and expire_at decide on a login, and on its end", async () => {
     { expire_at: 1 },
   ])
     await assert.rejects(logIn(broker, "c", response), /Bad User Name or Password/);
-  for (const response of [{ result: true }, { expire_at: systemClock.wallTime() }, { acl: [{ permission: "deny" }] }])
+  for (const response of [{ result: true }, { expire_at: Date.now() }, { acl: [{ permission: "deny" }] }])
     await assert.rejects(logIn(broker, "c", response));
+});
+
+scenario("expire_at ends a connection", async () => {
+  await using server = await startHttpServer(echo);
+  const clock = new ManualClock();
+  await using broker = await brokerFor(server.url, {}, undefined, clock);
   await using bystander = await logIn(broker, "bystander", { expire_at: null, acl: null });
-  await using expiring = await logIn(broker, "c", { expire_at: Math.ceil(systemClock.wallTime() / 1000) + 4 });
+  await using expiring = await logIn(broker, "c", { expire_at: clock.wallTime() / 1000 + 4 });
+  clock.advance(3900);
+  assert.equal(await allowedOf(expiring, "publish", "t"), "t");
+  clock.advance(1000);
   await expiring.closed();
   assert.equal(await allowedOf(bystander, "publish", "t"), "t");
 });

@@ -57,11 +57,13 @@ scenario("every acknowledgement of a single publisher follows its own fsync; man
 
   const many = await Promise.all(Array.from({ length: 40 }, () => RawClient.connected(target, 5)));
   const shared = flushes.count();
-  await Promise.all(
-    many.map(async (client) => {
-      for (let index = 0; index < 20; index++) await client.publishAcked("d", `m${index}`, { qos: 1 });
-    }),
-  );
+  for (let index = 0; index < 20; index++) {
+    // The messages of a round arrive together, even if the disk is faster than this process.
+    akasa.signal("SIGSTOP");
+    const acknowledged = many.map((client) => client.publishAcked("d", `m${index}`, { qos: 1 }));
+    akasa.signal("SIGCONT");
+    await Promise.all(acknowledged);
+  }
   const used = flushes.count() - shared;
   assert.ok(used >= 20 && used < 400, `${used} flushes for 800 messages`);
   for (const client of clients) client.close();

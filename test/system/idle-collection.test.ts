@@ -12,11 +12,21 @@ const command = fileURLToPath(new URL("../../bin/akasa.js", import.meta.url));
 /** The options of `npm start`, plus a line on standard output for every collection. */
 const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1", "--trace-gc"];
 
-/** The reducer starts at the latest 100 s after a full collection, but a small broker may not need one for minutes. */
+/** The reducer starts only after a full collection, which a small broker may not need for minutes. */
 const collectsAtStart = ["--expose-gc", "--import", "data:text/javascript,gc()"];
 
-/** The broker disconnects an idle client after 1.5 times this, which is longer than the reducer's 8 s delay. */
-const keepAliveSeconds = 8;
+/** By default, the reducer waits up to 100 s for a low allocation rate. */
+const reducesSoon = [
+  "--memory-saver-mode",
+  "--memory-reducer-delay-ms=2000",
+  "--gc-memory-reducer-start-delay-ms=2000",
+];
+
+/** Changing a flag then aborts the process at any moment, not only between two collections. */
+const frozenFlags = "--freeze-flags-after-init";
+
+/** The broker disconnects an idle client after 1.5 times this, which is longer than the reducer's delay. */
+const keepAliveSeconds = 3;
 
 const within = 240_000;
 
@@ -26,7 +36,7 @@ scenario(
     const folder = temporaryFolder("idle");
     const file = join(folder, "akasa.yaml");
     writeFileSync(file, `listeners: { mqtt: { addr: "127.0.0.1:0" } }\ndata_dir: ${join(folder, "data")}\n`);
-    const node = [process.execPath, ...nodeOptions, ...collectsAtStart];
+    const node = [process.execPath, ...nodeOptions, ...collectsAtStart, ...reducesSoon, frozenFlags];
     const argv = ["AKASA_DURABILITY=local", ...node, command, "start", "--config", file];
     // V8 writes its trace through the C library, which buffers a pipe unless stdbuf asks for lines.
     await using broker = run("stdbuf", ["-oL", "env", ...argv], { within });

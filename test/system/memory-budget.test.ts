@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { connectAsync } from "mqtt";
 import { packets, prop, RawClient, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
 import { scenario } from "./scenario.ts";
 
@@ -81,10 +82,7 @@ async function fillQueue(akasa: AkasaProcess, publisher: RawClient): Promise<voi
   const flood = `flood/${slow.clientId}`;
   await slow.subscribe(flood, { qos: 1 });
   // The SUBACK of a clean session does not wait until the other shards know the subscription.
-  for (let attempt = 0; (await publisher.publishAcked(flood, "x")).reasonCode !== 0; attempt++) {
-    assert.ok(attempt < 1000, "no message reaches the subscriber");
-    await slow.ping();
-  }
+  while ((await publisher.publishAcked(flood, "x")).reasonCode !== 0) await pollInterval();
   const healthy = await RawClient.connected(targetOf(akasa), 5);
   await healthy.subscribe(flood, { qos: 1 });
   await healthy.subscribe(`ready/${flood}`, { qos: 1 });
@@ -134,8 +132,8 @@ for (const shards of [1, 2]) {
       for (const topic of ["all/value", "all/last"]) await device.takePublication(topic, slowly);
       for (const topic of range(rounds).flatMap(stateTopics)) device.publish(topic, "", { retain: true });
       assert.equal(await publishAll(device, ["state/new"], { retain: true }), 1);
-      // Another shard may learn of the deletions a moment later.
-      for (let attempt = 0; !(await addDevice(second, -1)); attempt++) assert.ok(attempt < 20, "still refused");
+      // The budget is sampled on each tick, and another shard learns of the deletions later.
+      while (!(await addDevice(second, -1))) await pollInterval();
     },
     { within: 400_000 },
   );

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { it } from "node:test";
+import { it, type TestContext } from "node:test";
 import { promisify } from "node:util";
 import { connectAsync } from "mqtt";
 
+import { systemClock } from "../../src/foundation/base/mod.ts";
 import { textModule } from "../fixtures/rules/text-module.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
@@ -104,9 +105,20 @@ it("a module in a thread handles the last messages of a client that disconnects 
   for (const payload of payloads) assert.equal(String((await subscriber.receive()).payload), payload);
 });
 
-it("/health names a failing rule and its cause, until the rule is removed", async () => {
-  await using broker = await start({ "loop.wasm": textModule({ run: "(loop $again (br $again)) (unreachable)" }) });
+const endless = textModule({ memory: "2", run: "(loop $again (br $again)) (unreachable)" });
+
+/** A module in this thread reads the clock after each slice of fuel. From now on, a slice takes this much time. */
+function timeSlices(t: TestContext, milliseconds: number): void {
+  const now = systemClock.now.bind(systemClock);
+  let used = 0;
+  t.mock.method(systemClock, "now", () => now() + (used += milliseconds));
+  t.mock.method(process, "threadCpuUsage", () => ({ user: used * 1000, system: 0 }));
+}
+
+it("/health names a failing rule and its cause, until the rule is removed", async (t) => {
+  await using broker = await start({ "loop.wasm": endless });
   await broker.rules("create guard loop.wasm");
+  timeSlices(t, 0);
   const isReported = async (): Promise<boolean> =>
     (await (await fetch(`${broker.api.admin.url}/health`)).text()).includes("rule guard: its module runs out of fuel");
   assert.equal(await isReported(), false);
@@ -131,14 +143,15 @@ const chaser = textModule({
     (unreachable)`,
 });
 
-for (const [where, flag, limit] of [
-  ["on the clients' thread", "", 20],
-  ["in a thread", " --thread", 50],
+for (const [where, flag, limit, module] of [
+  ["on the clients' thread", "", 20, endless],
+  ["in a thread", " --thread", 50, chaser],
 ] as const) {
-  it(`a module ${where} is stopped after ${limit} ms, although it has fuel left`, async () => {
-    await using broker = await start({ "slow.wasm": chaser });
+  it(`a module ${where} is stopped after ${limit} ms, although it has fuel left`, async (t) => {
+    await using broker = await start({ "slow.wasm": module });
     await broker.rules(`create slow slow.wasm --filter in${flag}`);
     const client = await broker.connect();
+    if (module === endless) timeSlices(t, 1);
     while ((await client.publishAcked("in", "1")).reasonCode !== 0x83);
     assert.match(
       await (await broker.api.request("/rules")).text(),
@@ -148,10 +161,11 @@ for (const [where, flag, limit] of [
   });
 }
 
-it("a large message gets 250 ms, but only 50 ms from a client whose failures were slow", async () => {
-  await using broker = await start({ "slow.wasm": chaser });
+it("a large message gets 250 ms, but only 50 ms from a client whose failures were slow", async (t) => {
+  await using broker = await start({ "slow.wasm": endless });
   await broker.rules("create slow slow.wasm --filter in");
   const client = await broker.connect();
+  timeSlices(t, 1);
   const limitOfFailure = async (): Promise<string | undefined> => {
     while ((await client.publishAcked("in", "1".repeat(100_000))).reasonCode !== 0x83);
     return /time limit of (\d+) ms/.exec(await (await broker.api.request("/rules")).text())?.[1];

@@ -1,5 +1,5 @@
 import { type Broker, startBroker } from "../../src/server/broker/mod.ts";
-import type { LogFields, Logger } from "../../src/foundation/base/mod.ts";
+import type { Clock, LogFields, Logger } from "../../src/foundation/base/mod.ts";
 import { type Config, createConfig } from "../../src/foundation/config/mod.ts";
 import { dataFolderFor } from "../kit/data-folder.ts";
 import { type ConfigOverrides, type RawClient, type Target, shardsUnderTest, transportUnderTest } from "../kit/mod.ts";
@@ -20,8 +20,11 @@ export interface RunningBroker extends Target, AsyncDisposable {
   logged(): Promise<readonly LogLine[]>;
 }
 
-/** Starts a broker on a free loopback port. What only counts packets on the wire takes `startTestBroker` of the kit. */
-export async function startRunningBroker(overrides: ConfigOverrides = {}): Promise<RunningBroker> {
+/**
+ * Starts a broker on a free loopback port. What only counts packets on the wire takes `startTestBroker` of the kit.
+ * @param clock makes it a broker with one shard, because threads cannot share a clock
+ */
+export async function startRunningBroker(overrides: ConfigOverrides = {}, clock?: Clock): Promise<RunningBroker> {
   const log: LogLine[] = [];
   const collect =
     (level: LogLine["level"]) =>
@@ -37,9 +40,9 @@ export async function startRunningBroker(overrides: ConfigOverrides = {}): Promi
   const folder = dataFolderFor(overrides);
   // Tests count what clients publish, not what the broker tells of itself.
   const settings = { sys_interval_seconds: 0, ...transportUnderTest(), ...folder.settings, ...overrides };
-  const shards = shardsUnderTest();
+  const shards = clock === undefined ? shardsUnderTest() : 1;
   const config = createConfig({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, shards, ...settings });
-  const broker = await startBroker(config, { logger });
+  const broker = await startBroker(config, { logger, ...(clock && { clock }) });
   if (shards > 1 && config.shards === shards) await assertShardCount(broker, shards);
   const clients = new Set<RawClient>();
   return {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import net from "node:net";
 import tls from "node:tls";
+import { ManualClock } from "../../src/foundation/base/mod.ts";
 import { type ConfigOverrides, packets, shardsUnderTest, TestAuthority, type TestCertificate } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { closed } from "./closed.ts";
@@ -162,15 +163,21 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
 
 scenario("a client that speaks no TLS, or stalls in the handshake, is closed and does no harm", async () => {
   using authority = new TestAuthority();
-  await using running = await startRunningBroker(mqtts(authority.server(), { handshake_timeout_seconds: 1 }));
+  const settings = mqtts(authority.server(), { handshake_timeout_seconds: 1 });
+  const clock = new ManualClock(Date.now());
+  await using running = await startRunningBroker(settings, clock);
   const port = portOf(running, "mqtts");
-  for (const first of [packets.connect({ version: 4, clientId: "plain" }), Buffer.from("1603010200", "hex")]) {
-    const socket = net.connect(port, "127.0.0.1");
-    socket.on("error", () => {});
-    socket.write(first);
-    socket.resume();
-    await closed(socket);
-  }
+  const stalling = net.connect(port, "127.0.0.1").resume();
+  const timedOut = closed(stalling);
+  await new Promise((resolve) => stalling.write(Buffer.from("1603010200", "hex"), resolve));
+  // The broker accepts connections in order, so the first timeout has started when this connection is closed.
+  const plain = net.connect(port, "127.0.0.1").resume();
+  plain.write(packets.connect({ version: 4, clientId: "plain" }));
+  await closed(plain);
+  clock.advance(999);
+  assert.deepEqual(await refusals(running), ["tls"]);
+  clock.advance(1);
   assert.deepEqual(await refusals(running), ["tls", "timeout"]);
+  await timedOut;
   assert.equal((await look(port)).name, "localhost");
 });

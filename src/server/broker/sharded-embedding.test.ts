@@ -1,10 +1,21 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { syncBuiltinESMExports } from "node:module";
 import { duplexPair } from "node:stream";
 import { after, it } from "node:test";
+import threads, { type WorkerOptions } from "node:worker_threads";
 import type { IClientOptions } from "mqtt";
 
 import { type MqttJs, startEmbedded } from "../../../test/kit/embedded-under-test.ts";
+import { heldTimersOption } from "../../../test/kit/preload.ts";
+import { operationOf } from "../operations/mod.ts";
+
+// A shard that responds a second late would count as unreachable, and `publish` would not report its losses.
+const execArgv = [heldTimersOption(operationOf("awaitRoom").answerMilliseconds ?? assert.fail())];
+threads.Worker = new Proxy(threads.Worker, {
+  construct: (Worker, [program, options]: [URL, WorkerOptions]) => new Worker(program, { ...options, execArgv }),
+});
+syncBuiltinESMExports();
 
 const site = await startEmbedded({}, { shards: 2, max_in_mem_pending_messages: 200 });
 after(() => site[Symbol.asyncDispose]());

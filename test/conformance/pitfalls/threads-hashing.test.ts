@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { BroadcastChannel } from "node:worker_threads";
 import {
   type ConnectOptions,
   onlyAkasa,
@@ -13,10 +16,10 @@ import {
   temporaryFolder,
 } from "../../kit/mod.ts";
 
-const iterations = 700_000;
+const iterations = 5000;
 const badUserNameOrPassword = 0x86;
 
-/** A password file with `quick`, whose hash costs no time, and `slow`, whose hash keeps a thread busy for long. */
+/** A password file with `quick`, whose hash costs no time, and `slow`, whose hash needs a thread. */
 async function quickAndSlow(): Promise<{ path: string; [Symbol.asyncDispose](): Promise<void> }> {
   const folder = temporaryFolder("users");
   const path = join(folder, "passwords");
@@ -43,13 +46,16 @@ pitfall("thread 22", "while passwords are hashed, connected clients and returnin
   await using users = await quickAndSlow();
   await using broker = await startTestBroker({
     auth: { enable: true, password_file: users.path },
-    // The hashes may take long on a busy machine: they are not what is measured.
+    hooks: [fileURLToPath(new URL("../../fixtures/threads/held-hashes.ts", import.meta.url))],
     connect_timeout_seconds: 120,
   });
   const connected = await RawClient.connected(broker, 5, quick);
   await connected.subscribe("t", { qos: 1 });
   // Each shard remembers the passwords that it has seen.
   for (let shard = 1; shard < shardsUnderTest(); shard += 1) await RawClient.connected(broker, 5, quick);
+  const hashes = new BroadcastChannel("held hashes");
+  using _ = { [Symbol.dispose]: () => hashes.close() };
+  const held = once(hashes, "message");
   const knocking: RawClient[] = [];
   // More than the threads that hash: the last one waits for a thread.
   for (let number = 0; number < 4; number += 1) {
@@ -57,14 +63,14 @@ pitfall("thread 22", "while passwords are hashed, connected clients and returnin
     client.send(packets.connect({ version: 5, clientId: `knock ${number}`, userName: "slow", password: "guess" }));
     knocking.push(client);
   }
+  await Promise.race([held, ...knocking.map((client) => client.arrival())]);
   await connected.ping();
   await connected.publishAcked("t", "x");
   assert.equal((await connected.receive()).payload.toString(), "x");
   const returning = await RawClient.connected(broker, 5, quick);
   await returning.ping();
-  // As long as one of them still waits, passwords were hashed all the time.
-  const waiting = knocking.filter((client) => !client.hasArrived);
-  assert.ok(waiting.length > 0, "the hash was not slow enough to prove anything");
+  assert.ok(!knocking.some((client) => client.hasArrived), "a password was hashed without a thread");
+  hashes.postMessage("release");
   for (const client of knocking) {
     assert.equal((await client.next("connack", { within: 50_000 })).reasonCode, badUserNameOrPassword);
   }
