@@ -8,22 +8,20 @@ import { scenario } from "./scenario.ts";
 const topicCount = 100_000;
 const minute = { within: 60_000 };
 
+function retainedPacket(number: number): Buffer {
+  const topic = `site/${number % 100}/device/${number}`;
+  return packets.publish({ version: 4, topic, payload: `${number}`, retain: true });
+}
+
+const batches = Array.from({ length: topicCount / 1000 }, (_, batch) =>
+  Buffer.concat(Array.from({ length: 1000 }, (_packet, at) => retainedPacket(batch * 1000 + at))),
+);
+
 /** Retains a small message on each of a hundred thousand topics. */
 async function retainMany(broker: RunningBroker): Promise<RawClient> {
   const publisher = await RawClient.connected(broker, 4);
-  for (let number = 0; number < topicCount;) {
-    const batch: Buffer[] = [];
-    for (const end = number + 1000; number < end; number += 1) {
-      batch.push(
-        packets.publish({
-          version: 4,
-          topic: `site/${number % 100}/device/${number}`,
-          payload: `${number}`,
-          retain: true,
-        }),
-      );
-    }
-    publisher.send(...batch);
+  for (const batch of batches) {
+    publisher.send(batch);
     await publisher.ping();
   }
   assert.equal((await broker.broker.read()).gauges.retainedMessages, topicCount);
