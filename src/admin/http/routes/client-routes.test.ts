@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startTestApi, type TestApi } from "../../../../test/kit/api-under-test.ts";
 import { type ConnectOptions, prop, RawClient, temporaryFolder } from "../../../../test/kit/mod.ts";
 import { nextTurn } from "../../../foundation/base/mod.ts";
 import type { ConfigSettings } from "../../../foundation/config/mod.ts";
+import { hashPassword, insertUser } from "../../../security/authentication/mod.ts";
 import type { ApiSchemas } from "../api-types.ts";
 
 type Client = ApiSchemas["Client"];
@@ -14,13 +14,11 @@ const persistent: ConnectOptions = { cleanStart: false, properties: [[prop.sessi
 const tablet = { userName: "tablet", password: "correct horse" };
 
 /** Starts a broker that has the user `tablet`. */
-async function start(settings: ConfigSettings, allow_anonymous = true): Promise<TestApi> {
+function start(settings: ConfigSettings, allow_anonymous = true): Promise<TestApi> {
   const password_file = join(temporaryFolder("clients"), "passwords");
-  writeFileSync(password_file, "");
-  const api = await startTestApi({ auth: { enable: true, allow_anonymous, password_file }, ...settings });
-  const response = await api.request("/users/tablet", { method: "PUT", body: { password: tablet.password } });
-  assert.ok(response.ok);
-  return api;
+  const entry = hashPassword(Buffer.from(tablet.password), { kind: "digest", digest: "sha256" });
+  insertUser(password_file, { userName: tablet.userName, entry, mode: "create" });
+  return startTestApi({ auth: { enable: true, allow_anonymous, password_file }, ...settings });
 }
 
 async function list<Item = Client>(api: TestApi, path: string): Promise<readonly Item[]> {
