@@ -4,7 +4,6 @@
 const expectedReasons: readonly (string | RegExp)[] = [
   // A contract test that does not apply to the implementation.
   "a WebSocket has no half-closed state",
-  "epoll waits for the clock alone",
   "this sink cannot be suspended",
   "this sink is not a separate process",
   "it cannot be filled here",

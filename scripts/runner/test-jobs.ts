@@ -16,7 +16,7 @@ const needsOwnProcess = [
   /node:module|etPriority|setDefaultCACertificates|needShippedEtcd/,
   // Measures memory or speed, which depend on the code that ran before.
   /collectGarbage|constrainedMemory|max_memory|node:v8|node:inspector|performance\.now/,
-  /workedMilliseconds|pingWork|count-work/,
+  /count-work/,
   /^\/\/ Needs its own process/m,
 ];
 
