@@ -24,7 +24,7 @@ const { values: options } = parseArgs({
     messages: { type: "string", default: "50000" },
     rate: { type: "string", default: "Infinity" },
     copies: { type: "string", default: "1" },
-    main: { type: "string", default: join(import.meta.dirname, "../src/admin/cli/main.ts") },
+    main: { type: "string", default: join(import.meta.dirname, "../bin/akasa.js") },
     only: { type: "string", default: "" },
   },
 });
