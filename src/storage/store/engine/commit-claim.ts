@@ -16,7 +16,7 @@ const shares = { onlyShard: 3 / 4, oneOfSeveral: 1 / 8 } as const;
 /** Only a failed write reveals a quota, so a size that has failed is not tried again for this long. */
 const retryMilliseconds = 5000;
 
-/** One shard's row of the ledger, for its unwritten events. */
+/** One shard's row of the ledger, for its unwritten events. The engine's thread may clear the row at any moment. */
 export class CommitClaim {
   readonly #ledger: Ledger;
   readonly #row: number;
@@ -39,28 +39,30 @@ export class CommitClaim {
     if (bytes <= shared + held) return true;
     if (bytes >= this.#refused.bytes && systemClock.now() < this.#refused.until) return false;
     const added = Math.ceil((bytes - shared - held) / stepBytes) * stepBytes;
-    claims[this.#row] = held + added;
+    const claimed = Atomics.add(claims, this.#row, added) + added;
     try {
-      if (this.#extendReserve(added)) return true;
+      if (this.#extendReserve(added, claimed)) return true;
     } catch (error) {
       // The commit reports a failing disk.
       if (!isOutOfSpace(error)) return true;
       this.#refused = { bytes, until: systemClock.now() + retryMilliseconds };
     }
-    claims[this.#row] = held;
+    this.reduceTo(claimed - added);
     return false;
   }
 
   /** Call after each commit, with the bytes that are still unwritten. */
   reduceTo(bytes: number): void {
     const { claims } = this.#ledger;
-    claims[this.#row] = Math.min(claims[this.#row] as number, bytes);
+    const held = claims[this.#row] as number;
+    if (bytes < held) Atomics.compareExchange(claims, this.#row, held, bytes);
   }
 
-  #extendReserve(addedBytes: number): boolean {
+  #extendReserve(addedBytes: number, claimedBytes: number): boolean {
     const { file, claims } = this.#ledger;
     const size = sizeOf(file);
-    const missing = Math.min(addedBytes, totalOf(claims) - size);
+    // With a cleared row, the reserve would seem to cover the claim.
+    const missing = Math.min(addedBytes, totalOf(claims.with(this.#row, claimedBytes)) - size);
     if (missing <= 0) return true;
     if (missing > freeBytesOf(statfsSync(dirname(file)))) return false;
     try {

@@ -3,7 +3,7 @@ import { readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskTest, SmallDisk } from "../../../../test/kit/small-disk.ts";
 import { CommitClaim } from "./commit-claim.ts";
-import { DiskSpace } from "./disk-space.ts";
+import { Claim, DiskSpace } from "./disk-space.ts";
 import { FolderVolume, sizeOf } from "./folder-disk.ts";
 
 const megabyte = 1024 * 1024;
@@ -34,6 +34,23 @@ diskTest("a shard cannot use the claim of another shard or of a purge", async ()
   assert.deepEqual([second.covers(3 * megabyte), second.covers(1000)], [false, true]);
   first.reduceTo(0);
   assert.ok(second.covers(3 * megabyte));
+});
+
+diskTest("a shard gets no claim on a full disk while the engine releases the claims of commits", async () => {
+  using disk = new SmallDisk(40);
+  const { file, claims } = (await open(disk)).ledger ?? assert.fail("no ledger");
+  const interrupted = {
+    claims,
+    // The engine's thread runs just before the shard examines the reserve.
+    get file() {
+      claims.fill(0, Claim.commits);
+      return file;
+    },
+  };
+  disk.fill();
+  claims[Claim.commits] = megabyte;
+  assert.equal(new CommitClaim(interrupted, 0).covers(6 * megabyte), false);
+  assert.equal(claims[Claim.commits], 0);
 });
 
 diskTest("the claims of commits are released first, and the claim of a purge last", async () => {
