@@ -72,7 +72,7 @@ export const clusterKeys = {
     default: 5,
     description: [
       "Number of storage nodes, which hold a full replica: the first entries of `nodes`, and nodes that join while there",
-      "are fewer. All other nodes are stateless. With fewer than 3, the cluster does not survive the loss of one.",
+      "are fewer. All other nodes are stateless. To survive the loss of one, a cluster needs 3, or 2 and a witness.",
     ],
   },
   stores: {

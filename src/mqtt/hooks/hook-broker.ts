@@ -110,7 +110,8 @@ export interface HookBroker {
   client(clientId: string, tenant?: TenantChoice): Promise<Client | null>;
   /**
    * True if access rules allow the client to publish to the topic. Always true for the server (an empty identifier),
-   * and false for a client that is not connected. Returns a promise only if the client is on another shard.
+   * and false for a client that is not connected. Always await the result: it is a promise if the client is on another
+   * shard, or if its rights have to be looked up. `authorizePublish` hooks are not called.
    */
   mayPublish(clientId: string, topic: string, tenant?: TenantChoice): boolean | Promise<boolean>;
   /** Subscribes a connected client, as if it had sent SUBSCRIBE; null if it is not connected. */

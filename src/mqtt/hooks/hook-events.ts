@@ -174,7 +174,7 @@ export interface DroppedMessages {
   readonly tenant?: string;
   /** One of the labels of the metric `akasa_messages_dropped_total`. */
   readonly reason: string;
-  /** More than 1 if a session ended with messages in its queue. */
+  /** Can be more than 1, for example if a session ended with messages in its queue. */
   readonly count: number;
   /** The dropped message; null if several were dropped. */
   readonly message: ReadonlyMessage | null;

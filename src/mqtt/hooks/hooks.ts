@@ -57,7 +57,7 @@ export interface Hooks {
 
   /**
    * A CONNECT has arrived and has not been checked yet.
-   * @change Client identifier, user name, password, Clean Start, Keep Alive, session expiry; can remove the will.
+   * @change Client identifier, user name, password, Clean Start, Keep Alive (5.0), session expiry; can remove the will.
    * @failure An outage: the hook is retried for 3 s, and then the connection is closed without a CONNACK.
    */
   beforeConnect?(attempt: ConnectAttempt, broker: HookBroker): AsyncHookResult<Refused>;

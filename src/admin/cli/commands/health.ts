@@ -18,8 +18,8 @@ import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
 const more = `
-Requests /health if the configuration has an HTTP listener without TLS. Otherwise it only opens a connection to the
-first listener, which does not detect a hung broker. No credentials are required.
+Requests /health if the configuration has an HTTP listener without TLS or proxy_mode. Otherwise it checks that the
+first listener accepts and closes a connection. No credentials are required.
 On a witness, it checks that the etcd member has a quorum, and must be able to read cluster.tls.
 
 Exit code 0: the broker is healthy. 1: it is unhealthy, or did not respond within two seconds.

@@ -27,7 +27,10 @@ export function addRepair(program: Command): void {
     .command("repair")
     .description("Repair the damaged data directory of a stopped broker.")
     .argument("<data-dir>", "the data directory (data_dir in the configuration)")
-    .option("--force", "also repair a wholly unreadable database or a cluster node, or if a purge may be undone")
+    .option(
+      "--force",
+      "also repair a wholly unreadable database or a cluster node, or if a purge or a suspension may be undone",
+    )
     .addOption(new Option("--report", "only list what automatic repairs have lost").conflicts("force"))
     .addOption(new Option("--acknowledge", "like --report, and end the problem storeRepaired").conflicts("force"))
     .addHelpText("after", help)

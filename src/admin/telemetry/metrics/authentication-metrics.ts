@@ -17,7 +17,7 @@ export const authenticationMetrics: readonly ReadMetric[] = [
   counter(
     "akasa_authentication_call_outs_cached_total",
     "clients",
-    "Clients accepted or refused by a cached response from an HTTP or SQL authenticator.",
+    "Logins and topic requests decided by a cached response from an HTTP or SQL authenticator.",
     (r) => r.authentication.callOutCached,
   ),
   counter(

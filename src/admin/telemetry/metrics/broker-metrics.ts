@@ -22,7 +22,7 @@ const denied: ReadMetric = {
   type: "counter",
   name: "akasa_denied_total",
   unit: "requests",
-  help: "Requests denied by access rules: CONNECT, PUBLISH, filters in SUBSCRIBE, and wills.",
+  help: "Requests denied by access rules or authorization hooks: CONNECT, PUBLISH, filters in SUBSCRIBE, and wills.",
   labels: { action: deniedActionNames },
   read: ({ statistics }) =>
     deniedActionNames.map((action, index) => ({ labels: { action }, value: statistics.denied[index] as number })),
@@ -184,7 +184,7 @@ export const brokerMetrics: readonly ReadMetric[] = [
   counter(
     "akasa_protocol_errors_total",
     "errors",
-    "Connections closed because the client violated the MQTT protocol.",
+    "Connections closed because the client violated the MQTT protocol, or in order to refuse one of its packets.",
     (r) => r.statistics.protocolErrors,
   ),
   counter(
@@ -196,7 +196,7 @@ export const brokerMetrics: readonly ReadMetric[] = [
   counter(
     "akasa_proofs_expired_total",
     "connections",
-    "Connections closed because the client's token had expired.",
+    "Connections closed because the client's token, certificate or login had expired.",
     (r) => r.statistics.proofsExpired,
   ),
   counter(

@@ -106,7 +106,7 @@ export const clusterMetrics: readonly ReadMetric[] = [
     type: "gauge",
     name: "akasa_cluster_node_drifted_files",
     unit: "files",
-    help: "Configuration files of the node that differ from the other nodes' files, or lack a committed change.",
+    help: "Files and settings in which the node differs from the other nodes, or lacks a committed change.",
     labels: label,
     read: ({ cluster }) =>
       (cluster?.nodes ?? []).map(({ name }) => ({

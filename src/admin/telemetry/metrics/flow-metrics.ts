@@ -83,7 +83,7 @@ export const flowMetrics: readonly ReadMetric[] = [
   flowGauge(
     "akasa_flow_dead_letters",
     "messages",
-    "Stored dead letters: messages that the sink rejected.",
+    "Stored dead letters: messages that a step or the sink rejected.",
     (flow) => flow.deadLetters,
   ),
 ];
