@@ -48,6 +48,7 @@ function explanationOf(report: RecoveryReport): readonly string[] {
     hasLog
       ? "Changes to users, access rules, keys, rules and flows are kept, and reach the nodes that join."
       : "This node keeps its user, access, key, rule and flow files. Copy them to every node that joins.",
+    ...(hasLog ? [] : ["Warning: the cluster-wide bans were in etcd, and are lost. Add them again with akasa bans."]),
     "",
     "Possible data loss: messages, subscriptions and session deletions that other nodes acknowledged but had not yet",
     "replicated to this node. Messages that other nodes delivered shortly before the failure",
