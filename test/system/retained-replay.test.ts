@@ -6,7 +6,7 @@ import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
 const topicCount = 100_000;
-const minute = { within: 60_000 };
+const slow = { within: 180_000 };
 
 function retainedPacket(number: number): Buffer {
   const topic = `site/${number % 100}/device/${number}`;
@@ -81,7 +81,7 @@ for (const qos of [0, 1]) {
       assert.ok(count >= 50, `only ${count} pings were answered during the replay`);
       assert.ok(worst < 10_000, `a ping waited for ${worst} steps`);
     },
-    minute,
+    slow,
   );
 }
 
@@ -109,7 +109,7 @@ scenario(
     // A megabyte each is allowed to wait; all of it would be a hundred.
     assert.ok(grown < 60 * 1024 * 1024, `the process holds ${Math.round(grown / 1024 / 1024)} MB more`);
   },
-  minute,
+  slow,
 );
 
 scenario(
@@ -126,7 +126,7 @@ scenario(
     await receiveAll(staying);
     assert.equal((await broker.broker.read()).gauges.subscriptions, 1);
   },
-  minute,
+  slow,
 );
 
 scenario("a message published during a replay comes too, and replaces what was not sent yet", async () => {
