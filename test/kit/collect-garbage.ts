@@ -7,10 +7,19 @@ const collectionsMax = 10;
 /** Bytes by which two readings may differ and count as the same: taking one allocates a little. */
 const noiseBytes = 64 * 1024;
 
+let gc: (() => void) | undefined;
+
+function exposedGc(): () => void {
+  setFlagsFromString("--expose-gc");
+  const exposed = runInNewContext("gc") as () => void;
+  // With other flags, V8 would reject the compile cache, and this process would overwrite it for all others.
+  setFlagsFromString("--no-expose-gc");
+  return exposed;
+}
+
 /** Collects garbage now, so that what is measured next is what somebody holds and not what nobody fetched yet. */
 export function collectGarbage(): void {
-  setFlagsFromString("--expose-gc");
-  const gc = runInNewContext("gc") as () => void;
+  gc ??= exposedGc();
   // Array buffers that a collection finds dead are given back in the background; the next one waits for that first.
   gc();
   gc();

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { promisify } from "node:util";
@@ -14,11 +13,8 @@ import { checkOrdinaryRules } from "./ordinary-rules/check-rules.ts";
 const root = join(import.meta.dirname, "../..");
 const run = promisify(execFile);
 
-// Starting the command is most of the work here; the cache halves it.
-const env = { ...process.env, NODE_COMPILE_CACHE: join(tmpdir(), "akasa-compile-cache") };
-
 function akasa(folder: string, ...words: string[]): Promise<{ stdout: string }> {
-  return run(process.execPath, [akasaMain, ...words], { cwd: folder, env, maxBuffer: 2 ** 27 });
+  return run(process.execPath, [akasaMain, ...words], { cwd: folder, maxBuffer: 2 ** 27 });
 }
 
 const messages = [
