@@ -10,6 +10,9 @@ const program = "/usr/lib/chromium/chromium-headless-shell";
 const args = ["--host-resolver-rules=MAP *.test 127.0.0.1", "--no-proxy-server"];
 const checker = createRequire(import.meta.url).resolve("axe-core/axe.min.js");
 
+/** Without the option, axe-core also computes a selector for each element that passes. */
+const findViolations = 'axe.run({ resultTypes: ["violations"] }).then(({ violations }) => violations)';
+
 const clickCounter = `{
   const clicks = (globalThis.clicks = { count: 0 });
   addEventListener("pointerdown", () => clicks.count++, true);
@@ -62,8 +65,8 @@ export class DashboardBrowser implements AsyncDisposable {
       errors,
       async faults() {
         // As a debugger would, since the page lets no foreign scripts in.
-        await page.evaluate(await scriptOf(checker));
-        const violations = (await page.evaluate("axe.run().then(({ violations }) => violations)")) as Violation[];
+        if (await page.evaluate<boolean>("globalThis.axe === undefined")) await page.evaluate(await scriptOf(checker));
+        const violations = (await page.evaluate(findViolations)) as Violation[];
         return violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html ?? ""}`);
       },
       async countClicks() {
