@@ -28,14 +28,25 @@ export function succeed(program: string, ...words: readonly string[]): Promise<s
 /** Holds the inputs of the tests that take minutes to build, and are the same in every run. */
 export const lastingCache: string = join(homedir(), ".cache/akasa-tests/packages");
 
+/** A build outlives a test that times out, and the next test waits for it. */
+const runningBuilds = new Map<string, Promise<string>>();
+
 /** Returns a folder that `build` has filled. @param parent default: a directory that is new in each run of the tests */
 export async function builtOnce(
   name: string,
   build: (folder: string) => Promise<unknown>,
   parent: string = process.env["TEST_RELEASE"] ?? assert.fail("TEST_RELEASE is not set: run npm test -- release"),
 ): Promise<string> {
-  const [folder, unfinished] = [join(parent, name), join(parent, `${name}.unfinished`)];
+  const folder = join(parent, name);
   if (existsSync(folder)) return folder;
+  const building = runningBuilds.get(folder) ?? buildInto(folder, build).finally(() => runningBuilds.delete(folder));
+  runningBuilds.set(folder, building);
+  return building;
+}
+
+async function buildInto(folder: string, build: (folder: string) => Promise<unknown>): Promise<string> {
+  // The programs of a test process that was killed may still write to its folder.
+  const unfinished = `${folder}.${process.pid}.unfinished`;
   rmSync(unfinished, { recursive: true, force: true });
   mkdirSync(unfinished, { recursive: true });
   await build(unfinished);
