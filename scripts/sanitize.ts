@@ -12,10 +12,9 @@ import { testJobs } from "./runner/test-jobs.ts";
 // because it takes a minute.
 
 const root = join(import.meta.dirname, "..");
+const contracts = ["src/network/listener/channel-contract.test.ts", "src/network/transport/channel-contract.test.ts"];
 const tests = [
-  "src/network/listener/channel-contract.test.ts",
   "src/network/listener/native-tls.test.ts",
-  "src/network/transport/channel-contract.test.ts",
   "src/network/transport/listening-socket.test.ts",
   "src/network/transport/native-transport.test.ts",
 ];
@@ -48,8 +47,13 @@ async function main(): Promise<boolean> {
     UBSAN_OPTIONS: "halt_on_error=1:print_stacktrace=1",
   });
   const report = new Report();
+  // Only the addon is instrumented, and the other kinds of channel never call it.
+  const jobs = [
+    ...testJobs("sanitizers", contracts, { namePattern: "epoll|io_uring" }),
+    ...testJobs("sanitizers", tests),
+  ];
   // One file at a time, because CI counts this script as one job.
-  for (const job of testJobs("sanitizers", tests)) await runJobs([job], root, report);
+  for (const job of jobs) await runJobs([job], root, report);
   const isClean = report.finish();
   if (isClean) process.stdout.write("\nthe native transport is clean\n");
   return isClean;
