@@ -150,6 +150,23 @@ for (const [kind, text] of Object.entries(faults)) {
   });
 }
 
+for (const [place, next] of Object.entries({ "its own process": "", "a shared process": 'test("b", () => {});' })) {
+  test(`in ${place}, an unhandled rejection after an await fails the run, with its stack`, async () => {
+    const rejects =
+      'await new Promise(setImmediate); Promise.reject(new Error("broken")); await new Promise(setImmediate);';
+    const { passed, report } = await reportOf(`test("a", async () => { ${rejects} });`, { next });
+    assert.equal(passed, false);
+    assert.match(report, /Error: broken\n +at .*sample\.test\.mjs:2/);
+  });
+
+  test(`in ${place}, the promises of a test are not tracked`, async () => {
+    const checks = "context.assert.deepEqual(Object.getOwnPropertySymbols(Promise.resolve()), []);";
+    const text = `test("a", async (context) => { await new Promise(setImmediate); ${checks} });`;
+    const { passed, report } = await reportOf(text, { next });
+    assert.equal(passed, true, report);
+  });
+}
+
 test("a shared process that exits early with code 0 fails the run", async () => {
   const { passed, report } = await reportOf("process.exit(0);", { next: 'test("b", () => {});' });
   assert.equal(passed, false);

@@ -4,7 +4,7 @@ import { ChildProcess, spawn } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { availableParallelism, getPriority, setPriority } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { run } from "node:test";
 import { childCpuSeconds, type Cost, idleMeter } from "./cpu-time.ts";
 import { durationEstimator } from "./durations.ts";
@@ -94,7 +94,8 @@ class JobProcesses implements Disposable {
     }, job.secondsMax * 1000).unref();
     child.once("close", () => clearTimeout(deadline));
     child.once("spawn", () => {
-      if (child.pid === undefined || this.#niceness === 0 || job.locks.includes("cluster")) return;
+      // The jobs of a lock run in series, so they would end last with a smaller share.
+      if (child.pid === undefined || this.#niceness === 0 || job.locks.length > 0) return;
       setPriority(child.pid, Math.min(getPriority() + this.#niceness, 19));
     });
   }
@@ -105,9 +106,8 @@ class JobProcesses implements Disposable {
     const events = run({
       cwd: this.#root,
       env: { ...process.env, ...environmentOf(variant) },
-      ...(files.length > 1
-        ? { files: [join(import.meta.dirname, "shared-process.ts")], argv: files }
-        : { files: files.map((file) => resolve(this.#root, file)) }),
+      files: [join(import.meta.dirname, "test-process.ts")],
+      argv: files,
       ...(namePattern === undefined ? {} : { testNamePatterns: [new RegExp(namePattern)] }),
     });
     await results.read(events);

@@ -77,7 +77,7 @@ export class TestResults {
         break;
       case "test:diagnostic": {
         const [word, value] = data.message.split(" ");
-        // shared-process.ts sends this message after each file.
+        // test-process.ts sends this message after each file.
         if (word === "cpu_seconds") this.#endFile({ wallSeconds: this.#wallSeconds, cpuSeconds: Number(value) });
         // An exception that was thrown after its test had ended.
         if (word === "Error:") this.#report.write(`${data.message}\n`);
@@ -137,7 +137,7 @@ export class TestResults {
     this.#files.shift();
   }
 
-  /** Node.js reports a process as a test named after its file, and shared-process.ts does the same for each file. */
+  /** Node.js reports a process as a test named after its file, and test-process.ts does the same for each file. */
   #isWrapper({ name, file }: Pick<Ended, "name" | "file">): boolean {
     return this.#job.files.includes(name) || (isAbsolute(name) && name === file);
   }

@@ -1,17 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mapInThread } from "../kit/in-thread.ts";
-import type { RecordedHistory, recordHistories } from "./cluster/recorded-history.ts";
+import { type HistoryOptions, runHistory } from "./cluster/history.ts";
 
-type Options = Parameters<typeof recordHistories>[0][number];
-
-async function runHistory(options: Options): Promise<number> {
-  return (await mapInThread(import.meta.resolve("./cluster/history.ts"), "runHistory", [options]))[0] as number;
-}
-
-async function record(...histories: Options[]) {
-  const module = import.meta.resolve("./cluster/recorded-history.ts");
-  return (await mapInThread(module, "recordHistories", [histories]))[0] as [RecordedHistory, ...RecordedHistory[]];
+async function record(options: HistoryOptions) {
+  const lines: string[] = [];
+  return { count: await runHistory({ ...options, onLine: (line) => void lines.push(line) }), lines };
 }
 
 // The same in every run. `node test/sim/cluster/main.ts` tries as many as one likes.
@@ -41,7 +34,7 @@ test(`no message is lost if one or both nodes of a handoff crash (seeds from ${s
 });
 
 test(`a paused node does not affect the clients of other nodes (seed ${seed})`, async () => {
-  const [{ lines }] = await record({ seed, faults: ["pause"] });
+  const { lines } = await record({ seed, faults: ["pause"] });
   assert.ok(lines.some((line) => /probe-\d+-mover .* gets connack present/.test(line)));
 });
 
@@ -55,16 +48,16 @@ for (const [fault, event] of [
   ["full-etcd-then-power", /disarmed its NOSPACE alarm/],
 ] as const) {
   test(`a simulated cluster recovers from the fault ${fault} without losing a message (seed ${seed})`, async () => {
-    const [{ count, lines }] = await record({ seed, faults: [fault] });
+    const { count, lines } = await record({ seed, faults: [fault] });
     assert.ok(count > 0);
     assert.ok(lines.some((line) => event.test(line)));
   });
 }
 
 test(`a seed gives the same history again (seed ${seed})`, async () => {
-  const options: Options = { seed, faults: ["flaky-log", "broken-link", "kill"] };
+  const options: HistoryOptions = { seed, faults: ["flaky-log", "broken-link", "kill"] };
   // At the same time, so that each also has the other's work between its events.
-  const [one, other] = await record(options, options);
+  const [one, other] = await Promise.all([record(options), record(options)]);
   assert.ok(one.lines.length > 1000);
   assert.deepEqual(one, other);
 });

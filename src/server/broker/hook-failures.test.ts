@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, describe, it } from "node:test";
+import { after, before, describe, it } from "node:test";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { MqttJs } from "../../../test/kit/embedded-under-test.ts";
@@ -34,15 +34,18 @@ writeFileSync(
 const fail = (): unknown => Promise.reject(new Error("a bug"));
 
 for (const shards of [1, 2]) {
-  describe(`with ${shards} shard(s)`, async () => {
+  describe(`with ${shards} shard(s)`, () => {
     const listeners = { mqtt: { addr: "127.0.0.1:0" } };
     const broker = createBroker(
       { listeners, shards, hooks: [module] },
       { logger: { ...silentLogger, error: fail }, onStatistics: fail },
     );
     after(() => broker.stop());
-    await broker.start();
-    const address = { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 };
+    const address = { host: "127.0.0.1", port: 0 };
+    before(async () => {
+      await broker.start();
+      address.port = broker.listeners[0]?.port ?? 0;
+    });
 
     it("callbacks that reject do not end the process or a shard", async () => {
       await using bystander = await MqttJs.connected(address, 4);

@@ -6,7 +6,7 @@ import { type Random, SeededRandom, systemClock } from "../../../foundation/base
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 import { KeySpace, numberKey, queuedKey } from "../events/store-keys.ts";
 import { createStore } from "../folder/create-store.ts";
-import { mapInThread } from "../../../../test/kit/in-thread.ts";
+import { crashAtEveryCall } from "../../../../test/fixtures/store/engine-history.ts";
 import {
   applyChanges,
   changesOf,
@@ -26,13 +26,12 @@ import { EntryList } from "./entries.ts";
 import { FolderLogFiles, FolderVolume, freeBytesOf } from "./folder-disk.ts";
 import { sqliteUri } from "./sqlite.ts";
 
-const history = import.meta.resolve("../../../../test/fixtures/store/engine-history.ts");
 const kindsOfFaults = ["no other fault", "failing writes and fsyncs", "a full disk", "deferred checkpoints"];
 
 for (const [first, faults] of kindsOfFaults.entries()) {
   test(`a crash at any disk call keeps a prefix of the writes and all durable ones, with ${faults}`, async () => {
     const seeds = [0, 4, 8, 12, 16, 20].map((seed) => first + seed);
-    for (const calls of await mapInThread(history, "crashAtEveryCall", seeds)) assert.ok(Number(calls) > 20);
+    for (const seed of seeds) assert.ok((await crashAtEveryCall(seed)) > 20);
   });
 }
 
