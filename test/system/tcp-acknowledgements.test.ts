@@ -39,19 +39,18 @@ def publisher():
 `;
 
 /**
- * Prints the segments that came back for 40 messages, after the first 20. A publisher that the machine has paused for
- * nearly the 40 ms of the kernel's timer is not fast, so another publisher replaces it.
+ * Prints the segments that came back for 40 messages, after the first 20. When the machine pauses, the kernel returns
+ * to one segment per message, so up to 100 publishers try. A pause cannot lower the count.
  */
 const quick = `${clients}
-while True:
+for _ in range(100):
     with publisher() as s:
-        times, segments = [time.monotonic()], []
-        for _ in range(60):
-            publish(s)
-            segments.append(segments_in(s))
-            times.append(time.monotonic())
-    if all(end - start < 0.03 for start, end in zip(times, times[2:])): break
-print(segments[-1] - segments[19])
+        for _ in range(20): publish(s)
+        before = segments_in(s)
+        for _ in range(40): publish(s)
+        segments = segments_in(s) - before
+    if segments < 30: break
+print(segments)
 `;
 
 /**
