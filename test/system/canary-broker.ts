@@ -96,7 +96,8 @@ export class CanaryBroker implements AsyncDisposable {
     const { paths } = JSON.parse(await this.text("viewer", "/openapi.json")) as { paths: Record<string, object> };
     const own = Object.keys(paths)
       .filter((path) => "get" in (paths[path] ?? {}) && !path.endsWith("/events"))
-      .map((path) => path.replace(/^(?:\/api\/v1)?/, "/api/v1").replaceAll(/\{\w+\}/g, "sensor"));
+      .map((path) => path.replace(/^(?:\/api\/v1)?/, "/api/v1").replaceAll(/\{\w+\}/g, "sensor"))
+      .map((path) => (path === "/api/v1/top" ? `${path}?seconds=1` : path));
     assert.ok(own.length > 20, "the OpenAPI document lists too few routes");
     const emqx = ["clients", "subscriptions", "mqtt/retainer/messages", "nodes"].map((path) => `/api/v5/${path}`);
     const seen: string[] = [];

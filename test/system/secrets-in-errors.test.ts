@@ -77,26 +77,31 @@ for (const [system, Server, table, code] of [
   ["postgresql", Postgresql, "readings", "22P02"],
   ["mysql", Mariadb, "plant.readings", "22007"],
 ] as const) {
-  scenario(`a value that ${system} rejects is in the dead letter, but not in the log or shown to viewers`, async () => {
-    await using server = await Server.start();
-    await server.query(`CREATE TABLE ${table} (celsius float)`);
-    const login = system === "mysql" ? { database: "plant", password: "it's secret" } : { database: "postgres" };
-    const to = { connection: "db", table: "readings", values: { celsius: "payload.celsius" } };
-    const files = {
-      "flows/connections/db.yaml": { [system]: { port: server.port, user: "akasa", ...login } },
-      "flows/db.yaml": { from: ["a"], to, dead_letters: { pause_after: 1 } },
-    };
-    await using broker = await CanaryBroker.start({ files });
-    await broker.publish(["a"], payload);
-    const line = await broker.line(/flow paused/);
-    const forOperator = [
-      await broker.text("operator", "/flows"),
-      await broker.text("operator", "/flows/db/dead-letters"),
-    ];
-    expectNoSecret(await broker.everythingVisible(), [canary]);
-    assert.match(line, new RegExp(`SQLSTATE ${code}`));
-    for (const text of forOperator) assert.match(text, new RegExp(canary));
-  });
+  scenario(
+    `a value that ${system} rejects is in the dead letter, but not in the log or shown to viewers`,
+    async () => {
+      await using server = await Server.start();
+      await server.query(`CREATE TABLE ${table} (celsius float)`);
+      const login = system === "mysql" ? { database: "plant", password: "it's secret" } : { database: "postgres" };
+      const to = { connection: "db", table: "readings", values: { celsius: "payload.celsius" } };
+      const files = {
+        "flows/connections/db.yaml": { [system]: { port: server.port, user: "akasa", ...login } },
+        "flows/db.yaml": { from: ["a"], to, dead_letters: { pause_after: 1 } },
+      };
+      await using broker = await CanaryBroker.start({ files });
+      await broker.publish(["a"], payload);
+      const line = await broker.line(/flow paused/);
+      const forOperator = [
+        await broker.text("operator", "/flows"),
+        await broker.text("operator", "/flows/db/dead-letters"),
+      ];
+      expectNoSecret(await broker.everythingVisible(), [canary]);
+      assert.match(line, new RegExp(`SQLSTATE ${code}`));
+      for (const text of forOperator) assert.match(text, new RegExp(canary));
+    },
+    // Beside other tests, the start of the server can take half a minute.
+    { within: 180_000 },
+  );
 }
 
 scenario("a server that echoes the request reveals neither payloads nor credentials", async () => {
