@@ -24,6 +24,10 @@ test("an idle machine runs additional jobs, up to a limit", () => {
   assert.deepEqual(takeAll(onTwoCores(...[1, 2, 3, 4, 5, 6].map((seconds) => job(seconds))), 1), [6, 5, 4, 3, 2]);
 });
 
+test("fewer additional jobs run beside a cluster", () => {
+  assert.deepEqual(takeAll(onTwoCores(job(1, "cluster"), job(5), job(4), job(3), job(2)), 1), [1, 5, 4, 3]);
+});
+
 test("clusters run one at a time, and do not wait for longer jobs", () => {
   const first = job(2, "cluster");
   const queue = onTwoCores(job(9), job(8), job(7), job(1, "cluster"), first);

@@ -31,8 +31,8 @@ export class JobQueue<Item extends Pick<Job, "locks">> {
   take(idleFraction = 0): Item | undefined {
     const held = new Set<Lock>([...this.#running].flatMap(({ locks }) => locks));
     const { size } = this.#running;
-    // The limit bounds the load when all waiting tests become busy at once.
-    if (held.has("machine") || size > 2 * this.#cores) return undefined;
+    // The limit bounds the load when all waiting tests become busy at once. A busy cluster counts as two jobs.
+    if (held.has("machine") || size + Number(held.has("cluster")) > 2 * this.#cores) return undefined;
     // Cluster tests mostly wait for leases and elections, so they do not occupy a core.
     const hasRoom = size - Number(held.has("cluster")) < this.#cores || idleFraction >= idleFractionMin;
     const job = this.#waiting.find(({ locks }) => {
