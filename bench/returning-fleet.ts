@@ -1,4 +1,5 @@
-// Measures the real memory of a small broker while a fleet fetches its queues. Prints one line of JSON.
+// Measures the real memory of a small broker while a fleet fetches its queues, and how long a bystander that returns
+// after the fleet waits for one message. Prints one line of JSON.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -67,6 +68,13 @@ async function fetchQueue(device: RawClient): Promise<void> {
   await Promise.all(acknowledgements);
 }
 
+async function bystanderSeconds(): Promise<number> {
+  const returnedAt = performance.now();
+  const bystander = await RawClient.connected(target, 5, { clientId: "bystander", ...persistent });
+  bystander.send(packets.puback((await bystander.take("publish", slowly)).packetId));
+  return Math.round(performance.now() - returnedAt) / 1000;
+}
+
 function anonymousMiB(): number {
   return Math.round(Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024);
 }
@@ -80,14 +88,21 @@ await connectAll(async (device) => {
   await device.subscribe("updates", { qos: 1 });
   await device.disconnect();
 });
+const absent = await RawClient.connected(target, 5, { clientId: "bystander", ...persistent });
+await absent.subscribe("command", { qos: 1 });
+await absent.disconnect();
 const publisher = await RawClient.connected(target, 5);
+await publisher.publishAcked("command", Buffer.alloc(Number(values.bytes), 1));
 for (let count = 0; count < Number(values.messages); count++)
   assert.equal((await publisher.publishAcked("updates", Buffer.alloc(Number(values.bytes), 1))).reasonCode, 0);
 
-const result = { beforeMiB: anonymousMiB(), peakMiB: 0, peakBudget: 0, seconds: 0 };
+const result = { beforeMiB: anonymousMiB(), peakMiB: 0, peakBudget: 0, bystanderSeconds: 0, seconds: 0 };
 const startedAt = performance.now();
 const fetching: Promise<void>[] = [];
-const done = connectAll((device) => void fetching.push(fetchQueue(device))).then(() => Promise.all(fetching));
+const done = connectAll((device) => void fetching.push(fetchQueue(device))).then(async () => {
+  result.bystanderSeconds = await bystanderSeconds();
+  return Promise.all(fetching);
+});
 for (let sample = 0; (await Promise.race([done, pause(20, null)])) === null; sample++) {
   result.peakMiB = Math.max(result.peakMiB, anonymousMiB());
   if (sample % 10 === 0) result.peakBudget = Math.max(result.peakBudget, await budgetRatio());

@@ -40,9 +40,10 @@ export class QueueReader implements Reader {
     return pageBytes + writer.outputBytes + (outbox === null ? 0 : outbox.sentBytes + outbox.memoryBytes);
   }
 
-  get needsMemory(): boolean {
+  get neededBytes(): number {
     const { writer, context } = this.#target.mailbox;
-    return writer?.outputBytes !== undefined && this.#queue.bytes > context.statistics.memory.allowanceBytes;
+    const { bytes } = this.#queue;
+    return writer?.outputBytes !== undefined && bytes > context.statistics.memory.allowanceBytes ? bytes : 0;
   }
 
   disconnect(): void {

@@ -7,7 +7,7 @@ import { Statistics } from "./statistics.ts";
 class Queue {
   turns = 0;
   heldBytes = 0;
-  needsMemory = true;
+  neededBytes = 1 << 30;
 
   disconnect(): void {
     this.heldBytes = 0;
@@ -106,7 +106,7 @@ describe("when unacknowledged messages use up the memory for reads", () => {
   });
 
   it("a flow or a client with a short queue does not wait", () => {
-    const short = Object.assign(new Queue(), { needsMemory: false });
+    const short = Object.assign(new Queue(), { neededBytes: 0 });
     exhausted().shared.enter(short);
     assert.equal(short.turns, 1);
   });
@@ -129,5 +129,49 @@ describe("when unacknowledged messages use up the memory for reads", () => {
     large.heldBytes = 399;
     tick(60_000);
     assert.equal(large.heldBytes, 399);
+  });
+});
+
+describe("behind a thousand stalled clients", () => {
+  const bytesMax = 16 << 20;
+
+  function stalled(queuedBytes: number) {
+    const statistics = new Statistics(new MemoryLedger({ heapBytes: bytesMax, totalBytes: bytesMax }));
+    const shared = new ReadAhead(bytesMax, statistics, () => 0);
+    const arrive = (count: number, neededBytes: number): Queue[] =>
+      Array.from({ length: count }, () => {
+        const queue = Object.assign(new Queue(), { neededBytes, heldBytes: neededBytes });
+        shared.enter(queue);
+        if (queue.turns > 0) shared.leave(queue);
+        return queue;
+      });
+    arrive(1000, queuedBytes);
+    return { shared, arrive };
+  }
+
+  const served = (queues: Queue[]): Queue[] => queues.filter(({ turns }) => turns > 0);
+
+  for (const queuedBytes of [30_000, 140_000, 5_000_000]) {
+    it(`with ${queuedBytes} bytes each, a shorter queue does not wait`, () => {
+      assert.equal(served(stalled(queuedBytes).arrive(1, 20_000)).length, 1);
+    });
+  }
+
+  it("many short queues together stay within the reserve", () => {
+    const queues = stalled(140_000).arrive(1000, 20_000);
+    assert.ok(served(queues).length * 20_000 <= bytesMax / 16);
+  });
+
+  it("acknowledgements make room for the other short queues", () => {
+    const { shared, arrive } = stalled(140_000);
+    const queues = arrive(300, 20_000);
+    for (let tick = 0; tick < 30; tick++) {
+      for (const queue of served(queues)) {
+        queue.heldBytes = 0;
+        shared.leave(queue);
+      }
+      shared.onTick(0);
+    }
+    assert.equal(served(queues).length, 300);
   });
 });

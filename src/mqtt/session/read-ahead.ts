@@ -16,10 +16,21 @@ const stalledMilliseconds = 15_000;
 const memoryFactor = { recent: 4, settled: 1.25 } as const;
 const settledMilliseconds = 1000;
 
+/**
+ * While the memory is used up, short queues borrow from a reserve of this part of `bytesMax`. Each gets at most a part
+ * of what is left, so any number of stalled clients leaves room for shorter queues.
+ */
+const reservePart = 1 / 16;
+const loanPartMax = 1 / 16;
+
+/** Bounds the work of a tick while a whole fleet waits for the reserve. */
+const candidatesMax = 1000;
+
 interface Holding {
   bytes: number;
   /** The part of `MemoryLedger.readBytes`. */
   chargedBytes: number;
+  borrowedBytes: number;
   /** When the session last read, or its client last took something. */
   movedAt: number;
 }
@@ -28,8 +39,8 @@ interface Holding {
 export interface Reader {
   /** What the session has read or is reading, and its client has not acknowledged. */
   readonly heldBytes: number;
-  /** False if the session's queue is too small to matter, or has a bound of its own. */
-  readonly needsMemory: boolean;
+  /** The size of the session's queue, or 0 if it is too small to matter or has a bound of its own. */
+  readonly neededBytes: number;
   /** Called when a waiting reader gets a slot. */
   onTurn(): void;
   /** Frees {@link heldBytes}. The messages stay in the store. */
@@ -51,10 +62,11 @@ export class ReadAhead {
   /** Readers that lost their slot but still hold a page. */
   readonly #slow = new Set<Reader>();
   readonly #waiting = new Set<Reader>();
-  /** The part of {@link #waiting} that needs only a slot. */
+  /** The part of {@link #waiting} that fitted into the reserve when it was last checked. */
   readonly #small = new Set<Reader>();
   /** Polling keeps this work out of the acknowledgements. */
   readonly #holders = new Map<Reader, Holding>();
+  #borrowedBytes = 0;
 
   constructor(bytesMax: number, statistics: Statistics, now: () => number) {
     this.#bytesMax = bytesMax;
@@ -71,7 +83,7 @@ export class ReadAhead {
   /** Calls `onTurn` now, or when the reader's turn comes. */
   enter(reader: Reader): void {
     this.#waiting.add(reader);
-    if (!reader.needsMemory) this.#small.add(reader);
+    if (this.#fitsReserve(reader)) this.#small.add(reader);
     this.#freeSlots(this.#now());
     if (this.#waiting.size > 0 || this.pageBytes < pageBytesMax) this.#statistics.reached(Limit.readAhead);
   }
@@ -87,13 +99,33 @@ export class ReadAhead {
   onTick(now: number): void {
     if (this.#holders.size + this.#waiting.size === 0) return;
     for (const [reader, holding] of this.#holders) this.#count(reader, holding);
-    if (this.#waiting.size > 0 && !this.#hasMemory) this.#disconnectStalled(now);
+    if (this.#waiting.size > 0 && !this.#hasMemory) {
+      this.#disconnectStalled(now);
+      this.#findSmall();
+    }
     this.#freeSlots(now);
   }
 
   get #hasMemory(): boolean {
     const { memory } = this.#statistics;
     return memory.readBytes < this.#bytesMax || memory.hasRoomForReads;
+  }
+
+  #fitsReserve({ neededBytes }: Reader): boolean {
+    return neededBytes <= (this.#bytesMax * reservePart - this.#borrowedBytes) * loanPartMax;
+  }
+
+  /** Repaid loans make room for queues that did not fit before. */
+  #findSmall(): void {
+    for (const reader of this.#waiting) {
+      if (this.#small.size >= candidatesMax) return;
+      if (this.#fitsReserve(reader)) this.#small.add(reader);
+    }
+  }
+
+  #setLoan(holding: Holding, bytes: number): void {
+    this.#borrowedBytes += bytes - holding.borrowedBytes;
+    holding.borrowedBytes = bytes;
   }
 
   #count(reader: Reader, holding: Holding): void {
@@ -104,6 +136,7 @@ export class ReadAhead {
     this.#statistics.memory.readBytes += chargedBytes - holding.chargedBytes;
     holding.bytes = bytes;
     holding.chargedBytes = chargedBytes;
+    this.#setLoan(holding, Math.min(holding.borrowedBytes, bytes));
     if (bytes === 0) this.#holders.delete(reader);
   }
 
@@ -133,11 +166,15 @@ export class ReadAhead {
 
   #admit(): void {
     while (this.#active.size < slotsMax) {
-      const [reader] = this.#hasMemory ? this.#waiting : this.#small;
+      const mustBorrow = !this.#hasMemory;
+      const [reader] = mustBorrow ? this.#small : this.#waiting;
       if (reader === undefined) return;
-      this.#waiting.delete(reader);
       this.#small.delete(reader);
-      const holding = { bytes: 0, chargedBytes: 0, ...this.#holders.get(reader), movedAt: this.#now() };
+      if (mustBorrow && !this.#fitsReserve(reader)) continue;
+      this.#waiting.delete(reader);
+      const holding = this.#holders.get(reader) ?? { bytes: 0, chargedBytes: 0, borrowedBytes: 0, movedAt: 0 };
+      holding.movedAt = this.#now();
+      if (mustBorrow) this.#setLoan(holding, reader.neededBytes);
       this.#active.set(reader, holding.movedAt);
       this.#holders.set(reader, holding);
       reader.onTurn();
