@@ -133,9 +133,7 @@ describe("when unacknowledged messages use up the memory for reads", () => {
 });
 
 describe("behind a thousand stalled clients", () => {
-  const bytesMax = 16 << 20;
-
-  function stalled(queuedBytes: number) {
+  function stalled(queuedBytes: number, bytesMax = 16 << 20) {
     const statistics = new Statistics(new MemoryLedger({ heapBytes: bytesMax, totalBytes: bytesMax }));
     const shared = new ReadAhead(bytesMax, statistics, () => 0);
     const arrive = (count: number, neededBytes: number): Queue[] =>
@@ -157,9 +155,13 @@ describe("behind a thousand stalled clients", () => {
     });
   }
 
+  it("a short queue does not wait on a shard with little memory", () => {
+    assert.equal(served(stalled(140_000, 1 << 20).arrive(1, 20_000)).length, 1);
+  });
+
   it("many short queues together stay within the reserve", () => {
     const queues = stalled(140_000).arrive(1000, 20_000);
-    assert.ok(served(queues).length * 20_000 <= bytesMax / 16);
+    assert.ok(served(queues).length * 20_000 <= 1024 * 1024);
   });
 
   it("acknowledgements make room for the other short queues", () => {

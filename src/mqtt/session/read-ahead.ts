@@ -17,10 +17,10 @@ const memoryFactor = { recent: 4, settled: 1.25 } as const;
 const settledMilliseconds = 1000;
 
 /**
- * While the memory is used up, short queues borrow from a reserve of this part of `bytesMax`. Each gets at most a part
- * of what is left, so any number of stalled clients leaves room for shorter queues.
+ * While the memory is used up, short queues borrow from this reserve. Each gets at most a part of what is left, so
+ * any number of stalled clients leaves room for shorter queues.
  */
-const reservePart = 1 / 16;
+const reserveBytes = 1024 * 1024;
 const loanPartMax = 1 / 16;
 
 /** Bounds the work of a tick while a whole fleet waits for the reserve. */
@@ -112,7 +112,7 @@ export class ReadAhead {
   }
 
   #fitsReserve({ neededBytes }: Reader): boolean {
-    return neededBytes <= (this.#bytesMax * reservePart - this.#borrowedBytes) * loanPartMax;
+    return neededBytes <= (reserveBytes - this.#borrowedBytes) * loanPartMax;
   }
 
   /** Repaid loans make room for queues that did not fit before. */
