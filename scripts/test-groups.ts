@@ -70,7 +70,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   ],
   conformance: ["test/conformance/**/*.test.ts"],
   system: ["test/system/**/*.test.ts"],
-  core: [`test/system/{${coreSystemTests.join(",")}}.test.ts`],
+  core: [`test/system/*/{${coreSystemTests.join(",")}}.test.ts`],
   sim: ["test/sim/**/*.test.ts"],
   // Runs only when it is named: it installs Home Assistant, Node-RED and Java clients.
   clients: ["test/clients/**/*.test.ts"],

@@ -13,7 +13,7 @@ import { createConfig, loadConfig } from "../src/mod.ts";
 import { dropReasonNames, limitNames } from "../src/mqtt/session/mod.ts";
 import { anchorsOf, type CodeBlock, codeBlocksOf, linksOf, proseOf } from "./tidy/markdown.ts";
 import { sourceFiles } from "./tidy/source-tree.ts";
-import { CommandFolder } from "./system/command-folder.ts";
+import { CommandFolder } from "./system/kit/command-folder.ts";
 import { temporaryFolder } from "./kit/temporary-folder.ts";
 
 const root = join(import.meta.dirname, "..");

@@ -1,13 +1,18 @@
-// Runs a released commit and saves its data directories for test/system/released-data.test.ts:
+// Runs a released commit and saves its data directories for test/system/compatibility/released-data.test.ts:
 // node scripts/compatibility/record-data.ts COMMIT
 // Existing recordings are kept. Delete a file to record it again.
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cliFile } from "./source-layout.ts";
 import { temporaryFolder } from "../../test/kit/mod.ts";
-import { featuresOf } from "../../test/system/released-data/features.ts";
-import { archiveOf, isRelease, type Recording, recordings } from "../../test/system/released-data/recordings.ts";
-import { recordSite } from "../../test/system/released-data/record-site.ts";
+import { featuresOf } from "../../test/system/compatibility/released-data/features.ts";
+import {
+  archiveOf,
+  isRelease,
+  type Recording,
+  recordings,
+} from "../../test/system/compatibility/released-data/recordings.ts";
+import { recordSite } from "../../test/system/compatibility/released-data/record-site.ts";
 import { checkOut } from "./check-out.ts";
 
 const [release = ""] = process.argv.slice(2);

@@ -84,7 +84,7 @@ export async function jobsOfPart(part: Part, context: PartContext): Promise<Job[
 
 function systemFiles(patterns: readonly string[]): string[] {
   return globSync(
-    patterns.map((pattern) => `test/system/${pattern}.test.ts`),
+    patterns.map((pattern) => `test/system/*/${pattern}.test.ts`),
     { cwd: root },
   ).toSorted();
 }

@@ -6,10 +6,10 @@ import { freePort } from "../kit/free-ports.ts";
 import { startMosquitto } from "../kit/mosquitto.ts";
 import { mosquittoPasswd } from "../kit/real-clients.ts";
 import { transportUnderTest } from "../kit/transport-under-test.ts";
-import { onLoopback } from "../system/acme-init.ts";
-import { MqttJs } from "../system/mqttjs-client.ts";
-import { scenario } from "../system/scenario.ts";
-import { UserFolder } from "../system/user-folder.ts";
+import { onLoopback } from "../system/listeners/acme-init.ts";
+import { MqttJs } from "../system/kit/mqttjs-client.ts";
+import { scenario } from "../system/kit/scenario.ts";
+import { UserFolder } from "../system/kit/user-folder.ts";
 
 /** How a client reaches a broker on 127.0.0.1. */
 export interface Login {

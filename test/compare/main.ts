@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { reportSkippedRun } from "../../scripts/expected-skips.ts";
 import { SkipTest } from "../kit/skip-test.ts";
-import { releases } from "../system/released-data/recordings.ts";
+import { releases } from "../system/compatibility/released-data/recordings.ts";
 import { intendedDifferences } from "./intended-differences.ts";
 import { covers, worseObservations } from "./observations.ts";
 import { type Layout, type Result, runRound } from "./round.ts";

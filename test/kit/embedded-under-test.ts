@@ -6,7 +6,7 @@ import {
   type EmbeddedBroker,
   silentLogger,
 } from "../../src/mod.ts";
-import { MqttJs } from "../system/mqttjs-client.ts";
+import { MqttJs } from "../system/kit/mqttjs-client.ts";
 
 export { MqttJs };
 

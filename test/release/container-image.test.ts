@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { chmodSync, chownSync, readdirSync } from "node:fs";
 import { privateStorage } from "../../scripts/release/container-image.ts";
 import { type RealClient, temporaryFolder } from "../kit/mod.ts";
-import { scenario } from "../system/scenario.ts";
+import { scenario } from "../system/kit/scenario.ts";
 import { portOf, servesFirstDevice } from "./first-device.ts";
 import { IsolatedRoot } from "./isolated-root.ts";
 import { outputOf, releasedImage, succeed, withBuild } from "./released.ts";

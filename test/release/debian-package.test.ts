@@ -5,7 +5,7 @@ import { copyFileSync, existsSync, globSync, readFileSync, readlinkSync } from "
 import { dirname, join } from "node:path";
 import { etcdName, etcdReleases } from "../../scripts/release/etcd-programs.ts";
 import { temporaryFolder } from "../kit/mod.ts";
-import { scenario } from "../system/scenario.ts";
+import { scenario } from "../system/kit/scenario.ts";
 import { type Installation, servesFirstDevice } from "./first-device.ts";
 import { IsolatedRoot } from "./isolated-root.ts";
 import { previousPackage } from "./previous-package.ts";

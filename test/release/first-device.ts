@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { type RealClient, run } from "../kit/mod.ts";
-import { onLoopback } from "../system/acme-init.ts";
-import type { UserFolder } from "../system/user-folder.ts";
+import { onLoopback } from "../system/listeners/acme-init.ts";
+import type { UserFolder } from "../system/kit/user-folder.ts";
 import type { IsolatedRoot } from "./isolated-root.ts";
 import { needs } from "./needed-programs.ts";
 import { outputOf } from "./released.ts";

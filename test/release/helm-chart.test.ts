@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../../src/foundation/config/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
-import { scenario } from "../system/scenario.ts";
+import { scenario } from "../system/kit/scenario.ts";
 import { chartWithInstalled, manifests } from "./helm.ts";
 
 interface Resource {

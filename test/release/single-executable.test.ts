@@ -15,9 +15,9 @@ import {
 import { dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { freePort, mosquittoPub, mosquittoSub, type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { publishAfterAcmeInit } from "../system/acme-init.ts";
-import { scenario } from "../system/scenario.ts";
-import { UserFolder } from "../system/user-folder.ts";
+import { publishAfterAcmeInit } from "../system/listeners/acme-init.ts";
+import { scenario } from "../system/kit/scenario.ts";
+import { UserFolder } from "../system/kit/user-folder.ts";
 import { installationIn, portOf, servesFirstDevice } from "./first-device.ts";
 import { outputOf, released, withBuild } from "./released.ts";
 

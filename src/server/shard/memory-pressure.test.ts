@@ -1,4 +1,4 @@
-// Queues and clients when the memory budget is nearly used up. test/system/memory-budget.test.ts fills a real heap.
+// Queues and clients when the memory budget is nearly used up. test/system/limits/memory-budget.test.ts fills a real heap.
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { MemoryLedger, MemoryUse } from "../../foundation/base/mod.ts";

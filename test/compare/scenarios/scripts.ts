@@ -2,7 +2,7 @@
 // a look at its effect. A list of names cannot show that a command has changed its meaning.
 import { mainOfRelease } from "../../kit/earlier-release.ts";
 import { sleep } from "../../soak/wait.ts";
-import { archiveOf, recordings } from "../../system/released-data/recordings.ts";
+import { archiveOf, recordings } from "../../system/compatibility/released-data/recordings.ts";
 import type { Scenario } from "../scenario.ts";
 import { rowsOf, type Shell } from "../shell.ts";
 

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { run, temporaryFolder } from "../../kit/mod.ts";
-import { scenario } from "../../system/scenario.ts";
+import { scenario } from "../../system/kit/scenario.ts";
 import { System } from "./debian-system.ts";
 import { needs } from "../needed-programs.ts";
 import { released } from "../released.ts";

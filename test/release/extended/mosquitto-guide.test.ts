@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { temporaryFolder } from "../../kit/mod.ts";
-import { scenario } from "../../system/scenario.ts";
+import { scenario } from "../../system/kit/scenario.ts";
 import { needs } from "../needed-programs.ts";
 import { released, withBuild } from "../released.ts";
 import { System } from "./debian-system.ts";

@@ -3,7 +3,7 @@
 import { copyFileSync, linkSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type RealClient, run, temporaryFolder } from "../../kit/mod.ts";
-import { SplitNetwork } from "../../system/split-network.ts";
+import { SplitNetwork } from "../../system/cluster/split-network.ts";
 
 /** The entry point of the image. */
 export const akasa: readonly string[] = [process.execPath, join(import.meta.dirname, "../../../src/admin/cli/main.ts")];

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "../../kit/mod.ts";
-import { scenario } from "../../system/scenario.ts";
+import { scenario } from "../../system/kit/scenario.ts";
 import { asksAboutScripts, folder, guide, installs, npm, npmProject, pnpm, yarn } from "../npm-project.ts";
 import { released, withBuild } from "../released.ts";
 

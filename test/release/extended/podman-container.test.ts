@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import { scenario } from "../../system/scenario.ts";
+import { scenario } from "../../system/kit/scenario.ts";
 import { podman, provideContainers, tryPodman } from "./podman.ts";
 import { needs } from "../needed-programs.ts";
 import { releasedImage } from "../released.ts";

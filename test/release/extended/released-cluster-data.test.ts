@@ -8,9 +8,9 @@ import type { IClientOptions } from "mqtt";
 import { cliFile } from "../../../scripts/compatibility/source-layout.ts";
 import { ClusterMachines, loopbackMachines } from "../../kit/cluster-machines.ts";
 import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
-import { eventually } from "../../system/cluster-processes.ts";
-import { MqttJs } from "../../system/mqttjs-client.ts";
-import { scenario } from "../../system/scenario.ts";
+import { eventually } from "../../system/cluster/cluster-processes.ts";
+import { MqttJs } from "../../system/kit/mqttjs-client.ts";
+import { scenario } from "../../system/kit/scenario.ts";
 
 const release = "d8ace9a0";
 const root = join(import.meta.dirname, "../../..");

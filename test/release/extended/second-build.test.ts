@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run, SkipTest, temporaryFolder } from "../../kit/mod.ts";
-import { scenario } from "../../system/scenario.ts";
+import { scenario } from "../../system/kit/scenario.ts";
 import { succeed } from "../released.ts";
 
 const minutes = 60_000;

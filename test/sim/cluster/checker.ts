@@ -1,4 +1,4 @@
-import { Judge } from "../../system/cluster-history/judge.ts";
+import { Judge } from "../../system/cluster/history/judge.ts";
 import type { Publisher, Sent, Subscriber } from "./clients.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { noProperties, type Packet, type PublishPacket, ReasonCode } from "../../../src/foundation/protocol/mod.ts";
 import { inWords, MemoryClient } from "../../fixtures/shard/memory-client.ts";
 import type { MemoryPeer } from "../../../src/network/transport/mod.ts";
-import type { NumberedMessage } from "../../system/cluster-history/judge.ts";
+import type { NumberedMessage } from "../../system/cluster/history/judge.ts";
 import { PersistentClient, type Wire } from "../crash/crash-clients.ts";
 import type { PacketHandler } from "../crash/wire-client.ts";
 import type { NodeRun } from "./simulated-node.ts";

@@ -3,7 +3,7 @@ import { useBuiltThreads } from "../../kit/built-threads.ts";
 import { startBroker } from "../../../src/server/broker/mod.ts";
 import { createConfig } from "../../../src/foundation/config/mod.ts";
 import { transportUnderTest } from "../../kit/transport-under-test.ts";
-import { keyedPurge, keyedSettings } from "../../system/cluster-history/keyed-workload.ts";
+import { keyedPurge, keyedSettings } from "../../system/cluster/history/keyed-workload.ts";
 
 useBuiltThreads();
 

@@ -3,9 +3,9 @@ import { EventEmitter, once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../../../src/foundation/base/mod.ts";
-import { KeyedWorkload } from "../../system/cluster-history/keyed-workload.ts";
-import { type Consumer, QueueWorker, StreamReader } from "../../system/cluster-history/stream-clients.ts";
-import { QueueJudge, StreamJudge } from "../../system/cluster-history/stream-judge.ts";
+import { KeyedWorkload } from "../../system/cluster/history/keyed-workload.ts";
+import { type Consumer, QueueWorker, StreamReader } from "../../system/cluster/history/stream-clients.ts";
+import { QueueJudge, StreamJudge } from "../../system/cluster/history/stream-judge.ts";
 import { NotingSubscriber, NumberedPublisher } from "./crash-clients.ts";
 import { CrashingBroker } from "./crashing-broker.ts";
 

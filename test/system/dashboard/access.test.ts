@@ -5,10 +5,10 @@ import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
-import { startDeviceSite } from "../device-site.ts";
-import { scenario } from "../scenario.ts";
-import { CommandFolder } from "../command-folder.ts";
-import { freePorts } from "../user-folder.ts";
+import { startDeviceSite } from "../access/device-site.ts";
+import { scenario } from "../kit/scenario.ts";
+import { CommandFolder } from "../kit/command-folder.ts";
+import { freePorts } from "../kit/user-folder.ts";
 
 const browser = dashboardBrowser();
 

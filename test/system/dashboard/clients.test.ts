@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

@@ -7,7 +7,7 @@ import type { Locator, Page } from "playwright-core";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, type DashboardPage, logIn } from "../../kit/dashboard-page.ts";
 import { sparkplugPayload } from "../../kit/sparkplug.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 let api: TestApi | undefined;

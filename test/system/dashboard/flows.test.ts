@@ -8,7 +8,7 @@ import { startHttpServer } from "../../kit/http-server.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { pollInterval } from "../../kit/poll-interval.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

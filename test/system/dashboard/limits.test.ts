@@ -3,8 +3,8 @@ import mqtt from "mqtt";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
-import { scenario } from "../scenario.ts";
-import { freePorts, UserFolder } from "../user-folder.ts";
+import { scenario } from "../kit/scenario.ts";
+import { freePorts, UserFolder } from "../kit/user-folder.ts";
 
 const browser = dashboardBrowser();
 

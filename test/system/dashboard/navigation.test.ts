@@ -3,7 +3,7 @@ import type { Page } from "playwright-core";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

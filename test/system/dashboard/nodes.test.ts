@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
-import { oneMachine, TestCluster } from "../cluster-processes.ts";
-import { scenario } from "../scenario.ts";
+import { oneMachine, TestCluster } from "../cluster/cluster-processes.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

@@ -5,7 +5,7 @@ import { startTestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { startTestDemo } from "../../kit/demo-under-test.ts";
 import { RawClient } from "../../kit/raw-client.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

@@ -7,7 +7,7 @@ import type { Page } from "playwright-core";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, type DashboardPage, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient, temporaryFolder } from "../../kit/mod.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 let shared: TestApi | undefined;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, logIn } from "../../kit/dashboard-page.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

@@ -7,7 +7,7 @@ import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, eventStreamOpened, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

@@ -6,7 +6,7 @@ import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, type DashboardPage, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { type ConfigOverrides, RawClient, shardsUnderTest, temporaryFolder } from "../../kit/mod.ts";
 import { loginOf, tenantFiles } from "../../kit/tenants-under-test.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

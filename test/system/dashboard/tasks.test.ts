@@ -11,9 +11,9 @@ import { scene, type UserName, userNames } from "../../../demo/scene.ts";
 import { Simulation } from "../../../demo/simulation.ts";
 import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { Postgresql } from "../../kit/postgresql.ts";
-import { MqttJs } from "../mqttjs-client.ts";
-import { scenario } from "../scenario.ts";
-import { type FolderBroker, freePorts, UserFolder } from "../user-folder.ts";
+import { MqttJs } from "../kit/mqttjs-client.ts";
+import { scenario } from "../kit/scenario.ts";
+import { type FolderBroker, freePorts, UserFolder } from "../kit/user-folder.ts";
 
 interface Site {
   readonly broker: FolderBroker;

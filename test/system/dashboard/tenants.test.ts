@@ -3,7 +3,7 @@ import { startTestAdmin } from "../../kit/admin-under-test.ts";
 import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { loginOf, tenantFiles } from "../../kit/tenants-under-test.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

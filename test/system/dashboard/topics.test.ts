@@ -5,7 +5,7 @@ import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, logIn } from "../../kit/dashboard-page.ts";
 import { prop, RawClient } from "../../kit/mod.ts";
 import { tenantFiles } from "../../kit/tenants-under-test.ts";
-import { scenario } from "../scenario.ts";
+import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 

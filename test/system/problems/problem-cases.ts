@@ -9,7 +9,7 @@ import type { ClusterStatus, NodeStatus } from "../../../src/server/broker/mod.t
 import type { ProblemName } from "../../../src/admin/problems/mod.ts";
 import { startHttpServer } from "../../kit/http-server.ts";
 import { type ConfigOverrides, Pebble, RawClient, TestAuthority } from "../../kit/mod.ts";
-import { eventually, oneMachine, startEtcd } from "../cluster-processes.ts";
+import { eventually, oneMachine, startEtcd } from "../cluster/cluster-processes.ts";
 import type { ProblemSite } from "./problem-site.ts";
 
 /** Starts the site and causes problems. Calls `see` with their names, then removes the cause. */

@@ -9,8 +9,8 @@ import { type ProblemName, problemNames, problemTable } from "../../../src/admin
 import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
 import { parsePrometheus, series } from "../../kit/prometheus-text.ts";
 import { run } from "../../kit/real-clients.ts";
-import { eventually } from "../cluster-processes.ts";
-import { scenario } from "../scenario.ts";
+import { eventually } from "../cluster/cluster-processes.ts";
+import { scenario } from "../kit/scenario.ts";
 import { problemCases } from "./problem-cases.ts";
 import { ProblemSite } from "./problem-site.ts";
 

@@ -68,7 +68,7 @@ describe("the query parameter tenant", () => {
       const response = await api.request(`${path}?tenant=zeta`, { method: "PUT", body });
       assert.ok(response.ok, `${path}: ${await response.text()}`);
     }
-    // The event stream never ends; test/system/tenants.test.ts covers it, and the routes that need clients.
+    // The event stream never ends; test/system/access/tenants.test.ts covers it, and the routes that need clients.
     const routes = (await routesOf(api)).filter(
       ({ method, path, hasTenant }) => hasTenant && method === "GET" && path !== "/events",
     );

@@ -1,4 +1,4 @@
-// Machines with real key files and a key space in memory. test/system/cluster-join.test.ts has real processes.
+// Machines with real key files and a key space in memory. test/system/cluster/cluster-join.test.ts has real processes.
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";

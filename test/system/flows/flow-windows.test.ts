@@ -1,0 +1,154 @@
+// Flows that `akasa flows create` builds from flags. model-fleet.test.ts kills their broker.
+import assert from "node:assert/strict";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, it } from "node:test";
+
+import { temporaryFolder } from "../../kit/mod.ts";
+import { eventually } from "../cluster/cluster-processes.ts";
+import { FlowSink } from "./flow-sink.ts";
+import { fileOf, start } from "../rules/model-broker.ts";
+
+const flows_dir = temporaryFolder("flow-windows");
+const broker = await start({}, { flows_dir });
+after(() => broker[Symbol.asyncDispose]());
+
+const create = (name: string, flags: string) =>
+  broker.cli(`flows create ${name} --from ${name}/+ --topic 'out' ${flags}`);
+const statusOf = async (name: string) =>
+  (await broker.api.admin.broker.call("flows", null)).find((flow) => flow.name === name);
+
+async function edit(name: string, from: string, to: string): Promise<void> {
+  const file = join(temporaryFolder("flow-edit"), "flow.yaml");
+  writeFileSync(file, readFileSync(join(flows_dir, `${name}.yaml`), "utf8").replace(from, to));
+  await broker.cli(`flows update ${name} ${file}`);
+}
+
+it("each key has its own moving average, at its stride", async () => {
+  await create("mean", "--window 3 --stride 2 --by payload[0] --value payload[1] --select mean=mean(window)");
+  const readings = [1, 2, 3, 4, 5].flatMap((value) => [
+    ["a", value],
+    ["b", 10 * value],
+  ]);
+  assert.deepEqual(await broker.burst("mean/1", readings, 4), [{ mean: 2 }, { mean: 20 }, { mean: 4 }, { mean: 40 }]);
+});
+
+it("a reading that its device sends twice enters once", async () => {
+  await create("twice", "--window 2 --id payload --select all=window");
+  assert.deepEqual(await broker.burst("twice/1", [1, 2, 3, 1, 2, 3, 4], 3), [
+    { all: [1, 2] },
+    { all: [2, 3] },
+    { all: [3, 4] },
+  ]);
+});
+
+it("an edit keeps the windows, unless it changes their values", async () => {
+  await create("edited", "--window 2 --value payload*1 --select all=window");
+  await broker.burst("edited/1", [1, 2], 1);
+  await edit("edited", "length: 2", "length: 3");
+  assert.deepEqual(await broker.burst("edited/1", [3]), [{ all: [1, 2, 3] }]);
+  await edit("edited", "payload*1", "payload*10");
+  assert.deepEqual(await broker.burst("edited/1", [4, 5, 6], 1), [{ all: [40, 50, 60] }]);
+});
+
+it("a retried dead letter has its original window, however large, and does not enter again", async () => {
+  await create("dead", "--window 2 --select all=window.map(x,x.n) --select ok=payload.ok");
+  const padding = "é".repeat(50_000);
+  await broker.burst("dead/1", [{ n: 1, padding }, { n: 2 }, { n: 3, ok: true }], 1);
+  await edit("dead", "payload.ok", "true");
+  assert.deepEqual(await broker.burst("dead/1", [{ n: 4 }]), [{ all: [3, 4], ok: true }]);
+  await broker.api.admin.broker.call("removeDeadLetters", { flow: "dead", count: 1, retry: true });
+  assert.deepEqual(await broker.burst("dead/1", [{ n: 5 }], 2), [
+    { all: [1, 2], ok: true },
+    { all: [4, 5], ok: true },
+  ]);
+});
+
+it("readings that are redelivered after an outage of the sink and an edit enter once", async () => {
+  await using sink = await FlowSink.start();
+  mkdirSync(join(flows_dir, "connections"));
+  writeFileSync(join(flows_dir, "connections/sink.yaml"), sink.connection);
+  const keys = Object.entries(sink.targetOf("outage")).map(
+    ([key, value]) => `--to ${key}=${String(value).replaceAll(" ", "")}`,
+  );
+  sink.statuses.set("outage", 503);
+  await broker.cli(
+    `flows create outage --from outage/+ --window 2 --select old=window --connection sink ${keys.join(" ")}`,
+  );
+  await broker.burst("outage/1", [1, 2, 3], 0);
+  await eventually(async () => assert.equal((await statusOf("outage"))?.state, "retrying"));
+  await edit("outage", "old:", "all:");
+  sink.statuses.clear();
+  await eventually(() =>
+    assert.deepEqual(
+      sink.distinctOf("outage").filter((text) => text.includes("all")),
+      ['{"all":[1,2]}', '{"all":[2,3]}'],
+    ),
+  );
+});
+
+it("the model of a flow is validated without a runtime beside the flow thread", async (t) => {
+  await create("plain", "--select y=payload");
+  const onWorker = t.mock.fn();
+  process.on("worker", onWorker);
+  t.after(() => void process.off("worker", onWorker));
+  await create("checked", "--window 2 --model double.onnx --select y=output");
+  await broker.cli("flows upload checked square.onnx");
+  assert.equal(onWorker.mock.callCount(), 0);
+});
+
+it("a window that does not fit its model is refused, and leaves no file", async () => {
+  await assert.rejects(create("long", "--window 3 --model double.onnx --select y=output"), /got a window of 3/);
+  assert.deepEqual(
+    readdirSync(flows_dir).filter((name) => name.startsWith("long")),
+    [],
+  );
+});
+
+it("the model of a flow is shadowed, promoted, rolled back and removed like the model of a rule", async () => {
+  await create("scored", "--window 2 --model double.onnx --select y=output[0]");
+  const expect = (y: number) => eventually(async () => assert.deepEqual(await broker.burst("scored/1", [3]), [{ y }]));
+  await broker.burst("scored/1", [3, 3], 1);
+  await assert.rejects(broker.cli("flows upload scored three-inputs.onnx"), /got a window of 2/);
+  await broker.cli("flows upload scored square.onnx --shadow");
+  await expect(6);
+  await eventually(async () =>
+    assert.equal((await statusOf("scored"))?.shadows[0]?.differences[0]?.shadow, "[ 9, 9 ]"),
+  );
+  await broker.cli("flows promote scored");
+  await expect(9);
+  await broker.cli("flows rollback scored");
+  await expect(6);
+  await broker.cli("flows remove scored");
+  assert.deepEqual(
+    readdirSync(flows_dir).filter((name) => name.includes("scored")),
+    [],
+  );
+});
+
+it("a copied model that no longer fits stays refused after an edit, and the readings wait for an upload", async () => {
+  await create("copied", "--model double.onnx --input payload --select y=output[0]");
+  await broker.burst("copied/1", [[1, 1]]);
+  copyFileSync(fileOf("three-inputs"), join(flows_dir, "copied.model"));
+  await assert.rejects(edit("copied", "output[0]", "output[1]"), /no longer fits/);
+  const file = join(flows_dir, "copied.yaml");
+  writeFileSync(file, readFileSync(file, "utf8").replace("output[0]", "output[1]"));
+  await broker.api.admin.broker.reload();
+  await broker.burst("copied/1", [[1, 3]], 0);
+  await eventually(async () => assert.match((await statusOf("copied"))?.error ?? "", /no longer fits/));
+  await broker.cli("flows upload copied square.onnx");
+  assert.deepEqual(await broker.next(), { y: 9 });
+});
+
+it("a window and its model can grow in one edit", async () => {
+  await create("grown", "--window 2 --model double.onnx --select y=sub(output,window)");
+  await broker.burst("grown/1", [1, 2], 1);
+  copyFileSync(fileOf("three-inputs"), join(flows_dir, "grown.model"));
+  await edit("grown", "length: 2", "length: 3");
+  assert.deepEqual(await broker.burst("grown/1", [3]), [{ y: [1, 2, 3] }]);
+});
+
+it("a flow with a model is refused in a container that cannot hold the runtime", async (t) => {
+  t.mock.method(process, "constrainedMemory", () => 256 * 2 ** 20);
+  await assert.rejects(create("small", "--window 2 --model double.onnx --select y=output"), /too little memory/);
+});
