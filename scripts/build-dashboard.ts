@@ -10,7 +10,7 @@ const stamp = join(root, "node_modules/.cache/dashboard-build.txt");
 /** The dashboard may also import src/foundation/base. */
 const inputs = [
   "dashboard/**/*.{ts,tsx,css,html,svg}",
-  "src/foundation/base/*.ts",
+  "src/foundation/base/**/*.ts",
   "package-lock.json",
   "scripts/build-dashboard.ts",
 ];

@@ -40,8 +40,8 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   ],
   // Too slow for the check before each commit: these tests start processes or whole transports.
   slow: [
-    "src/mqtt/session/large-fleet.test.ts",
-    "src/mqtt/session/queue-contract.test.ts",
+    "src/mqtt/session/lifecycle/large-fleet.test.ts",
+    "src/mqtt/session/queue/queue-contract.test.ts",
     "src/storage/store/writer/restore.test.ts",
     "scripts/release/bill-of-materials.test.ts",
     "src/admin/cli/{command,http-listener}.test.ts",
@@ -54,7 +54,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "src/server/threads/{durable-threads,shard-threads,threaded-*}.test.ts",
     "src/mqtt/mesh/**/shards*.test.ts",
     "src/mqtt/mesh/durable-shards.test.ts",
-    "src/server/shard/shards*.test.ts",
+    "src/server/shard/**/shards*.test.ts",
     "test/{compatibility,docs}.test.ts",
   ],
   // Tests beside the source that start databases, Kafka or mosquitto, or mount a file system.

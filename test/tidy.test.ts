@@ -221,8 +221,8 @@ describe("code", () => {
     const globals = new RegExp(`${clock.source}|${timers.source}`);
     assertOnlyIn(
       {
-        "src/foundation/base/clock.ts": "the one place where the machine's clock is asked",
-        "src/foundation/base/real-timers.ts": "the timers behind that clock",
+        "src/foundation/base/time/clock.ts": "the one place where the machine's clock is asked",
+        "src/foundation/base/time/real-timers.ts": "the timers behind that clock",
       },
       linesWith(globals, product),
     );
@@ -240,7 +240,8 @@ describe("code", () => {
     assertOnlyIn(
       {
         "src/admin/telemetry/gc-observer.test.ts": "makes garbage until some of it was collected",
-        "src/foundation/base/clock.test.ts": "a timer that keeps the process alive, to show that the clock's does not",
+        "src/foundation/base/time/clock.test.ts":
+          "a timer that keeps the process alive, to show that the clock's does not",
         "test/conformance/v3.1.1/cut-off.ts": "a deadline after which a socket that was not closed has failed the test",
         "test/kit/cluster-machines.ts": "pauses between attempts to connect",
         "test/kit/inbox.ts": "the deadline of every wait for a packet",

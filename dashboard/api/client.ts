@@ -109,7 +109,7 @@ export async function call<Result>(
   throw failedResponse(response, result);
 }
 
-export { nameInProxiedPath as nameInPath } from "../../src/foundation/base/path-name.ts";
+export { nameInProxiedPath as nameInPath } from "../../src/foundation/base/files/path-name.ts";
 
 /** Replaces a file. */
 export async function putFile(path: string, body: string | Blob): Promise<void> {

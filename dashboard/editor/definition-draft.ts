@@ -1,7 +1,7 @@
 // The state of a flow or rule while it is edited. The broker converts between YAML and values, so the dashboard needs
 // no YAML library, and a form edit keeps the file's comments.
 import { useEffect, useRef, useState } from "preact/hooks";
-import { parseJson } from "../../src/foundation/base/exact-json.ts";
+import { parseJson } from "../../src/foundation/base/text/exact-json.ts";
 import type { ApiSchemas } from "../../src/admin/http/api-types.ts";
 import { call, readText } from "../api/client.ts";
 import { usePoll } from "../api/poll.ts";

@@ -1,5 +1,5 @@
 // Turns the recorded messages of a topic into a file.
-import { csvLine } from "../../../src/foundation/base/csv-line.ts";
+import { csvLine } from "../../../src/foundation/base/text/csv-line.ts";
 import type { Message } from "./message-content.ts";
 import { bytesOf, textOf } from "./payload.ts";
 

@@ -1,6 +1,6 @@
 // The one way to call a user's function whose result the broker does not wait for.
 
-import type { Clock } from "./clock.ts";
+import type { Clock } from "./time/clock.ts";
 
 /**
  * Returns a function that calls `callback`, and passes an exception or a rejection to `onError`. Either would otherwise

@@ -2,14 +2,14 @@
 import { allowed, type Principal } from "../../security/authentication/mod.ts";
 import type { Client } from "../hooks/mod.ts";
 import { ReasonCode, type SubscribeEntry, type TopicName } from "../../foundation/protocol/mod.ts";
-import type { ClientLimits } from "./client-limits.ts";
+import type { ClientLimits } from "./limits/client-limits.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
 import { closeConnection } from "./close.ts";
-import { unsubscribe } from "./handle-unsubscribe.ts";
-import { subscribe } from "./subscribe.ts";
-import { principalOf } from "./principal.ts";
+import { unsubscribe } from "./subscribe/handle-unsubscribe.ts";
+import { subscribe } from "./subscribe/subscribe.ts";
+import { principalOf } from "./access/principal.ts";
 
 /** A connected client's identity, limits and throttling state. */
 export interface ClientStatus {

@@ -11,8 +11,8 @@ import {
 } from "../../foundation/protocol/mod.ts";
 import { Limit } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
-import { sendPacket } from "./send-packet.ts";
-import { logClosedByBroker, reportRefused } from "./report-denial.ts";
+import { sendPacket } from "./output/send-packet.ts";
+import { logClosedByBroker, reportRefused } from "./access/report-denial.ts";
 
 /** Milliseconds that a peer has to close its side after we closed ours. */
 export const lingerMilliseconds = 5000;

@@ -4,7 +4,7 @@ import type { Session } from "../session/mod.ts";
 import { type DisconnectCause, encodeLastConnection, type LastConnection } from "../../storage/store/mod.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionEnd } from "./context.ts";
-import { shortened } from "./refused-clients.ts";
+import { shortened } from "./handshake/refused-clients.ts";
 
 /** The causes of a disconnect without a DISCONNECT from the client. Other reason codes are an `error`. */
 const causes = new Map<ReasonCode | null, DisconnectCause>([

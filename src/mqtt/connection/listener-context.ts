@@ -1,7 +1,7 @@
 import type { ConnectionLimiter } from "../admission/mod.ts";
 import type { Authenticator, Recheck } from "../../security/authentication/mod.ts";
 import type { ExplainProtocol, Peer } from "../../foundation/base/mod.ts";
-import type { ClientLimits } from "./client-limits.ts";
+import type { ClientLimits } from "./limits/client-limits.ts";
 
 /** The client identifiers that a listener accepts. */
 export interface ClientIdRules {

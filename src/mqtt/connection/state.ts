@@ -1,5 +1,5 @@
-import type { LeftoverInput } from "./leftover-input.ts";
-import type { PublishRefusal } from "./temporary-refusals.ts";
+import type { LeftoverInput } from "./input/leftover-input.ts";
+import type { PublishRefusal } from "./publish/temporary-refusals.ts";
 
 /**
  * The lifecycle of a connection.

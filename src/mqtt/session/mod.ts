@@ -1,27 +1,33 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
-export { takePuback, takePubcomp, takePubrec } from "./acknowledgements.ts";
-export { type ClaimingClient, type ClaimOutcome, type PacedMessage, type SessionClaims } from "./claims.ts";
-export { DelayedMessages, type DelayGuard } from "./delayed-messages.ts";
-export { type Appender, Dispatcher, PublishOutcome } from "./dispatcher.ts";
-export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
-export { burst as queueBurst } from "./queue-admission.ts";
-export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
-export { admitted } from "./hooked-delivery.ts";
-export { LocalClient, type LocalClientOptions } from "./local-client.ts";
+export { takePuback, takePubcomp, takePubrec } from "./queue/acknowledgements.ts";
+export { type ClaimingClient, type ClaimOutcome, type PacedMessage, type SessionClaims } from "./lifecycle/claims.ts";
+export { DelayedMessages, type DelayGuard } from "./delivery/delayed-messages.ts";
+export { type Appender, Dispatcher, PublishOutcome } from "./delivery/dispatcher.ts";
+export { dropMessage, type DropReports, dropUnhandled } from "./delivery/drop-message.ts";
+export { burst as queueBurst } from "./limits/queue-admission.ts";
+export type { RemoteShards, GroupProgress } from "./delivery/remote-shards.ts";
+export { admitted } from "./delivery/hooked-delivery.ts";
+export { LocalClient, type LocalClientOptions } from "./local/local-client.ts";
 export type { BacklogPeers, BacklogStatus } from "./groups/backlog-exchange.ts";
 export { isBacklogId, queueKinds } from "./groups/backlog-queue.ts";
-export { isReservedClientId, LocalSession, placementsClientId } from "./local-session.ts";
-export { LocalSubscriber } from "./local-subscriber.ts";
-export { saveSession, saveSubscription } from "./move-session.ts";
-export type { MessageTap } from "./message-tap.ts";
-export type { Arrival } from "./newest-values.ts";
-export { OutState } from "./outbox.ts";
-export { type ClientWriter, PublishFlag, type Qos0Admission, SendResult, type Successor } from "./client-writer.ts";
-export { DurabilityLevels, type DurabilityRule } from "./durability-levels.ts";
-export type { Receiver } from "./receiver.ts";
-export { SessionRegistry } from "./registry.ts";
+export { isReservedClientId, LocalSession, placementsClientId } from "./local/local-session.ts";
+export { LocalSubscriber } from "./local/local-subscriber.ts";
+export { saveSession, saveSubscription } from "./lifecycle/move-session.ts";
+export type { MessageTap } from "./delivery/message-tap.ts";
+export type { Arrival } from "./queue/newest-values.ts";
+export { OutState } from "./queue/outbox.ts";
+export {
+  type ClientWriter,
+  PublishFlag,
+  type Qos0Admission,
+  SendResult,
+  type Successor,
+} from "./delivery/client-writer.ts";
+export { DurabilityLevels, type DurabilityRule } from "./stored/durability-levels.ts";
+export type { Receiver } from "./delivery/receiver.ts";
+export { SessionRegistry } from "./lifecycle/registry.ts";
 export { Session } from "./session.ts";
-export { type OldOrNewShard, SessionRestorer } from "./session-restorer.ts";
+export { type OldOrNewShard, SessionRestorer } from "./lifecycle/session-restorer.ts";
 export type {
   SavedMessage,
   SavedSubscription,
@@ -41,7 +47,7 @@ export {
 } from "./statistics.ts";
 export { hasSubscription, reservationFor, subscribeSession, takeSubscriptionLoss } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
-export type { DueWill, WillPeers } from "./will-peers.ts";
+export type { DueWill, WillPeers } from "./wills/will-peers.ts";
 export {
   isAtFlowQuota,
   quotasOf,
@@ -50,12 +56,12 @@ export {
   tenantGauges,
   type TenantQuotas,
   type TenantSettings,
-} from "./tenants.ts";
-export { type ArmedWill, bytesOf as willBytesOf } from "./will.ts";
-export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
-export { recordHandoff, recordLeave, recordOpen, willGraceMilliseconds } from "./session-records.ts";
-export { releaseSession, sessionUser } from "./session-user.ts";
-export { AckTracker } from "./ack-tracker.ts";
-export type { UnstoredPeers } from "./store-admission.ts";
-export type { UnstoredDelivery } from "./unstored-delivery.ts";
+} from "./limits/tenants.ts";
+export { type ArmedWill, bytesOf as willBytesOf } from "./wills/will.ts";
+export type { RemovedUserCheck, WillCheck } from "./wills/will-publisher.ts";
+export { recordHandoff, recordLeave, recordOpen, willGraceMilliseconds } from "./lifecycle/session-records.ts";
+export { releaseSession, sessionUser } from "./lifecycle/session-user.ts";
+export { AckTracker } from "./queue/ack-tracker.ts";
+export type { UnstoredPeers } from "./limits/store-admission.ts";
+export type { UnstoredDelivery } from "./delivery/unstored-delivery.ts";
 export type { ShardServices } from "./session-context.ts";

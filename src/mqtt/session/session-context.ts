@@ -2,16 +2,16 @@ import type { Loop } from "../../foundation/base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import type { Router } from "../router/mod.ts";
 import { type Journal, messageMemoryBytes } from "../../storage/store/mod.ts";
-import type { OverflowPolicy } from "./overflow-policy.ts";
-import type { ReadAhead } from "./read-ahead.ts";
-import type { SendOrder } from "./send-order.ts";
-import type { Mailbox } from "./mailbox.ts";
+import type { OverflowPolicy } from "./limits/overflow-policy.ts";
+import type { ReadAhead } from "./stored/read-ahead.ts";
+import type { SendOrder } from "./queue/send-order.ts";
+import type { Mailbox } from "./queue/mailbox.ts";
 import type { SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
-import type { StoredName } from "./outbox.ts";
-import type { SweepScheduler } from "./sweep-scheduler.ts";
-import type { Dispatcher } from "./dispatcher.ts";
-import type { RegistryDependencies, SessionRegistry } from "./registry.ts";
+import type { StoredName } from "./queue/outbox.ts";
+import type { SweepScheduler } from "./expiry/sweep-scheduler.ts";
+import type { Dispatcher } from "./delivery/dispatcher.ts";
+import type { RegistryDependencies, SessionRegistry } from "./lifecycle/registry.ts";
 
 /** The parts of a shard that this layer uses. */
 export interface ShardServices {

@@ -1,8 +1,8 @@
 import type { Qos, SubscriptionOptions, TopicFilter } from "../../foundation/protocol/mod.ts";
 import type { Publication, StateRecord } from "../../storage/store/mod.ts";
-import type { OutState, StoredName } from "./outbox.ts";
-import type { ArmedWill } from "./will.ts";
-import type { DurableQueue } from "./durable-queue.ts";
+import type { OutState, StoredName } from "./queue/outbox.ts";
+import type { ArmedWill } from "./wills/will.ts";
+import type { DurableQueue } from "./stored/durable-queue.ts";
 
 /** A subscription as plain data. */
 export interface SavedSubscription {

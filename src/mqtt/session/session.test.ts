@@ -5,7 +5,7 @@ import { TestBroker } from "../../../test/fixtures/session/test-broker.ts";
 import { TestClientWriter } from "../../../test/fixtures/session/test-client-writer.ts";
 import { publicationOf } from "../../../test/fixtures/session/test-publication.ts";
 import { DropReason } from "./statistics.ts";
-import { takePuback, takePubcomp, takePubrec } from "./acknowledgements.ts";
+import { takePuback, takePubcomp, takePubrec } from "./queue/acknowledgements.ts";
 
 /** A client with a session that stays, subscribed to everything at QoS 2. */
 function connected(broker: TestBroker, sendQuota = 100) {

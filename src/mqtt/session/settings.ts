@@ -1,8 +1,8 @@
 import type { TopicFilter } from "../../foundation/protocol/mod.ts";
 import type { SharedStrategy } from "../router/mod.ts";
-import type { ExpiryRule } from "./message-expiry.ts";
-import type { Overflow, OverflowRule } from "./overflow-policy.ts";
-import type { TenantSettings } from "./tenants.ts";
+import type { ExpiryRule } from "./expiry/message-expiry.ts";
+import type { Overflow, OverflowRule } from "./limits/overflow-policy.ts";
+import type { TenantSettings } from "./limits/tenants.ts";
 
 /** Limits on one session's queue. */
 export interface QueueLimits {

@@ -1,7 +1,7 @@
 import { MemoryLedger } from "../../foundation/base/mod.ts";
-import { RecentDrops } from "./recent-drops.ts";
-import { ServerLosses } from "./server-losses.ts";
-import { Tenants } from "./tenants.ts";
+import { RecentDrops } from "./delivery/recent-drops.ts";
+import { ServerLosses } from "./delivery/server-losses.ts";
+import { Tenants } from "./limits/tenants.ts";
 
 /** Why a message did not reach a subscriber. The labels of the metric `akasa_messages_dropped_total`. */
 export const DropReason = {

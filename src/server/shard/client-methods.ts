@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { errorDetail, type Logger } from "../../foundation/base/mod.ts";
 import type { StreamRequest } from "../../network/listener/mod.ts";
-import { PortingHints, rejectHandlers } from "./porting-hints.ts";
+import { PortingHints, rejectHandlers } from "./hooks/porting-hints.ts";
 import type { Client, HookBroker, TenantChoice } from "../../mqtt/hooks/mod.ts";
 import { type CallOperation, checkedTenant } from "../operations/mod.ts";
 import {
@@ -12,14 +12,14 @@ import {
   parseFilter,
   qualified,
 } from "../../foundation/protocol/mod.ts";
-import type * as iterators from "./stream-iterators.ts";
+import type * as iterators from "./store/stream-iterators.ts";
 import type {
   ConsumeQueueOptions,
   ConsumerOptions,
   QueueMessage,
   ReadStreamOptions,
   StreamMessage,
-} from "./stream-iterators.ts";
+} from "./store/stream-iterators.ts";
 
 /** Page size for iterating over all clients. */
 const pageSize = 500;
@@ -89,7 +89,7 @@ function iterate<Message>(
   async function* generate(): AsyncGenerator<Message, void, undefined> {
     if (broker.state === "created") throw new Error("the broker is not started: await broker.start() first");
     const ended = signal === undefined ? left.signal : AbortSignal.any([signal, left.signal]);
-    yield* open(await import("./stream-iterators.ts"), ended);
+    yield* open(await import("./store/stream-iterators.ts"), ended);
   }
   const messages = generate();
   const leave = messages.return.bind(messages);

@@ -1,5 +1,5 @@
 /** Assembles one event loop of a broker: startup, settings, store, listeners and statistics. */
-export { type BanChange, changedBans } from "./ban-change.ts";
+export { type BanChange, changedBans } from "./access/ban-change.ts";
 export {
   type BrokerAuthentication,
   type BrokerGauges,
@@ -10,7 +10,7 @@ export {
   type LoopStats,
   type ShardStats,
   withDeprecatedAliases,
-} from "./broker-reading.ts";
+} from "./statistics/broker-reading.ts";
 export {
   type ClusterAddresses,
   type ClusterChange,
@@ -28,16 +28,16 @@ export {
   type LinkStatus,
   obstacleCauses,
   type RefusedNode,
-} from "./cluster-reading.ts";
-export { openOfflineAccess, problemsInFiles, settleStore } from "./check-files.ts";
+} from "./statistics/cluster-reading.ts";
+export { openOfflineAccess, problemsInFiles, settleStore } from "./settings/check-files.ts";
 export type { DrainProgress, DrainStep } from "./drain-shard.ts";
 export { BrokerMethods, subscriptionTargets } from "./client-methods.ts";
 export { type BrokerState, StartedBroker } from "./started-broker.ts";
 export type { RunningShard } from "./running-shard.ts";
-export { isLiveKey, renewedConfig } from "./live-config.ts";
-export { type ListenerStats, readListener } from "./listener-reading.ts";
-export { openSharedStore, sharedJournal, type StoreConnection } from "./open-journal.ts";
-export { noneQueued, type QueuedTotals } from "./queued-totals.ts";
+export { isLiveKey, renewedConfig } from "./settings/live-config.ts";
+export { type ListenerStats, readListener } from "./listeners/listener-reading.ts";
+export { openSharedStore, sharedJournal, type StoreConnection } from "./store/open-journal.ts";
+export { noneQueued, type QueuedTotals } from "./statistics/queued-totals.ts";
 export {
   type Broker,
   type BrokerListener,
@@ -51,24 +51,24 @@ export type {
   QueueMessage,
   ReadStreamOptions,
   StreamMessage,
-} from "./stream-iterators.ts";
-export { openSystemTopics } from "./system-topics.ts";
-export type { SystemStats } from "./system-values.ts";
-export type { ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
-export type { ConfigurationDrift } from "./cluster-reading.ts";
+} from "./store/stream-iterators.ts";
+export { openSystemTopics } from "./statistics/system-topics.ts";
+export type { SystemStats } from "./statistics/system-values.ts";
+export type { ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "./settings/cluster-files.ts";
+export type { ConfigurationDrift } from "./statistics/cluster-reading.ts";
 export {
   type CertificateService,
   type CertificateStats,
   type CertificateUse,
   certificateUses,
-} from "./certificate-service.ts";
-export { requireAuthentication } from "./require-authentication.ts";
+} from "./listeners/certificate-service.ts";
+export { requireAuthentication } from "./access/require-authentication.ts";
 export {
   noAttachment,
   type UpgradeServer,
   type WebSocketAttachment,
   type WebSocketSettings,
-} from "./websocket-attachment.ts";
-export { loadModules, openPlugins } from "./hook-set.ts";
-export { checkServiceNames } from "./porting-hints.ts";
+} from "./listeners/websocket-attachment.ts";
+export { loadModules, openPlugins } from "./hooks/hook-set.ts";
+export { checkServiceNames } from "./hooks/porting-hints.ts";
 export { changedSuspensions, suspendedIn, type SuspensionChange, withSuspended } from "../../mqtt/admission/mod.ts";

@@ -4,20 +4,20 @@ import type { CallOperation } from "../operations/mod.ts";
 import type { TransportChoice } from "../../network/transport/mod.ts";
 import type { DrainProgress, DrainStep } from "./drain-shard.ts";
 import type { Broker, BrokerListener, BrokerServices } from "./start-shard.ts";
-import { type BrokerStats, withDeprecatedAliases } from "./broker-reading.ts";
-import type { CertificateService } from "./certificate-service.ts";
-import { noCluster } from "./cluster-reading.ts";
-import type { HookSet } from "./hook-set.ts";
-import type { OperatorBans } from "./kept-bans.ts";
-import type { ListenerSet } from "./listener-set.ts";
-import type { StreamsLoader } from "./open-streams.ts";
-import { countQueued, noneQueued, type QueuedTotals } from "./queued-totals.ts";
-import { gaugesOf, readShard, type ShardDependencies } from "./read-shard.ts";
+import { type BrokerStats, withDeprecatedAliases } from "./statistics/broker-reading.ts";
+import type { CertificateService } from "./listeners/certificate-service.ts";
+import { noCluster } from "./statistics/cluster-reading.ts";
+import type { HookSet } from "./hooks/hook-set.ts";
+import type { OperatorBans } from "./access/kept-bans.ts";
+import type { ListenerSet } from "./listeners/listener-set.ts";
+import type { StreamsLoader } from "./store/open-streams.ts";
+import { countQueued, noneQueued, type QueuedTotals } from "./statistics/queued-totals.ts";
+import { gaugesOf, readShard, type ShardDependencies } from "./statistics/read-shard.ts";
 import type { Logger } from "../../foundation/base/mod.ts";
 import { NodePlugins } from "../plugins/mod.ts";
 import { StartedBroker } from "./started-broker.ts";
-import { openSystemTopics, type SystemTopics } from "./system-topics.ts";
-import type { SystemStats } from "./system-values.ts";
+import { openSystemTopics, type SystemTopics } from "./statistics/system-topics.ts";
+import type { SystemStats } from "./statistics/system-values.ts";
 
 /** The components of a {@link RunningShard}. */
 export interface RunningShardDependencies extends ShardDependencies {

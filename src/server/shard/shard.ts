@@ -45,12 +45,12 @@ import {
   type PublicationTopic,
   isFailing,
 } from "../../storage/store/mod.ts";
-import { recordSessionsAgain } from "./after-repair.ts";
+import { recordSessionsAgain } from "./store/after-repair.ts";
 import { type Channel, type ChannelOwner, nodeTransport, type Transport, Turn } from "../../network/transport/mod.ts";
-import { BrokerActions } from "./broker-actions.ts";
-import { limitReached } from "./limit-reached.ts";
-import { SharedLimits } from "./shared-limits.ts";
-import type { BrokerSettings } from "./settings.ts";
+import { BrokerActions } from "./hooks/broker-actions.ts";
+import { limitReached } from "./limits/limit-reached.ts";
+import { SharedLimits } from "./limits/shared-limits.ts";
+import type { BrokerSettings } from "./settings/settings.ts";
 import { Ticker, tickMilliseconds } from "./ticker.ts";
 
 /** Dependencies of a {@link Shard}. */

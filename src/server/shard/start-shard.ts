@@ -36,12 +36,12 @@ import {
 } from "../../mqtt/hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import { chooseTransport, preallocateDescriptors, type TransportChoice } from "../../network/transport/mod.ts";
-import { Authenticators } from "./authenticators.ts";
-import type { BanChange } from "./ban-change.ts";
-import type { OperatorBans } from "./kept-bans.ts";
-import type { ShardNode } from "./cluster-flows.ts";
-import { disabledPoints, hookLimitsOf, HookSet, openPlugins } from "./hook-set.ts";
-import type { EmbeddedStats } from "./broker-reading.ts";
+import { Authenticators } from "./access/authenticators.ts";
+import type { BanChange } from "./access/ban-change.ts";
+import type { OperatorBans } from "./access/kept-bans.ts";
+import type { ShardNode } from "./flows/cluster-flows.ts";
+import { disabledPoints, hookLimitsOf, HookSet, openPlugins } from "./hooks/hook-set.ts";
+import type { EmbeddedStats } from "./statistics/broker-reading.ts";
 import type {
   ClusterAddresses,
   ClusterChange,
@@ -50,25 +50,25 @@ import type {
   DrainStatus,
   RebalanceChange,
   RebalanceStatus,
-} from "./cluster-reading.ts";
-import type { CertificateService } from "./certificate-service.ts";
-import type { ClusterFiles } from "./cluster-files.ts";
-import { DeferredFlows, mayHaveFlows } from "./deferred-flows.ts";
-import { connectionsByDescriptors } from "./descriptor-limit.ts";
-import { seesCertificates, warnOfUnboundIssuers } from "./listener-limits.ts";
-import { ListenerSet } from "./listener-set.ts";
-import { renewedConfig, renewSettings } from "./live-config.ts";
-import type { LoginLog } from "./login-log.ts";
-import { repairFaults } from "./after-repair.ts";
-import { buffersEvents, openJournal } from "./open-journal.ts";
-import { StreamsLoader } from "./open-streams.ts";
-import { requireAuthentication } from "./require-authentication.ts";
-import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
-import { brokerRuleOptions } from "./rule-options.ts";
+} from "./statistics/cluster-reading.ts";
+import type { CertificateService } from "./listeners/certificate-service.ts";
+import type { ClusterFiles } from "./settings/cluster-files.ts";
+import { DeferredFlows, mayHaveFlows } from "./flows/deferred-flows.ts";
+import { connectionsByDescriptors } from "./listeners/descriptor-limit.ts";
+import { seesCertificates, warnOfUnboundIssuers } from "./listeners/listener-limits.ts";
+import { ListenerSet } from "./listeners/listener-set.ts";
+import { renewedConfig, renewSettings } from "./settings/live-config.ts";
+import type { LoginLog } from "./access/login-log.ts";
+import { repairFaults } from "./store/after-repair.ts";
+import { buffersEvents, openJournal } from "./store/open-journal.ts";
+import { StreamsLoader } from "./store/open-streams.ts";
+import { requireAuthentication } from "./access/require-authentication.ts";
+import { restoreShard, settledUnlessFull } from "./store/restore-shard.ts";
+import { brokerRuleOptions } from "./hooks/rule-options.ts";
 import { RunningShard } from "./running-shard.ts";
-import { settingsOf } from "./settings.ts";
+import { settingsOf } from "./settings/settings.ts";
 import type { BrokerState } from "./started-broker.ts";
-import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
+import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./store/stream-iterators.ts";
 import {
   type LocalClient,
   type LocalClientOptions,
@@ -77,10 +77,10 @@ import {
 } from "../../mqtt/session/mod.ts";
 import { formatFile, StoreTime } from "../../storage/store/mod.ts";
 import { Shard } from "./shard.ts";
-import { openSuspensions, type SuspensionServices } from "./suspensions.ts";
+import { openSuspensions, type SuspensionServices } from "./access/suspensions.ts";
 import { tickMilliseconds } from "./ticker.ts";
-import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
-import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./websocket-attachment.ts";
+import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./access/unchecked-targets.ts";
+import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./listeners/websocket-attachment.ts";
 import type { DeviceRequest, DeviceResponse, LoadedPlugin, NodePlugins, PluginUse } from "../plugins/mod.ts";
 
 /** Optional dependencies of a broker. */
@@ -392,7 +392,7 @@ async function meshServicesOf({
 /** Every cluster node reports client events, even a node without the flows directory. */
 async function openClientEvents({ flows_dir: directory, cluster }: Config, { context, actions }: Shard): Promise<void> {
   if (directory === null && cluster === null) return;
-  const { FlowClientEvents } = await import("./flow-client-events.ts");
+  const { FlowClientEvents } = await import("./flows/flow-client-events.ts");
   context.events = new FlowClientEvents(context.dependencies, actions.nodeId);
 }
 
@@ -408,7 +408,7 @@ async function openLogins(
   // Backups leave hidden folders out.
   const folder = journal.log !== null || config.managed_files ? join(managed, ".last-logins") : null;
   const slot = (mesh?.shard ?? 0) % (Number(config.shards) || 1);
-  return new (await import("./login-log.ts")).LoginLog({ folder, slot, localShards, clock, logger });
+  return new (await import("./access/login-log.ts")).LoginLog({ folder, slot, localShards, clock, logger });
 }
 
 /** Returns null if there is neither a ban file nor a cluster. */
@@ -418,7 +418,7 @@ async function openBans(
   services: { clock: Clock; logger: Logger },
 ): Promise<OperatorBans | null> {
   if (path === null && cluster === null) return null;
-  const bans = (await import("./kept-bans.ts")).OperatorBans.of(shard, services.clock, { cluster });
+  const bans = (await import("./access/kept-bans.ts")).OperatorBans.of(shard, services.clock, { cluster });
   if (path !== null) await bans.watch(path, services);
   return bans;
 }
@@ -489,11 +489,12 @@ async function openFlows(
     streams,
     ...services,
   };
-  if (!isFirst && node !== null) return (await import("./cluster-flows.ts")).acceptFlows(shard, dependencies, node);
+  if (!isFirst && node !== null)
+    return (await import("./flows/cluster-flows.ts")).acceptFlows(shard, dependencies, node);
   let stop: StopFlows;
   // The queues in a former cluster node's data may belong to other shards.
   if (node !== null || (mesh !== null && sessions.has(placementsClientId))) {
-    stop = await (await import("./cluster-flows.ts")).coordinateFlows(shard, dependencies, node);
+    stop = await (await import("./flows/cluster-flows.ts")).coordinateFlows(shard, dependencies, node);
   } else if (isManaged && directory !== null && sessions.size === 0 && !mayHaveFlows(directory)) {
     const deferred = new DeferredFlows({ ...dependencies, directory }, (flows) => (operations.flows = flows));
     operations.openFlows = deferred.open;

@@ -4,7 +4,7 @@ import { fuzz, type FuzzBudget, fuzzFromCommandLine } from "../../../test/kit/fu
 import type { TopicFilter } from "../../../src/foundation/protocol/mod.ts";
 import { type FilterNode, makeSubscription } from "../../../src/mqtt/router/mod.ts";
 import type { Publication } from "../../../src/storage/store/mod.ts";
-import { Outbox, OutState } from "../../../src/mqtt/session/outbox.ts";
+import { Outbox, OutState } from "../../../src/mqtt/session/queue/outbox.ts";
 import { publicationOf } from "../../fixtures/session/test-publication.ts";
 
 type Step =

@@ -1,4 +1,5 @@
-// The migration from LevelDB. test/system/compatibility/released-data.test.ts reads back what the releases really wrote.
+// The migration from LevelDB. test/system/compatibility/released-data.test.ts reads back what the releases really
+// wrote.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";

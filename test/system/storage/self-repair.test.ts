@@ -276,7 +276,7 @@ check("an I/O error pauses delivery, and nothing is skipped or repaired", async 
 
 const openStore = `
 import { silentLogger } from "${new URL("../../../src/foundation/base/mod.ts", import.meta.url).href}";
-import { SelfRepair } from "${new URL("../../../src/server/shard/self-repair.ts", import.meta.url).href}";
+import { SelfRepair } from "${new URL("../../../src/server/shard/store/self-repair.ts", import.meta.url).href}";
 import { DiskStore } from "${new URL("../../../src/storage/store/mod.ts", import.meta.url).href}";
 await (await DiskStore.open(process.argv[1], { policy: new SelfRepair(process.argv[1], silentLogger) })).close();
 `;

@@ -1,7 +1,7 @@
 // Lets the members on one shard drain the backlog of another shard; see "Shared groups" in docs/internals/delivery.md.
 import type { CrossShardGroup, GroupName, RemoteBacklog } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { GroupProgress, RemoteShards } from "../remote-shards.ts";
+import type { GroupProgress, RemoteShards } from "../delivery/remote-shards.ts";
 import type { GroupBacklog } from "./group-backlog.ts";
 
 /** The state of a shard's backlog, as that shard reports it to one other shard. */

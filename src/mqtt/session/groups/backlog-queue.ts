@@ -3,9 +3,9 @@
 import { type FilterTarget, localName, type TopicFilter } from "../../../foundation/protocol/mod.ts";
 import { makeSubscription, SharedGroup, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import { type ClientWriter, SendResult } from "../client-writer.ts";
-import { dropQueued } from "../drop-message.ts";
-import type { Outbox } from "../outbox.ts";
+import { type ClientWriter, SendResult } from "../delivery/client-writer.ts";
+import { dropQueued } from "../delivery/drop-message.ts";
+import type { Outbox } from "../queue/outbox.ts";
 import type { SessionContext } from "../session-context.ts";
 import { Session } from "../session.ts";
 import { neverExpires, type QueueLimits } from "../settings.ts";

@@ -1,9 +1,9 @@
 // The lifecycle of a shard's backlogs: when they begin, are drained and end.
 import { assert } from "../../../foundation/base/mod.ts";
 import type { GroupName } from "../../router/mod.ts";
-import type { RemoteShards } from "../remote-shards.ts";
+import type { RemoteShards } from "../delivery/remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
-import type { Mailbox } from "../mailbox.ts";
+import type { Mailbox } from "../queue/mailbox.ts";
 import { BacklogExchange, type BacklogPeers, type BacklogStatus } from "./backlog-exchange.ts";
 import type { BacklogQueue } from "./backlog-queue.ts";
 import { GroupBacklog } from "./group-backlog.ts";

@@ -1,7 +1,7 @@
 // Gives the messages of backlogs to the members that have room, oldest first.
 import { hasAffinity, Readiness } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import { DeadlineHeap, type HeapItem } from "../deadline-heap.ts";
+import { DeadlineHeap, type HeapItem } from "../expiry/deadline-heap.ts";
 import { DropReason } from "../statistics.ts";
 import type { BacklogExchange } from "./backlog-exchange.ts";
 import type { BacklogQueue } from "./backlog-queue.ts";

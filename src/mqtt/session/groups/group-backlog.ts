@@ -2,16 +2,16 @@
 import { qualified, spansTenants, tenantOf } from "../../../foundation/protocol/mod.ts";
 import { type CrossShardGroup, GroupName, type SharedGroup } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import { deliveryQos } from "../delivery-qos.ts";
-import { DurableQueue } from "../durable-queue.ts";
+import { deliveryQos } from "../delivery/delivery-qos.ts";
+import { DurableQueue } from "../stored/durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
-import { recordLeave } from "../session-records.ts";
+import { recordLeave } from "../lifecycle/session-records.ts";
 import { Session } from "../session.ts";
 import { neverExpires, type QueueLimits } from "../settings.ts";
 import { BacklogQueue, type QueueKind, queueKinds } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { isMixed } from "./reservation.ts";
-import type { Mailbox } from "../mailbox.ts";
+import type { Mailbox } from "../queue/mailbox.ts";
 
 /** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
 const queuesMax = 32;

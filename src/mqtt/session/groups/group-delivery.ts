@@ -9,8 +9,8 @@ import {
   type SharedGroup,
 } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import { dropMessage } from "../drop-message.ts";
-import type { GroupProgress } from "../remote-shards.ts";
+import { dropMessage } from "../delivery/drop-message.ts";
+import type { GroupProgress } from "../delivery/remote-shards.ts";
 import type { SessionContext } from "../session-context.ts";
 import { Session } from "../session.ts";
 import { DropReason } from "../statistics.ts";
@@ -19,7 +19,7 @@ import { rankOffsets } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { deliverTo, type GroupView, mayBeTakenLater } from "./members.ts";
 import { isKept, isMixed } from "./reservation.ts";
-import { movedArrival } from "../send-order.ts";
+import { movedArrival } from "../queue/send-order.ts";
 
 /** How often a message follows members that have left their shard, before it waits for a request. */
 const detoursMax = 3;

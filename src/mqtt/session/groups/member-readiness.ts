@@ -1,7 +1,7 @@
 import { Readiness, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import { deliveryQos } from "../delivery-qos.ts";
-import { exceededLimit } from "../queue-admission.ts";
+import { deliveryQos } from "../delivery/delivery-qos.ts";
+import { exceededLimit } from "../limits/queue-admission.ts";
 import type { Session } from "../session.ts";
 
 /** Returns how well a session can take a message of one of its shared groups. */

@@ -3,14 +3,14 @@
 import { filterText, parseFilter } from "../../../foundation/protocol/mod.ts";
 import { GroupName, Readiness, type SharedGroup, type Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import { dropQueued } from "../drop-message.ts";
-import type { DurableQueue } from "../durable-queue.ts";
+import { dropQueued } from "../delivery/drop-message.ts";
+import type { DurableQueue } from "../stored/durable-queue.ts";
 import type { SessionContext } from "../session-context.ts";
 import type { Session } from "../session.ts";
 import { subscribeSession, unsubscribeSession } from "../subscribe-session.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { counterpartOf, isKept, isReservation } from "./reservation.ts";
-import type { Mailbox } from "../mailbox.ts";
+import type { Mailbox } from "../queue/mailbox.ts";
 
 /** The messages to return. A QoS 2 message that may have been sent always stays [MQTT-4.8.2-4] [MQTT-4.8.2-5]. */
 interface Selection {

@@ -1,7 +1,7 @@
 // Decides whether a member of a shared group can take a message, and whether any member ever can.
 import type { CrossShardGroup, SharedChoice, SharedGroup, Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
-import type { Receiver } from "../receiver.ts";
+import type { Receiver } from "../delivery/receiver.ts";
 import { Session } from "../session.ts";
 
 /** The members of a group on this shard, and on all shards. Each is null if there are none. */

@@ -1,0 +1,125 @@
+// The chain of access rights: the client's permissions, then the `authorize…` hooks. Each link can deny a request, and
+// a link that fails denies it temporarily. Callers see one decision, whichever link has made it.
+import { allowed, type Decision } from "../../../security/authentication/mod.ts";
+import { type Allowed, hookFailureOf, refuse, type Refused } from "../../hooks/mod.ts";
+import {
+  type FilterTarget,
+  filterText,
+  localName,
+  PacketType,
+  ProtocolError,
+  type Qos,
+  ReasonCode,
+  type TopicName,
+} from "../../../foundation/protocol/mod.ts";
+import { DeniedAction } from "../../session/mod.ts";
+import { refusePublish } from "../publish/acknowledge-publish.ts";
+import { ConnectedClient } from "../connected-client.ts";
+import type { Connection } from "../connection.ts";
+import { failureIn } from "../failure-code.ts";
+import type { Passage } from "../publish/passage.ts";
+import { reportDenied } from "./report-denial.ts";
+
+type Pending<Result> = Result | Promise<Result>;
+
+interface MessageFlags {
+  readonly qos: Qos;
+  readonly retain: boolean;
+}
+
+/** Decides on a message or a will. Allocates nothing without hooks. */
+export function decidePublish(
+  connection: Connection,
+  topic: TopicName,
+  flags: MessageFlags,
+  kind: "message" | "will",
+): Pending<Decision> {
+  const decision = connection.permissions?.mayPublish(topic) ?? allowed;
+  if (connection.context.dependencies.hooks.authorizePublish === null) return decision;
+  return ifAllowed(decision, publishHooks(connection, topic, flags, kind));
+}
+
+/** The client receives this reason, so it does not name the target. */
+const targetReason = "the access rules do not allow publishing to the rewritten topic";
+
+/** The refusal of a rewritten topic that cannot be checked. */
+export const targetDenied: Refused = refuse(ReasonCode.notAuthorized, targetReason);
+
+/** Like {@link decidePublish}, for the topic that hooks have set (`acl.check_rewritten_topics`). */
+export function decideTarget(...request: Parameters<typeof decidePublish>): Pending<Decision> {
+  const decision = decidePublish(...request);
+  return decision instanceof Promise ? decision.then(withoutTarget) : withoutTarget(decision);
+}
+
+function withoutTarget(decision: Decision): Decision {
+  if (decision.allowed || decision.isTemporary === true || decision.reasonCode !== undefined) return decision;
+  return { allowed: false, reasonCode: ReasonCode.notAuthorized, reason: targetReason };
+}
+
+function publishHooks(
+  connection: Connection,
+  topic: TopicName,
+  { qos, retain }: MessageFlags,
+  kind: "message" | "will",
+): () => Pending<Decision> {
+  const { dependencies, turn, hookBudget } = connection.context;
+  const { hooks } = dependencies;
+  const right = {
+    client: new ConnectedClient(connection),
+    topic: localName(topic),
+    qos,
+    retain,
+    will: kind === "will",
+  };
+  return () => {
+    const begin = turn.elapsed;
+    const verdict = hooks.authorizePublish && hooks.decide(hooks.authorizePublish, right);
+    hookBudget.use(turn.elapsed - begin);
+    return decisionOf(verdict, `a hook refused the ${kind}`);
+  };
+}
+
+/** Refuses a PUBLISH unless the decision allows it. @throws ProtocolError during an outage */
+export function applyDecision(connection: Connection, passage: Passage, decision: Decision): "pass" | "end" {
+  // A hook may have disconnected the publisher.
+  if (connection.session === null) return "end";
+  if (decision.allowed) return "pass";
+  passage.message?.seal();
+  // MQTT 3.1.1 could only acknowledge and discard the message. After a disconnect, the client sends it again.
+  if (decision.isTemporary === true && passage.qos > 0) {
+    throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
+  }
+  const { denied, recentRefusals } = connection.context.statistics;
+  // `explain` can evaluate the access rules again, but not what a hook has done.
+  if (decision.reasonCode !== undefined)
+    recentRefusals.note(connection.clientId, passage.topic.name, decision.reason, connection.context.turn.now);
+  denied[DeniedAction.publish] = (denied[DeniedAction.publish] as number) + 1;
+  const code = failureIn(PacketType.puback, decision.reasonCode ?? ReasonCode.notAuthorized);
+  reportDenied(connection, "publish", localName(passage.topic.name), code, decision.reason);
+  refusePublish(connection, passage, code, decision.reason);
+  return "end";
+}
+
+/** Decides on one filter of a SUBSCRIBE. */
+export function decideSubscribe(connection: Connection, target: FilterTarget, qos: Qos): Pending<Decision> {
+  const { context, permissions } = connection;
+  const { hooks } = context.dependencies;
+  const decision = permissions?.maySubscribe(context.streams?.withoutPosition(connection, target) ?? target) ?? allowed;
+  return ifAllowed(decision, () => {
+    if (hooks.authorizeSubscribe === null) return allowed;
+    const right = { client: new ConnectedClient(connection), filter: filterText(target), qos };
+    return decisionOf(hooks.decide(hooks.authorizeSubscribe, right), "a hook refused a filter");
+  });
+}
+
+function ifAllowed(decision: Pending<Decision>, next: () => Pending<Decision>): Pending<Decision> {
+  if (decision instanceof Promise) return decision.then((later) => ifAllowed(later, next));
+  return decision.allowed ? next() : decision;
+}
+
+function decisionOf(verdict: Pending<Allowed | Refused | null>, defaultReason: string): Pending<Decision> {
+  if (verdict instanceof Promise) return verdict.then((later) => decisionOf(later, defaultReason));
+  if (verdict?.kind !== "refused") return allowed;
+  const { reasonCode, reason = defaultReason } = verdict;
+  return { allowed: false, reasonCode, reason, isTemporary: hookFailureOf(verdict) !== null };
+}

@@ -1,0 +1,375 @@
+import { allowed, type Accepted, type AuthenticationRequest } from "../../../security/authentication/mod.ts";
+import { checkFlags, decodeConnect, sniffVersion } from "../../../foundation/codec/mod.ts";
+import {
+  clientFields,
+  type ConnackPacket,
+  type ConnectPacket,
+  isAnnouncement,
+  PacketType,
+  ReasonCode,
+} from "../../../foundation/protocol/mod.ts";
+import {
+  type ArmedWill,
+  type ClaimOutcome,
+  DeniedAction,
+  type SessionClaims,
+  takeSubscriptionLoss,
+  willBytesOf,
+} from "../../session/mod.ts";
+import { encodeLastConnection, isDeleteOnly } from "../../../storage/store/mod.ts";
+import { withCredential } from "../access/stored-credential.ts";
+import {
+  checkBan,
+  checkConnectRate,
+  checkFlapping,
+  checkFlappingBan,
+  checkLogin,
+  checkSessionCount,
+  checkSessionUser,
+  checkStore,
+  checkUserBan,
+  checkWillSize,
+  isBanned,
+  applyLimits,
+  applyRates,
+  refuseForeignSession,
+} from "./admit.ts";
+import { decidePublish } from "../access/access-chain.ts";
+import { failureIn } from "../failure-code.ts";
+import { ConnectRefused } from "../close.ts";
+import { makeConnack, sendConnackWhenStored } from "./connack.ts";
+import { connectBytesOf } from "./connect-memory.ts";
+import type { Connection } from "../connection.ts";
+import { describeConnection, recordLogin } from "../connection-record.ts";
+import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
+import { changedByHooks, notifyConnected } from "./hooked-connect.ts";
+import { limiterOf } from "../limits/input-limiter.ts";
+import {
+  type ConnectParameters,
+  negotiate,
+  applyClientLimits,
+  claimedClientId,
+  withUserNameAsClientId,
+} from "./negotiate.ts";
+import { withPeer } from "../access/principal.ts";
+import { awaitLogin, awaitResult, handleInSteps, type PacketSteps } from "../input/packet-steps.ts";
+import { checkTenantQuotas, joinTenant, qualifiedTerms } from "../tenants/join-tenant.ts";
+import { checkTenantLock } from "../tenants/locked-tenants.ts";
+import { isOvertaken, withRetries } from "../publish/temporary-refusals.ts";
+import { checkTenantWill } from "../tenants/tenant-quotas.ts";
+import { sendPacket } from "../output/send-packet.ts";
+
+/** The result of a session claim. */
+interface Claimed {
+  /** True if the session stays on another shard because the client has since connected there. */
+  readonly isOnOtherShard: boolean;
+  /** See `Session.claimedAt`. */
+  readonly claimedAt: number;
+}
+
+/** The result with a single shard. */
+const noClaim: Claimed = { isOnOtherShard: false, claimedAt: 0 };
+
+/** Handles CONNECT (MQTT 5.0 section 3.1), up to and including CONNACK. */
+export function handleConnect(connection: Connection, first: number, bytes: Buffer, start: number, end: number): void {
+  const version = sniffVersion(bytes, start, end);
+  connection.input.connectBytes = version === null ? 0 : end - start;
+  connection.version = version ?? connection.version;
+  // Copy the bytes, because a hook may keep the packet after the receive buffer is reused.
+  const isKept = connection.context.dependencies.hooks.beforeConnect !== null;
+  const own = isKept ? Buffer.from(bytes.subarray(start, end)) : null;
+  const packet = own === null ? decodeConnect(bytes, start, end) : decodeConnect(own, 0, own.length);
+  checkFlags(first, packet.version);
+  connection.version = packet.version;
+  connection.claimed = { clientId: packet.clientId, userName: packet.userName };
+  connection.input.connectBytes = connectBytesOf(packet, end - start);
+  applyClientLimits(connection, packet);
+  handleInSteps(connection, connect(connection, packet));
+}
+
+/**
+ * The steps between CONNECT and CONNACK. Any step may reject the client by throwing. Steps with `yield*` may wait, and
+ * allocate a promise only if they do.
+ */
+function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
+  const login = yield* withRetries(connection, () => logIn(connection, packet));
+  yield* withRetries(connection, (isRetry) => admit(connection, packet, login, { isRetry }));
+}
+
+/** The result of authentication. A retry of the later steps reuses it, because credentials may be valid only once. */
+interface Login {
+  /** The CONNECT as hooks have changed it. */
+  readonly wanted: ConnectPacket;
+  readonly terms: ConnectParameters;
+  readonly identity: Accepted;
+  readonly data: AuthenticationOutcome["data"];
+}
+
+function* logIn(connection: Connection, packet: ConnectPacket): PacketSteps<Login> {
+  const { hooks } = connection.context.dependencies;
+
+  // 1. Hooks may change the request. CONNACK reports the values that differ from the original `packet`.
+  const wanted = hooks.beforeConnect === null ? packet : yield* changedByHooks(connection, packet, hooks.beforeConnect);
+  const requested = negotiate(connection, wanted, packet.clientId === "");
+
+  // 2. Limits that apply before authentication.
+  checkConnectRate(connection);
+  connection.context.rechecks?.checkCutOff();
+  checkBan(connection);
+
+  // 3. Authentication. If the address is banned meanwhile, do not reveal whether the credentials were valid.
+  const { verdict, data } = yield* authenticate(connection, wanted, claimedClientId(connection, wanted, requested));
+  checkBan(connection);
+  if (verdict.kind !== "accepted") noteRefusedUser(connection, packet);
+  const identity = checkLogin(connection, verdict);
+  const terms = withUserNameAsClientId(connection, wanted, requested, identity.userName);
+  joinTenant(connection, identity);
+  return { wanted, terms, identity, data };
+}
+
+/** A token in place of a user name is longer. */
+const loggedNameLengthMax = 64;
+
+/** A name without a password may be a token, and a name that no authenticator can know may be a password. */
+function noteRefusedUser(connection: Connection, { clientId, userName, password }: ConnectPacket): void {
+  if (userName === null || (password?.length ?? 0) === 0 || userName.length > loggedNameLengthMax) return;
+  connection.claimed = {
+    clientId,
+    userName,
+    isLoggable: connection.listener.authenticator.mayKnowUser?.(userName) ?? true,
+  };
+}
+
+function* admit(
+  connection: Connection,
+  packet: ConnectPacket,
+  { wanted, terms, identity, data }: Login,
+  { isRetry }: { readonly isRetry: boolean },
+): PacketSteps {
+  const { claims, dispatcher } = connection.context.dependencies;
+  if (isRetry) connection.context.rechecks?.checkCutOff();
+  checkTenantLock(connection);
+
+  // 4. Access rules, and hooks that authorize the will.
+  connection.identify(identity);
+  connection.context.rechecks?.checkLogin(connection);
+  if (terms.will !== null) {
+    // After a restart, only the user name and the TLS credential show whether the will's client still has access.
+    const { publication } = terms.will;
+    publication.userName = identity.userName ?? (dispatcher.recordsUserNames ? "" : null);
+    const hasAuthor = publication.retain && connection.context.settings.checksRetainedSource;
+    publication.author = withCredential(
+      connection,
+      hasAuthor ? connection.context.retainedAuthors.of(connection) : null,
+    );
+  }
+  const will = yield* authorize(connection, terms.will);
+
+  // 5. Limits for authenticated clients. These checks run before the session is changed.
+  const keyed = qualifiedTerms(connection, { ...terms, will });
+  checkUserBan(connection);
+  checkSessionUser(connection, keyed.clientId);
+  // The session and the will that this client replaces may be on another shard.
+  const isSessionKnown = claims === null || connection.context.dependencies.sessions.get(keyed.clientId) !== null;
+  checkFlappingBan(connection, keyed.clientId);
+  if (isSessionKnown) checkWill(connection, keyed);
+  applyLimits(connection, identity);
+  // A full store can still hand a session off, so the check then waits until the session is here.
+  const onlyDeletes = isDeleteOnly(connection.context.dependencies.journal.state);
+  if (!onlyDeletes) checkStore(connection, keyed);
+  // Neither an outage nor the attempts of other users may get a client banned, so those are counted only on success.
+  const countsLater = isSessionKnown || onlyDeletes || connection.context.settings.checksSessionUser;
+  if (!countsLater && !isRetry) checkFlapping(connection, keyed.clientId);
+  const connack = makeConnack(connection, packet, keyed, data);
+
+  // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
+  const claimStart = connection.context.turn.now;
+  const { isOnOtherShard, claimedAt } =
+    claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
+  if (isOvertaken(connection, keyed.clientId)) refuseSuperseded();
+  if (onlyDeletes) checkStore(connection, keyed);
+  // The tenant may have been suspended during the claim.
+  checkTenantLock(connection);
+  const replaced = connection.context.dependencies.admission.takeovers.take(keyed.clientId, claimStart);
+  checkSessionCount(connection, keyed, replaced);
+  checkTenantQuotas(connection, keyed.clientId, replaced);
+  if (!isSessionKnown && willBytesOf(keyed.will) > replaced.willBytes) checkWill(connection, keyed);
+  if (countsLater) checkFlapping(connection, keyed.clientId);
+  applyRates(connection, identity);
+
+  // 7. Open the session and send CONNACK.
+  // A connection that is taken over immediately must still see Session Present.
+  const sessionPresent = isOnOtherShard && !keyed.cleanStart;
+  openSession(connection, packet, { ...keyed, claimedAt }, { ...connack, sessionPresent });
+  if (isOnOtherShard) closeSuperseded(connection);
+}
+
+function checkWill(connection: Connection, { clientId, will }: ConnectParameters): void {
+  checkWillSize(connection, clientId, will);
+  checkTenantWill(connection, clientId, will);
+}
+
+/** Authenticates by AUTH packets if a method is set; otherwise by the listener's authenticators. */
+function* authenticate(
+  connection: Connection,
+  packet: ConnectPacket,
+  clientId: string,
+): PacketSteps<AuthenticationOutcome> {
+  const { authenticator, name: listener } = connection.listener;
+  const request: AuthenticationRequest = withPeer(connection, {
+    clientId,
+    userName: packet.userName,
+    password: packet.password,
+    connect: packet,
+    upgrade: connection.channel.upgrade,
+    listener,
+    tenant: connection.listener.tenant ?? connection.listener.certificateTenant?.(connection.channel.peer) ?? undefined,
+    // Concurrent login attempts must not get more password checks than sequential ones.
+    isWaiting: () => connection.phase === "connecting" && !isBanned(connection),
+  });
+  const { authenticationMethod: method, authenticationData } = packet.properties;
+  if (method !== undefined) {
+    connection.enhanced = new EnhancedAuthentication(connection, method);
+    return yield* connection.enhanced.prove(request, authenticationData);
+  }
+  const answer = authenticator.authenticate(request);
+  return { verdict: answer instanceof Promise ? yield* awaitLogin(connection, answer) : answer, data: null };
+}
+
+/**
+ * Checks that an authenticated client may connect and publish its will. Bridges use a will for their connection status,
+ * which Mosquitto ACLs usually do not cover. If such a will is not allowed, the client connects without it.
+ * `drop_denied_wills` extends that to every will.
+ * @returns the will to keep
+ */
+function* authorize(connection: Connection, will: ArmedWill | null): PacketSteps<ArmedWill | null> {
+  const topic = will?.publication.topic.name;
+  let toConnect = connection.permissions?.mayConnect() ?? allowed;
+  const checksWill = will !== null && (toConnect instanceof Promise || toConnect.allowed);
+  let toPublish = checksWill
+    ? decidePublish(connection, will.publication.topic.name, will.publication, "will")
+    : allowed;
+  if (toConnect instanceof Promise || toPublish instanceof Promise) {
+    [toConnect, toPublish] = yield* awaitResult(Promise.all([toConnect, toPublish]));
+  }
+  const decision = toConnect.allowed ? toPublish : toConnect;
+  if (decision.allowed) return will;
+  const { reason, isTemporary } = decision;
+  const code = failureIn(PacketType.connack, decision.reasonCode ?? ReasonCode.notAuthorized);
+  if (isTemporary === true) throw new ConnectRefused(code, reason, reason, "temporary");
+  if (toConnect.allowed && topic !== undefined && isAnnouncement(topic)) return null;
+  const { denied } = connection.context.statistics;
+  const action = toConnect.allowed ? DeniedAction.will : DeniedAction.connect;
+  denied[action] = (denied[action] as number) + 1;
+  if (toConnect.allowed && connection.context.settings.dropsDeniedWills) return null;
+  // [MQTT-3.1.4-2]
+  throw new ConnectRefused(code, reason, reason, "final");
+}
+
+/** Moves the client's session to this shard. */
+function* claimSession(
+  connection: Connection,
+  claims: SessionClaims,
+  { clientId, cleanStart, expirySeconds }: ConnectParameters,
+  packet: ConnectPacket,
+): PacketSteps<Claimed> {
+  const { checksSessionUser } = connection.context.settings;
+  const userName = checksSessionUser ? connection.identity.userName : undefined;
+  const client = {
+    clientId,
+    userName,
+    cleanStart,
+    isPersistent: expirySeconds > 0,
+    isAssigned: packet.clientId === "",
+    arrivedAt: connection.context.arrivals.get(connection)?.timestamps.shift(),
+  };
+  const [outcome, claimedAt = 0] = yield* awaitResult<[ClaimOutcome, number | undefined]>((resume) =>
+    claims.claim(client, (result, timestamp) => resume([result, timestamp])),
+  );
+  if (outcome === "foreign") refuseForeignSession();
+  // A superseded claim has not learned whose session it is. The will of a CONNECT that has waited is out of date.
+  if (outcome === "superseded" && (checksSessionUser || client.arrivedAt !== undefined)) refuseSuperseded();
+  if (outcome === "unavailable") {
+    throw new ConnectRefused(ReasonCode.serverUnavailable, "the session is temporarily unavailable");
+  }
+  // [MQTT-3.1.4-3] The client has since connected to another shard, so this older connection is accepted and then taken
+  // over. Its will is published, and the session stays where it is. If the session has already arrived here, the other
+  // shard will claim it, so it must not be ended.
+  const { sessions } = connection.context.dependencies;
+  return { isOnOtherShard: outcome === "superseded" && sessions.get(clientId) === null, claimedAt };
+}
+
+function refuseSuperseded(): never {
+  const reason = "a newer connection uses the same client identifier";
+  throw new ConnectRefused(ReasonCode.serverUnavailable, reason, reason, "superseded");
+}
+
+/** Opens the session, accepts the client and calls the hooks. */
+function openSession(
+  connection: Connection,
+  packet: ConnectPacket,
+  terms: ConnectParameters & Pick<Claimed, "claimedAt">,
+  connack: ConnackPacket,
+): void {
+  const { sessions, loop, journal, connectionOrder } = connection.context.dependencies;
+  connection.keepAliveTimeoutMilliseconds = terms.keepAlive * 1500;
+  connection.connectedAt = Math.floor(loop.wallTime());
+  connection.claimed = null;
+  const isStored = terms.expirySeconds > 0 && journal.log !== null;
+  sessions.get(terms.clientId)?.writer?.beforeTakeover?.({ cleanStart: terms.cleanStart, isLate: false });
+  const { session, present, promises } = sessions.open({
+    clientId: terms.clientId,
+    cleanStart: terms.cleanStart,
+    expirySeconds: terms.expirySeconds,
+    writer: connection,
+    permissions: connection.permissions,
+    userName: connection.identity.userName,
+    queueLimits: connection.limits,
+    will: terms.will,
+    claimedAt: terms.claimedAt,
+    keepAliveSeconds: terms.keepAlive,
+    lastConnection: isStored ? encodeLastConnection(describeConnection(connection)) : "",
+  });
+  connection.open(session);
+  connection.isBridge = packet.bridge;
+  if (connectionOrder.join(connection)) limiterOf(connection);
+  const isIntact = present && !takeSubscriptionLoss(session);
+  const accepted = { ...connack, sessionPresent: isIntact || connack.sessionPresent };
+  // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.
+  if (promises && (!present || journal.admit("replace") === "admitted")) sendConnackWhenStored(connection, accepted);
+  else sendPacket(connection, accepted);
+  connection.context.events?.connected(connection, session, {
+    cleanStart: terms.cleanStart,
+    sessionPresent: accepted.sessionPresent,
+  });
+  logConnected(connection, present);
+  recordLogin(connection);
+  notifyConnected(connection, session, isIntact);
+  if (!present) return;
+  session.rewind();
+  connection.context.streams?.resumed(connection, session);
+  connection.pump();
+}
+
+function logConnected(connection: Connection, sessionPresent: boolean): void {
+  connection.context.denials.logConnection("client connected", connection.context.settings, () => ({
+    ...clientFields(connection.clientId),
+    userName: connection.identity.userName,
+    listener: connection.listener.name,
+    address: connection.channel.remoteAddress,
+    proxy: connection.channel.peer.proxy,
+    tls: connection.channel.peer.tls?.version,
+    serverName: connection.channel.peer.tls?.serverName,
+    version: connection.version,
+    sessionPresent,
+  }));
+}
+
+/** Closes a connection whose client has since connected to another shard. */
+function closeSuperseded(connection: Connection): void {
+  const { session } = connection;
+  if (session === null) return;
+  // A delayed will is not published, because the client has already reconnected.
+  if (session.will !== null && session.will.delaySeconds > 0) session.will = null;
+  connection.context.dependencies.sessions.surrender(session.clientId, true);
+}

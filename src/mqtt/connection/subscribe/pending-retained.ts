@@ -1,0 +1,120 @@
+import type { Subscription } from "../../router/mod.ts";
+import { DropReason, type Session, type Statistics } from "../../session/mod.ts";
+import type { Publication, RetainedCursor } from "../../../storage/store/mod.ts";
+import type { Connection } from "../connection.ts";
+import { LiveMessages } from "./live-messages.ts";
+import type { RetainedSourceCheck } from "../access/retained-source.ts";
+
+/** Topics scanned per message slot, so that a scan with few matches also yields. */
+const stepsPerMessage = 16;
+
+/** Pending replays per connection above which a new replay replaces older ones for the same subscription. */
+const pendingRetainedMax = 256;
+
+/**
+ * The replay of retained messages for a new subscription (MQTT 5.0 section 3.3.1.3). A large replay is spread over many
+ * turns at the client's pace, so it neither fills the queue nor blocks other clients.
+ */
+export class PendingRetained {
+  readonly subscription: Subscription;
+  readonly #cursor: RetainedCursor;
+  readonly #statistics: Statistics;
+  readonly #droppedBefore: number;
+  readonly #sources: RetainedSourceCheck | null;
+
+  constructor(
+    subscription: Subscription,
+    cursor: RetainedCursor,
+    statistics: Statistics,
+    sources: RetainedSourceCheck | null,
+  ) {
+    this.#sources = sources;
+    this.subscription = subscription;
+    this.#cursor = cursor;
+    this.#statistics = statistics;
+    this.#droppedBefore = possibleLosses(statistics);
+  }
+
+  /** True once all messages are delivered. */
+  get done(): boolean {
+    return this.#cursor.done;
+  }
+
+  /**
+   * Delivers up to `count` messages while `ready` returns true. A scan step without a match counts as one message.
+   * @returns the unused part of `count`
+   */
+  run(session: Session, count: number, now: number, ready: () => boolean, live: LiveMessages | null = null): number {
+    let left = count;
+    for (; left > 0 && !this.#cursor.done && ready(); left--) {
+      const newest = this.#cursor.next(stepsPerMessage);
+      if (newest === null) continue;
+      const first = live?.oldestOfChanged(newest.topic.name) ?? null;
+      const message = first ?? newest;
+      // [MQTT-3.3.2-5]
+      if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) continue;
+      if (
+        first === null
+          ? this.#cursor.isNewer && this.#isLive(message)
+          : !first.retain || first.isEmpty || this.#wouldDuplicateQos2(first)
+      )
+        continue;
+      // [MQTT-3.3.1-8 of 3.1.1] RETAIN is 1 for all messages sent because of a new subscription.
+      session.deliver(message, this.subscription, true);
+    }
+    return left;
+  }
+
+  /** Section 4.3.3: a QoS 2 message that is delivered live must not also be delivered as a retained message. */
+  #wouldDuplicateQos2(message: Publication): boolean {
+    return message.qos === 2 && this.subscription.qos === 2 && this.#isLive(message);
+  }
+
+  /** Returns true if the client gets the message live. After a drop since the replay began, that is uncertain. */
+  #isLive({ qos }: Publication): boolean {
+    return qos > 0 && this.subscription.qos > 0 && possibleLosses(this.#statistics) === this.#droppedBefore;
+  }
+}
+
+/** Counts the drops that may have been QoS 1 or 2 deliveries. A slow consumer loses only QoS 0 messages. */
+function possibleLosses(statistics: Statistics): number {
+  return statistics.droppedOfAll - (statistics.messagesDropped[DropReason.slowConsumer] as number);
+}
+
+/** Continues a client's replays. Returns true if more messages could be sent right now. */
+export function sendPendingRetained(
+  connection: Connection,
+  session: Session,
+  pendingRetained: PendingRetained[],
+): boolean {
+  const { live } = connection;
+  const ready = (): boolean => session.queued === 0 && !connection.congested;
+  const { settings, turn } = connection.context;
+  for (let pending = pendingRetained[0]; pending !== undefined; pending = pendingRetained[0]) {
+    pending.run(session, settings.retainedBatch, turn.now, ready, live);
+    if (!pending.done) return ready();
+    pendingRetained.shift();
+  }
+  connection.pendingRetained = null;
+  return false;
+}
+
+/** Starts the retained message replay for a subscription [MQTT-3.8.4-4]. */
+export function addPendingRetained(connection: Connection, pending: PendingRetained): void {
+  // Bound the list for a client that keeps resubscribing without reading.
+  if (connection.pendingRetained !== null && connection.pendingRetained.length >= pendingRetainedMax) {
+    cancelPendingRetained(connection, pending.subscription);
+  }
+  (connection.pendingRetained ??= []).push(pending);
+  // The buffered messages are older than the retained messages of this subscription.
+  if (connection.session !== null) connection.live?.flush(connection.session);
+  connection.live ??= new LiveMessages(connection.context.reserve);
+}
+
+/** Cancels the retained message replays for a subscription. */
+export function cancelPendingRetained(connection: Connection, subscription: Subscription): void {
+  const { session, pendingRetained, context } = connection;
+  if (session !== null) context.offlinePendingRetained.cancelPendingRetained(session, subscription);
+  if (pendingRetained !== null)
+    connection.pendingRetained = pendingRetained.filter((pending) => pending.subscription !== subscription);
+}

@@ -1,0 +1,409 @@
+import { heapCost, type Loop, MemoryUse, type Random } from "../../../foundation/base/mod.ts";
+import {
+  CrossShardGroup,
+  type GroupName,
+  type RemoteRoute,
+  type Router,
+  type SharedChoice,
+  type SharedGroup,
+  type Subscriber,
+  type Subscription,
+  type Topic,
+  withoutNoLocal,
+} from "../../router/mod.ts";
+import type { Journal, Publication, RetainedStore } from "../../../storage/store/mod.ts";
+import { isQualified, isReservedTopic, isStateTopic, localName } from "../../../foundation/protocol/mod.ts";
+import { Broadcasts } from "./broadcasts.ts";
+import type { DurabilityLevels } from "../stored/durability-levels.ts";
+import { OverflowPolicy } from "../limits/overflow-policy.ts";
+import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
+import { dropMessage } from "./drop-message.ts";
+import { FullQueues } from "../limits/full-queues.ts";
+import { type ExpiryRule, limitExpiry } from "../expiry/message-expiry.ts";
+import type { MessageTap } from "./message-tap.ts";
+import type { Receiver } from "./receiver.ts";
+import { Session } from "../session.ts";
+import { hasQueueRoom, type ShardServices } from "../session-context.ts";
+import type { GroupDelivery } from "../groups/group-delivery.ts";
+import { DropReason, type Statistics } from "../statistics.ts";
+import { StoreAdmission, type WhenFull } from "../limits/store-admission.ts";
+import { isAtFlowQuota, quotasOf, type Tenant } from "../limits/tenants.ts";
+import { heapForMessage } from "../limits/queue-admission.ts";
+
+/** The result of publishing a message, which determines the reason code of its acknowledgement. */
+export const PublishOutcome = {
+  /** At least one subscription matched. */
+  matched: 0,
+  /** No subscription matched (MQTT 5.0 section 3.4.2.1: 0x10). */
+  unmatched: 1,
+  /** Rejected and not delivered: retaining the message would exceed a limit. */
+  retainRefused: 2,
+  /** Rejected and not delivered: the queue of a client that must not lose messages is full. */
+  queueRefused: 4,
+  /** Rejected and not delivered: the message is durable, and the store is failing or full. */
+  storeRefused: 3,
+} as const;
+
+/** One of {@link PublishOutcome}'s values. */
+export type PublishOutcome = (typeof PublishOutcome)[keyof typeof PublishOutcome];
+
+/** Appends messages to streams and queues. The other methods are valid only after {@link wants} has returned true. */
+export interface Appender {
+  wants(topic: Topic): boolean;
+  /** Returns why the publisher must be rejected, or null. */
+  refusalOf(publication: Publication, topic: Topic): PublishOutcome | null;
+  /** @param mustTake true for a message that cannot be resent, which may exceed the limits of a lossless queue */
+  append(publication: Publication, topic: Topic, mustTake: boolean): void;
+}
+
+/** Dependencies of {@link Dispatcher}. */
+export interface DispatcherDependencies extends Omit<ShardServices, "dispatcher" | "loop"> {
+  readonly retained: RetainedStore;
+  readonly random: Random;
+  readonly levels: DurabilityLevels;
+  /** Monotonic milliseconds. */
+  readonly now: () => number;
+  readonly workLater: Loop["workLater"];
+}
+
+/** Delivers publications to the sessions that subscribe to them. */
+export class Dispatcher {
+  readonly #router: Router;
+  readonly #retained: RetainedStore;
+  readonly #statistics: Statistics;
+  readonly #dependencies: DispatcherDependencies;
+  /** How shared groups choose a member. */
+  readonly choice: SharedChoice;
+  /** Null with a single shard. */
+  #otherShards: RemoteShards | null = null;
+  /** Null until the session registry exists. */
+  groups: GroupDelivery | null = null;
+  readonly #journal: Journal;
+  /** Determines which topics are durable. */
+  readonly levels: DurabilityLevels;
+  readonly #expiryRules: readonly ExpiryRule[] | null;
+  readonly storeAdmission: StoreAdmission;
+  readonly overflow: OverflowPolicy;
+  readonly broadcasts: Broadcasts;
+  /** Network clients and backlogs refuse by their overflow policy, and in-process clients by their own setting. */
+  readonly fullSessions: FullQueues = new FullQueues();
+  readonly fullFlows: FullQueues = new FullQueues();
+  /** Null unless a trace is active. */
+  tap: MessageTap | null = null;
+  /** Null unless there is a stream or queue. */
+  appender: Appender | null = null;
+  /**
+   * True if messages carry their publisher's user name, which only flows read. This does not depend on what the flows
+   * use today: an edited flow also gets the messages and dead letters that were queued before the edit.
+   */
+  recordsUserNames = false;
+
+  constructor(dependencies: DispatcherDependencies) {
+    this.#router = dependencies.router;
+    this.#retained = dependencies.retained;
+    this.#statistics = dependencies.statistics;
+    this.#journal = dependencies.journal;
+    this.storeAdmission = new StoreAdmission(dependencies, (group) => this.groups?.hasBacklog(group) === true);
+    this.broadcasts = new Broadcasts({
+      ...dependencies,
+      deliver: (message, entry) => void this.#deliverOne(message, entry),
+    });
+    this.overflow = new OverflowPolicy(dependencies.settings);
+    this.levels = dependencies.levels;
+    this.#expiryRules = dependencies.settings.expiryRules ?? null;
+    this.#dependencies = dependencies;
+    const { sharedStrategy: strategy, queuesQos0 = false } = dependencies.settings;
+    this.choice = { strategy, random: dependencies.random, queuesQos0 };
+  }
+
+  /** Enables delivery to other shards. */
+  extend(otherShards: RemoteShards): void {
+    this.#otherShards = otherShards;
+  }
+
+  /** Publishes a message synchronously, except for {@link broadcasts}. `topic` must be a topic table entry. */
+  publish(publication: Publication, topic: Topic, whenFull: WhenFull = "refuse"): PublishOutcome {
+    if (this.broadcasts.count > 0) this.broadcasts.finishBefore(publication, topic);
+    const { tap } = this;
+    if (tap !== null) return this.#publishTapped(publication, topic, whenFull, tap);
+    return this.#publish(publication, topic, whenFull);
+  }
+
+  /**
+   * Returns true if the store or a full queue would refuse a client's QoS 1 or 2 message. Reads no payload. Returns a
+   * promise if other shards have to be asked first.
+   */
+  wouldRefuse(publication: Publication, topic: Topic): boolean | Promise<void> {
+    const { appender, storeAdmission } = this;
+    publication.durable = this.levels.isDurable(topic);
+    if (appender?.wants(topic) === true && appender.refusalOf(publication, topic) !== null) return true;
+    if (this.#exceedsBudget(topic) || this.#isFullFor(topic, publication)) return true;
+    if (!storeAdmission.refuses(publication, topic, "refuse")) return false;
+    return storeAdmission.probe(topic) ?? storeAdmission.unstoredReceiversOf(publication, topic) === null;
+  }
+
+  #publishTapped(publication: Publication, topic: Topic, whenFull: WhenFull, tap: MessageTap): PublishOutcome {
+    let outcome: PublishOutcome | null = null;
+    tap.published(publication);
+    try {
+      outcome = this.#publish(publication, topic, whenFull);
+      return outcome;
+    } finally {
+      tap.routed(publication, outcome);
+    }
+  }
+
+  #publish(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
+    this.#statistics.messagesPublished++;
+    this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
+    publication.durable = this.levels.isDurable(topic);
+    if (this.#expiryRules !== null) limitExpiry(this.#expiryRules, publication, topic, this.#dependencies.now());
+    const mode = publication.retain && this.storeAdmission.freesFullStore(publication) ? "take" : whenFull;
+    const { appender } = this;
+    if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, mode, appender);
+    return this.#route(publication, topic, mode);
+  }
+
+  #routeAndAppend(publication: Publication, topic: Topic, whenFull: WhenFull, appender: Appender): PublishOutcome {
+    const refusal = publication.qos > 0 && whenFull !== "take" ? appender.refusalOf(publication, topic) : null;
+    if (refusal !== null) {
+      const reason = refusal === PublishOutcome.storeRefused ? DropReason.storeRefused : DropReason.queueFull;
+      this.#drop(reason, publication);
+      return refusal;
+    }
+    const outcome = this.#route(publication, topic, whenFull);
+    if (outcome !== PublishOutcome.matched && outcome !== PublishOutcome.unmatched) return outcome;
+    appender.append(publication, topic, whenFull === "take");
+    return PublishOutcome.matched;
+  }
+
+  #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
+    let retains = publication.retain;
+    if ((publication.qos > 0 || retains) && this.storeAdmission.refuses(publication, topic, whenFull)) {
+      this.#drop(DropReason.storeRefused, publication);
+      // Every publisher learns that a QoS 1 or 2 message was not stored, if only by the missing acknowledgement.
+      if (publication.qos > 0 || whenFull === "refuse") return PublishOutcome.storeRefused;
+      retains = false;
+    }
+    const mayRefuse = publication.qos > 0 && whenFull !== "take";
+    if (mayRefuse && (this.#exceedsBudget(topic) || this.#isFullFor(topic, publication))) {
+      this.#drop(DropReason.queueFull, publication);
+      return PublishOutcome.queueRefused;
+    }
+    if (retains && !this.#retain(publication, topic)) {
+      if (whenFull === "refuse") return PublishOutcome.retainRefused;
+      retains = false;
+    }
+    if (publication === this.storeAdmission.unstored.publication) publication.durable = false;
+    const route = this.#router.route(topic);
+    const { only } = topic;
+    if (only !== null) {
+      return this.#deliverOne(publication, only) ? PublishOutcome.matched : PublishOutcome.unmatched;
+    }
+    const { direct } = route;
+    const isBroadcast = direct.length > this.broadcasts.above && this.#startsBroadcast(publication, direct);
+    let matched = isBroadcast ? direct.length : this.#deliver(publication, direct);
+    const shared = route.shared;
+    for (let index = 0; index < shared.length; index++) {
+      if ((this.groups as GroupDelivery).publishLocal(shared[index] as SharedGroup, publication)) matched++;
+      this.storeAdmission.unstored.routedTo(shared[index] as SharedGroup);
+    }
+    if (route.remote !== null) matched += this.#forward(publication, route.remote, retains ? "retained" : "live");
+    return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;
+  }
+
+  /**
+   * A crash can leave a broadcast incomplete, so its publisher must be able to send it again. A handoff between shards
+   * expects all deliveries within the publish call.
+   */
+  #startsBroadcast(publication: Publication, direct: readonly Subscription[]): boolean {
+    const { log } = this.#journal;
+    if (log === null || this.#otherShards !== null) return false;
+    if (publication !== log.resendable && publication !== this.broadcasts.awaited) return false;
+    return this.broadcasts.start(publication, direct);
+  }
+
+  /** Sets or deletes a retained message on all shards, without counting or delivering it. */
+  retainOnly(publication: Publication, topic: Topic): void {
+    publication.durable = this.levels.isDurable(topic);
+    this.#retain(publication, topic);
+  }
+
+  /** Queues a client event for the flows that want it. The event does not count as a published message. */
+  publishEvent(event: Publication, topic: Topic): void {
+    const route = this.#router.route(topic);
+    if (this.storeAdmission.refuses(event, topic, "take")) this.#drop(DropReason.storeRefused, event);
+    else if (this.#otherShards?.forwardEvent(event, route) !== true) this.#deliver(event, route.direct);
+  }
+
+  /** Delivers a message from another shard to local subscribers. Its `durable` flag is already set. */
+  deliverForwarded(publication: Publication, topic: Topic): void {
+    this.#deliver(publication, this.#router.route(topic).direct);
+  }
+
+  /** After a restart, delivers a message that was in transit between shards to its receivers on this shard. */
+  deliverLate(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
+    publication.durable = this.levels.isDurable(topic);
+    this.deliverTo(publication, topic, isReceiver);
+  }
+
+  /** Like {@link deliverForwarded}, for some of the local subscribers. */
+  deliverTo(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
+    const receivers = this.#router.route(topic).direct.filter(({ subscriber }) => isReceiver(subscriber));
+    this.#deliver(publication, receivers);
+  }
+
+  /** After a restart, delivers a message that was in transit to a shared group to one member on this shard. */
+  deliverLateShared(publication: Publication, name: GroupName): void {
+    const group = this.#router.sharedGroup(name.filter, name.shareName);
+    if (group === null) this.#deliverToDeserted(publication, name);
+    else if (this.groups?.publishLocal(group, publication) !== true) this.#drop(DropReason.sessionEnded, publication);
+  }
+
+  /** Keeps a job whose group has lost its members while the job was in transit, if the group has a reservation. */
+  #deliverToDeserted(publication: Publication, name: GroupName | null): void {
+    if (name === null || publication.qos === 0) this.#drop(DropReason.sessionEnded, publication);
+    else this.groups?.takeBack(name, publication, null);
+  }
+
+  /** Delivers a message from another shard to a shared group. `group` is only a name if it has no members. */
+  deliverHandedOn(publication: Publication, group: GroupName | null, progress: GroupProgress): void {
+    if (group instanceof CrossShardGroup && !group.isEmpty) this.groups?.take(group, publication, progress);
+    else this.#deliverToDeserted(publication, group);
+  }
+
+  /** Returns the number of receivers. */
+  #deliver(publication: Publication, direct: readonly Subscription[]): number {
+    let matched = 0;
+    this.#router.effort += direct.length;
+    for (let index = 0; index < direct.length; index++) {
+      if (this.#deliverOne(publication, direct[index] as Subscription)) matched++;
+    }
+    return matched;
+  }
+
+  /** Returns false if No Local excludes the subscriber because it is the publisher [MQTT-3.8.3-3]. */
+  #deliverOne(publication: Publication, subscription: Subscription): boolean {
+    let entry: Subscription | null = subscription;
+    if (entry.noLocal && entry.subscriber.clientId === publication.publisherId) entry = withoutNoLocal(entry);
+    if (entry === null) return false;
+    // [MQTT-3.3.1-12] [MQTT-3.3.1-13]
+    (entry.subscriber as Receiver).deliver(publication, entry, publication.retain && entry.retainAsPublished);
+    return true;
+  }
+
+  /** Returns the number of shards and groups that receive the message, as far as this shard knows. */
+  #forward(publication: Publication, remote: RemoteRoute, kind: "retained" | "live"): number {
+    const { shards, groups } = remote;
+    let matched = shards.length;
+    // A retained message has already been sent to all shards, which deliver it when they retain it.
+    if (shards.length > 0 && kind === "live") (this.#otherShards as RemoteShards).forward(publication, remote);
+    for (let index = 0; index < groups.length; index++) {
+      const group = groups[index] as CrossShardGroup;
+      if ((this.groups as GroupDelivery).publish(group, publication)) matched++;
+    }
+    return matched;
+  }
+
+  /** Returns true if queues that have no disk lack the memory for a message, which they could only drop. */
+  #exceedsBudget(topic: Topic): boolean {
+    const { memory, otherShards } = this.#statistics;
+    // Without the policy `refuse`, other shards report a session only for lack of memory.
+    if (!this.overflow.mayRefuse && this.fullSessions.isFullElsewhere(topic)) return true;
+    if (!memory.isShort && otherShards.overdrawnShards === 0) return false;
+    const { direct, shared, remote } = this.#router.route(topic);
+    if (otherShards.overdrawnShards > 0 && remote !== null) return true;
+    let bytes = 0;
+    for (const { subscriber, qos } of direct)
+      if (qos > 0 && subscriber instanceof Session) bytes += heapForMessage(subscriber);
+    if (this.#journal.log === null)
+      for (const group of remote?.groups ?? shared)
+        if (this.groups?.hasBacklog(group) === true) bytes += heapCost.message;
+    return bytes > 0 && !memory.hasRoom(MemoryUse.queue, bytes);
+  }
+
+  /** Returns false if no queue can refuse the message, which saves the route lookup. */
+  #mayBeFull(publication: Publication): boolean {
+    if (this.overflow.refuses(publication) || this.fullFlows.any) return true;
+    // Without a store all queues are in memory, so a message that does not fit would be lost.
+    if (this.#journal.log === null && !hasQueueRoom(this.#dependencies, publication.keptBytes)) return true;
+    return this.#dependencies.settings.tenants?.limitsFlows === true && isQualified(publication.topic.name);
+  }
+
+  #isGroupOrRemoteFull(topic: Topic, publication: Publication): boolean {
+    if (!this.overflow.refuses(publication)) return false;
+    if (this.fullSessions.isFullElsewhere(topic)) return true;
+    return this.groups?.refuses(this.#router.route(topic), publication) === true;
+  }
+
+  #isFullFor(topic: Topic, publication: Publication): boolean {
+    if (!this.#mayBeFull(publication)) return false;
+    if (this.#isGroupOrRemoteFull(topic, publication) || this.fullFlows.isFullElsewhere(topic)) return true;
+    const { direct } = this.#router.route(topic);
+    for (let index = 0; index < direct.length; index++) {
+      const subscription = direct[index] as Subscription;
+      const { subscriber } = subscription;
+      if (subscriber instanceof Session && subscriber.refuses(publication, subscription)) return true;
+    }
+    return false;
+  }
+
+  /** Returns true if a message was refused because of a quota, a session or a work queue of its own tenant. */
+  isTenantLimit(outcome: PublishOutcome, publication: Publication, topic: Topic): boolean {
+    const tenant = this.#statistics.tenants.of(topic.name);
+    if (tenant === null) return false;
+    if (outcome === PublishOutcome.retainRefused) return !this.#hasRetainedRoom(tenant, publication);
+    if (outcome !== PublishOutcome.queueRefused) return false;
+    if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
+    if (this.#isGroupOrRemoteFull(topic, publication)) return true;
+    for (const entry of this.#router.route(topic).direct) {
+      const { subscriber } = entry;
+      if (subscriber instanceof Session && subscriber.tenant === tenant && subscriber.refuses(publication, entry))
+        return true;
+    }
+    return this.appender?.wants(topic) === true && this.appender.refusalOf(publication, topic) === outcome;
+  }
+
+  /** Returns false if retaining the message would exceed a limit. */
+  #retain(publication: Publication, topic: Topic): boolean {
+    topic.wasRetained = true;
+    const otherShards = this.#otherShards;
+    const previous = otherShards === null ? null : this.#retained.get(publication.topic.name);
+    // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
+    if (publication.isEmpty) {
+      // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced. Another
+      // shard may also have stored a message that has not arrived here yet.
+      const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
+      if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
+    } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication, topic) !== null) {
+      this.#drop(DropReason.retainedLimit, publication);
+      return false;
+    } else if (publication.durable) {
+      this.#journal.log?.retained(publication);
+    }
+    otherShards?.retained(publication, previous);
+    return true;
+  }
+
+  #fitsRetainedQuota(publication: Publication): boolean {
+    const tenant = this.#statistics.tenants.of(publication.topic.name);
+    if (tenant === null || this.#hasRetainedRoom(tenant, publication)) return true;
+    tenant.quotaRejections++;
+    return false;
+  }
+
+  /** A message that is not larger than the message that it replaces always fits, even after a quota was lowered. */
+  #hasRetainedRoom({ name }: Tenant, { topic, keptBytes }: Publication): boolean {
+    if (isReservedTopic(localName(topic.name)) || isStateTopic(topic.name)) return true;
+    const { retainedBytesMax, retainedMessagesMax } = quotasOf(this.#dependencies.settings, name);
+    const old = this.#retained.get(topic.name);
+    const used = this.#retained.tenants.get(name);
+    if (old === null && (used?.messages ?? 0) >= retainedMessagesMax) return false;
+    const more = keptBytes - (old?.storedBytes ?? 0);
+    return more <= 0 || (used?.bytes ?? 0) + more <= retainedBytesMax;
+  }
+
+  #drop(reason: DropReason, publication: Publication): void {
+    dropMessage(this.#dependencies, reason, null, publication);
+  }
+}

@@ -1,0 +1,86 @@
+import { isIntendedDrop } from "../../../foundation/base/mod.ts";
+import { HookMessage } from "../../hooks/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
+import { clientFields } from "../../../foundation/protocol/mod.ts";
+import { DropReason, dropReasonNames, type Statistics } from "../statistics.ts";
+import type { Tenant } from "../limits/tenants.ts";
+import type { ShardServices } from "../session-context.ts";
+
+/** Where dropped messages are counted and reported. */
+export type DropReports = Pick<ShardServices, "statistics" | "hooks">;
+
+/**
+ * Counts a dropped message, logs it and calls the `dropped` hooks. Every message that the broker drops passes through
+ * this function or {@link dropQueued}.
+ * @param clientId the subscriber; null if the message was dropped before routing
+ */
+export function dropMessage(
+  { statistics, hooks }: DropReports,
+  reason: DropReason,
+  clientId: string | null,
+  publication: Publication,
+): void {
+  // The queue of a flow has no tenant, but its messages do.
+  const tenant = statistics.tenants.of(clientId ?? "") ?? statistics.tenants.of(publication.topic.name);
+  countDropped(statistics, reason, tenant, 1);
+  if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
+  if (clientId !== null) hooks.dropLog.note(dropReasonNames[reason] as string, clientId, publication.topic.name);
+  if (publication.publisherId === "" && clientId !== null && !isIntendedDrop(dropReasonNames[reason])) {
+    statistics.serverLosses.note(publication.topic.name);
+  }
+  const { logger, dropped } = hooks;
+  if (logger.debugEnabled !== false) {
+    logger.debug("message dropped", { reason: dropReasonNames[reason], clientId, topic: publication.topic.name });
+  }
+  if (dropped === null) return;
+  const message = new HookMessage(publication, null);
+  const client = clientId === null ? { clientId } : clientFields(clientId);
+  hooks.observe(dropped, { ...client, reason: dropReasonNames[reason] as string, count: 1, message }, message);
+}
+
+/** Reports the queued messages of a session that has ended as dropped. */
+export function dropQueued(reports: DropReports, clientId: string, count: number): void {
+  if (count === 0) return;
+  const { logger } = reports.hooks;
+  const reason = dropReasonNames[DropReason.sessionEnded] as string;
+  if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, clientId, count });
+  countUnread(reports, DropReason.sessionEnded, clientId, count);
+}
+
+/** Reports a client's own messages as dropped. By default, they were throttled when the connection ended. */
+export function dropUnhandled(
+  { statistics, hooks }: DropReports,
+  publisherId: string,
+  count: number,
+  cause: DropReason = DropReason.rateLimited,
+): void {
+  if (count === 0) return;
+  const { logger, dropped } = hooks;
+  const reason = dropReasonNames[cause] as string;
+  if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, publisherId, count });
+  countDropped(statistics, cause, statistics.tenants.of(publisherId), count);
+  if (dropped !== null) hooks.observe(dropped, { clientId: null, reason, count, message: null }, null);
+}
+
+/** Reports queued messages that are missing or corrupt in the store as dropped. */
+export function dropDamaged(reports: DropReports, clientId: string, count: number): void {
+  if (count === 0) return;
+  reports.hooks.logger.error("queued messages are missing or corrupt in the store; dropping them", { clientId, count });
+  countUnread(reports, DropReason.damaged, clientId, count);
+}
+
+/** Reports dropped messages that are not loaded in memory. */
+export function countUnread(reports: DropReports, reason: DropReason, clientId: string, count: number): void {
+  const { statistics, hooks } = reports;
+  countDropped(statistics, reason, statistics.tenants.of(clientId), count);
+  const { dropped } = hooks;
+  const name = dropReasonNames[reason] as string;
+  if (reason !== DropReason.damaged) hooks.dropLog.note(name, clientId);
+  if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
+}
+
+function countDropped(statistics: Statistics, reason: DropReason, tenant: Tenant | null, count: number): void {
+  statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + count;
+  if (tenant !== null) tenant.messagesDropped += count;
+  if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost += count;
+}

@@ -1,0 +1,60 @@
+import { tenantOf, type TopicName } from "../../../foundation/protocol/mod.ts";
+
+/** Number of drops kept. */
+const dropsMax = 1024;
+/** Drops with a longer client identifier or topic are not kept, to bound memory. */
+const charactersMax = 256;
+
+/** A message that was dropped for a subscriber or rejected from a publisher. */
+export interface RecentDrop<Reason> {
+  readonly clientId: string;
+  readonly reason: Reason;
+  /** Arrival time of the message, in monotonic milliseconds. */
+  readonly receivedAt: number;
+}
+
+/**
+ * A ring buffer of recent drops, for diagnosing why a message did not arrive. Adding an entry allocates nothing,
+ * because a broker may drop 100,000 messages per second.
+ */
+export class RecentDrops<Reason extends string | number> {
+  readonly #clientIds: string[] = [];
+  readonly #topics: string[] = [];
+  readonly #reasons: Reason[] = [];
+  readonly #times = new Float64Array(dropsMax);
+  /** Index of the next entry to write. */
+  #next = 0;
+
+  note(clientId: string, topic: TopicName, reason: Reason, receivedAt: number): void {
+    if (clientId.length > charactersMax || topic.length > charactersMax) return;
+    const last = (this.#next + dropsMax - 1) % dropsMax;
+    // Coalesce repeats, so that a flood for one client does not evict the entries of all others.
+    const isRepeat =
+      this.#clientIds[last] === clientId && this.#topics[last] === topic && this.#reasons[last] === reason;
+    const at = isRepeat ? last : this.#next;
+    this.#clientIds[at] = clientId;
+    this.#topics[at] = topic;
+    this.#reasons[at] = reason;
+    this.#times[at] = receivedAt;
+    if (!isRepeat) this.#next = (this.#next + 1) % dropsMax;
+  }
+
+  /** Forgets the drops on the topics of a tenant. */
+  forgetTenant(tenant: string): void {
+    for (const [at, topic] of this.#topics.entries()) if (tenantOf(topic) === tenant) this.#topics[at] = "";
+  }
+
+  /** Returns the latest drop on a topic for one client (any client if `clientId` is null), or null if there is none. */
+  last(clientId: string | null, topic: TopicName): RecentDrop<Reason> | null {
+    for (let back = 1; back <= this.#clientIds.length; back++) {
+      const at = (this.#next + dropsMax - back) % dropsMax;
+      if (this.#topics[at] !== topic || (clientId !== null && this.#clientIds[at] !== clientId)) continue;
+      return {
+        clientId: this.#clientIds[at] as string,
+        reason: this.#reasons[at] as Reason,
+        receivedAt: this.#times[at] as number,
+      };
+    }
+    return null;
+  }
+}

@@ -1,0 +1,25 @@
+import type { ClientWriter } from "../delivery/client-writer.ts";
+import type { QueueLimits } from "../settings.ts";
+import type { ArmedWill } from "../wills/will.ts";
+import type { Permissions } from "../../../security/authentication/mod.ts";
+
+/** The session parameters of a CONNECT. */
+export interface OpenRequest {
+  readonly clientId: string;
+  readonly cleanStart: boolean;
+  readonly expirySeconds: number;
+  readonly writer: ClientWriter;
+  /** The client's permissions; null if unrestricted. */
+  readonly permissions: Permissions | null;
+  /** The authenticated user. Default: none. */
+  readonly userName?: string | null;
+  /** Defaults to the limits in the settings. */
+  readonly queueLimits?: QueueLimits;
+  readonly will: ArmedWill | null;
+  /** See `Session.claimedAt`. Default: 0. */
+  readonly claimedAt?: number;
+  /** Absent or 0 if Keep Alive is disabled. */
+  readonly keepAliveSeconds?: number;
+  /** The result of `encodeLastConnection` for the new connection. A stored session has it after a crash. */
+  readonly lastConnection?: string;
+}

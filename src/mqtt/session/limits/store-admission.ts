@@ -1,0 +1,169 @@
+// Decides which messages are refused while the store is full, failing or cut off: only those that need the store.
+import type { Router, SharedGroup, Subscription, Topic } from "../../router/mod.ts";
+import {
+  admissionBytes,
+  isDeleteOnly,
+  type Journal,
+  type Publication,
+  type RetainedStore,
+} from "../../../storage/store/mod.ts";
+import type { DurabilityLevels } from "../stored/durability-levels.ts";
+import type { Session } from "../session.ts";
+import { entryFor, UnstoredDelivery } from "../delivery/unstored-delivery.ts";
+import type { DispatcherDependencies } from "../delivery/dispatcher.ts";
+
+/**
+ * How to handle a message while a lossless queue is full or the store rejects writes.
+ * * `refuse`: deliver nothing, and report the failure to the publisher.
+ * * `deliver`: like `refuse`, for a publisher that would not learn that its message was not retained. Such a message is
+ *   still delivered.
+ * * `take`: for messages that cannot be resent. The queue exceeds its limits, and store writes wait in memory.
+ */
+export type WhenFull = "refuse" | "deliver" | "take";
+
+/** From this size on, finding the receivers first costs little in comparison. */
+const largeBytes = 64 * 1024;
+
+/** The entries of fewer receivers always fit into the store's reserve. */
+const broadcastReceivers = 2048;
+
+/** Half the size of a queue entry in the commit log, because the journal allows for two copies of a message. */
+const entryAdmissionBytes = 32;
+
+/** Asks the other shards whether their stored subscribers can take a message without the store. */
+export interface UnstoredPeers {
+  /** Resolves when {@link refuses} knows the result. Returns null if it already does. */
+  probe(topic: Topic, shards: readonly number[]): Promise<void> | null;
+  /** Without a probe the result is false, and a shard may still refuse the message itself. */
+  refuses(topic: Topic): boolean;
+}
+
+/** Applies the store's admission to a message and its receivers. */
+export class StoreAdmission {
+  readonly unstored: UnstoredDelivery;
+  readonly #journal: Journal;
+  readonly #router: Router;
+  readonly #retained: RetainedStore;
+  readonly #levels: DurabilityLevels;
+  /** Null with a single shard. */
+  #peers: UnstoredPeers | null = null;
+
+  constructor(
+    { journal, router, retained, levels }: DispatcherDependencies,
+    hasBacklog: (group: SharedGroup) => boolean,
+  ) {
+    this.unstored = new UnstoredDelivery(hasBacklog);
+    this.#journal = journal;
+    this.#router = router;
+    this.#retained = retained;
+    this.#levels = levels;
+  }
+
+  /** Enables unstored messages for other shards. */
+  extend(peers: UnstoredPeers): void {
+    this.#peers = peers;
+  }
+
+  /** Call before a client's QoS 1 message, and wait for the result. A refused message then reaches no subscriber. */
+  probe(topic: Topic): Promise<void> | null {
+    if (this.#peers === null || this.#journal.admit("add") === "admitted" || !this.#levels.isDurable(topic))
+      return null;
+    if (this.#isSharedStoreFailing) return null;
+    const { remote } = this.#router.route(topic);
+    return remote === null || remote.persistent.length === 0 ? null : this.#peers.probe(topic, remote.persistent);
+  }
+
+  /** Returns true if the message needs a write that the store does not admit. */
+  refuses(publication: Publication, topic: Topic, whenFull: WhenFull): boolean {
+    const journal = this.#journal;
+    let bytes = journal.log === null ? 0 : admissionBytes(publication);
+    // Admitting a large message reserves disk space for it.
+    if (bytes >= largeBytes && !publication.retain && !this.#needsStore(publication, topic)) bytes = 0;
+    if (bytes > 0 && publication.qos > 0 && publication.durable) bytes += this.#broadcastBytes(topic);
+    if (journal.admit("add", bytes) === "admitted") return false;
+    if (publication === this.unstored.publication) return false;
+    // Other nodes may have subscribers that a partitioned node does not know of.
+    if (publication.qos > 0 && journal.state === "cut_off") return true;
+    if (whenFull === "take" && journal.admit("buffer") === "admitted") return false;
+    return this.#needsStore(publication, topic);
+  }
+
+  /** Estimates a broadcast's queue entries. Other shards cannot refuse it, and have about as many receivers. */
+  #broadcastBytes(topic: Topic): number {
+    const { direct, remote } = this.#router.route(topic);
+    const shards = remote === null ? 1 : 1 + remote.persistent.length;
+    if (direct.length * shards < broadcastReceivers) return 0;
+    // A sample, because visiting a million sessions would pause the shard. An odd step also samples alternating kinds.
+    const step = (direct.length >> 8) | 1;
+    let stored = 0;
+    for (let index = 0; index < direct.length; index += step) {
+      const { subscriber, qos } = direct[index] as Subscription;
+      if (qos > 0 && subscriber.persistent === true) stored += step;
+    }
+    return stored * shards * entryAdmissionBytes;
+  }
+
+  /**
+   * For a QoS 1 message that the store does not admit, returns the local sessions whose acknowledgements can replace
+   * the write. Returns null if the message takes the usual path, on which it may be refused.
+   */
+  unstoredReceiversOf(publication: Publication, topic: Topic): readonly Session[] | null {
+    return this.#journal.admit("add") === "admitted" ? null : this.#findUnstoredReceivers(publication, topic);
+  }
+
+  #findUnstoredReceivers(publication: Publication, topic: Topic): readonly Session[] | null {
+    if (this.#isSharedStoreFailing) return null;
+    if (publication.qos !== 1 || !this.#levels.isDurable(topic) || this.freesFullStore(publication)) return null;
+    if (publication.retain && !this.#fitsFullStore(publication)) return null;
+    const route = this.#router.route(topic);
+    const { remote } = route;
+    const isRemote = remote !== null && remote.persistent.length > 0;
+    if (isRemote && (this.#peers?.refuses(topic) !== false || publication.retain)) return null;
+    if (remote !== null && remote.groups.length > 0) return null;
+    const sessions = this.unstored.receiversOf(publication, route);
+    return sessions?.length === 0 && !isRemote ? null : sessions;
+  }
+
+  /**
+   * Without commits, a message would overtake its publisher's unwritten inbox entries, even from an earlier
+   * connection on another shard. A node also cannot tell whether other nodes have new subscribers.
+   */
+  get #isSharedStoreFailing(): boolean {
+    const isShared = this.#peers !== null || this.#journal.isReplicated === true;
+    return isShared && this.#journal.admit("replace") !== "admitted";
+  }
+
+  /** Returns true if the store is full and the message deletes a retained message. Such a message is never refused. */
+  freesFullStore(publication: Publication): boolean {
+    if (!publication.retain || !publication.isEmpty || !isDeleteOnly(this.#journal.state)) return false;
+    return this.#retained.get(publication.topic.name) !== null;
+  }
+
+  /** Returns true if the acknowledgement would have to wait for the store. */
+  #needsStore(publication: Publication, topic: Topic): boolean {
+    // In this order, because another admission would replace the journal's reason for the refusal.
+    if (this.#isQueuedInStore(publication, topic)) return true;
+    return publication.retain && publication.durable && !this.#fitsFullStore(publication);
+  }
+
+  #isQueuedInStore(publication: Publication, topic: Topic): boolean {
+    if (publication.qos === 0) return false;
+    const route = this.#router.route(topic);
+    const recorded = (entry: Subscription): boolean => {
+      const qos = Math.min(publication.qos, entryFor(publication.publisherId, entry)?.qos ?? 0);
+      return entry.subscriber.persistent === true && (qos === 2 || (qos === 1 && publication.durable));
+    };
+    if (!publication.durable) return route.direct.some(recorded);
+    const { remote } = route;
+    const otherShards = remote !== null && (remote.persistent.length > 0 || remote.groups.length > 0);
+    const mayRecord = (group: SharedGroup): boolean => group.crossShard !== null || group.members.some(recorded);
+    return otherShards || route.shared.some(mayRecord) || route.direct.some(recorded);
+  }
+
+  /** Returns true if a retained message does not make a full store larger, and its log record fits on the disk. */
+  #fitsFullStore(publication: Publication): boolean {
+    if (this.#journal.admit("replace", admissionBytes(publication)) !== "admitted") return false;
+    const { topic, keptBytes, isEmpty } = publication;
+    return isEmpty || keptBytes <= (this.#retained.get(topic.name)?.storedBytes ?? 0);
+  }
+}

@@ -1,0 +1,80 @@
+// Connects the placement of flows in a cluster to a shard. Loaded on demand.
+import { readdirSync } from "node:fs";
+import { withoutSystemEntries } from "../../../foundation/base/mod.ts";
+import type {
+  FlowAssignment,
+  FlowRunner,
+  FlowsDependencies,
+  PlacementDependencies,
+  SlotReport,
+} from "../../../processing/flow/mod.ts";
+import type { Shard } from "../shard.ts";
+
+/** The cluster node that runs a shard. */
+export interface ShardNode {
+  readonly name: string;
+  /** False if the shard's slot has failed over from another node. */
+  readonly isHome: boolean;
+}
+
+/** Opens the flows of the first slot. @param node null for a standalone broker whose data comes from a cluster */
+export async function coordinateFlows(
+  shard: Shard,
+  dependencies: FlowsDependencies,
+  node: ShardNode | null,
+): Promise<() => Promise<void>> {
+  const { FlowCoordinator } = await import("../../../processing/flow/mod.ts");
+  const { actions, mesh, journal } = shard;
+  const coordinator = new FlowCoordinator({
+    ...placementOf(shard, dependencies, node),
+    isFailedOver: node?.isHome === false,
+    slots: () => (mesh?.pendingShards() !== null ? null : node === null ? 1 : mesh.indexCount),
+    assign: (assignment) => actions.call("assignFlows", assignment),
+    committed: async () => journal.admit("add") === "admitted" && (await journal.attempted()),
+  });
+  actions.operations.flows = coordinator.flows;
+  return () => coordinator.stop();
+}
+
+/** Lets another slot run flows. The flow code is loaded with the first assigned flow. Returns the stop function. */
+export function acceptFlows(shard: Shard, dependencies: FlowsDependencies, node: ShardNode): () => Promise<void> {
+  let runner: Promise<FlowRunner> | null = null;
+  const open = async (): Promise<FlowRunner> => {
+    const opened = new (await import("../../../processing/flow/mod.ts")).FlowRunner(
+      placementOf(shard, dependencies, node),
+    );
+    shard.actions.operations.flows = opened.flows;
+    return opened;
+  };
+  shard.actions.operations.onFlowAssignment = async ({ folder }: FlowAssignment): Promise<SlotReport> => {
+    if (folder.flows.length > 0) runner ??= open();
+    const flows = (await runner)?.assign(folder) ?? { running: [], held: [] };
+    return { node: node.name, isHome: node.isHome, files: flowFilesIn(dependencies.directory), ...flows };
+  };
+  return async () => {
+    shard.actions.operations.onFlowAssignment = null;
+    await (await runner)?.stop();
+  };
+}
+
+function placementOf(shard: Shard, dependencies: FlowsDependencies, node: ShardNode | null): PlacementDependencies {
+  const { mesh, sessions, turn } = shard;
+  const claim = (clientId: string): Promise<boolean> =>
+    new Promise((resolve) => {
+      if (mesh === null || sessions.local.has(clientId)) return resolve(true);
+      turn.begin();
+      const client = { clientId, cleanStart: false, isPersistent: true, isAssigned: false };
+      mesh.claim(client, (outcome) => resolve(outcome === "granted"));
+    });
+  return { ...dependencies, node: node?.name ?? "", claim };
+}
+
+function flowFilesIn(directory: string | null): readonly string[] {
+  try {
+    const names = directory === null ? [] : withoutSystemEntries(readdirSync(directory));
+    return names.flatMap((name) => /^(.+)\.ya?ml$/.exec(name)?.[1] ?? []);
+  } catch {
+    // A node that cannot read its flows directory gets no flows.
+    return [];
+  }
+}

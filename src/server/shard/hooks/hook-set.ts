@@ -1,0 +1,204 @@
+import {
+  AkasaError,
+  type Clock,
+  FaultLogger,
+  type Logger,
+  pollFiles,
+  randomToken,
+  Semaphore,
+  type Timer,
+} from "../../../foundation/base/mod.ts";
+import { type Config, type HookReference, ruleFilesIn, ruleReferenceOf } from "../../../foundation/config/mod.ts";
+import {
+  checkHooks,
+  type HookLimits,
+  type HookModule,
+  type HookPointName,
+  type HookRunner,
+  type HookDefinitions,
+  type HookSwitch,
+  hookSwitches,
+  type ModelLoading,
+  replaceHooks,
+  startHooks,
+  stopHooks,
+  updateHooks,
+} from "../../../mqtt/hooks/mod.ts";
+import { type LoadedPlugin, pluginLoader, type PluginUse } from "../../plugins/mod.ts";
+
+/** Returns the limits for asynchronous hooks. */
+export function hookLimitsOf({ hook }: Config): HookLimits {
+  return {
+    timeoutMilliseconds: hook.timeout_seconds * 1000,
+    timeoutVerdict: hook.timeout_verdict,
+    parkedMax: hook.max_parked_packets,
+  };
+}
+
+/** Returns the hook points that the `hook.enable_*` keys of the Rust original disable. */
+export function disabledPoints({ hook }: Config): ReadonlySet<HookPointName> {
+  const names = Object.keys(hookSwitches) as HookSwitch[];
+  return new Set(names.filter((name) => !hook[name]).flatMap((name) => [...hookSwitches[name]]));
+}
+
+/** Loads hook modules from scratch. A broker without any does not load the loader and the built-in hooks. */
+export async function loadModules(
+  references: readonly HookReference[],
+  models?: ModelLoading,
+): Promise<readonly HookModule[]> {
+  if (references.length === 0) return [];
+  const { loadHookModules } = await import("../../../processing/builtins/mod.ts");
+  return loadHookModules(references, randomToken(), models);
+}
+
+/** Loads plugins, and registers their sinks on this thread. */
+export async function openPlugins(
+  references: readonly HookReference[],
+  own: readonly PluginUse[] = [],
+): Promise<readonly LoadedPlugin[]> {
+  if (references.length + own.length === 0) return [];
+  const { loadPlugins, registerSinks } = await pluginLoader();
+  const plugins = await loadPlugins(references, own);
+  await registerSinks(plugins);
+  return plugins;
+}
+
+/** Creates the hooks of plugins. Without a runner, their counts are discarded. */
+export async function pluginHooks(plugins: readonly LoadedPlugin[], runner?: HookRunner): Promise<HookModule[]> {
+  return plugins.length === 0 ? [] : (await pluginLoader()).hooksOf(plugins, runner?.statistics.counters ?? {});
+}
+
+/** An invalid rule prevents the start, because the broker would otherwise accept messages that the rule refuses. */
+async function loadRules(directory: string | null): Promise<ReadonlyMap<string, HookModule>> {
+  const files = ruleFilesIn(directory);
+  const modules = await loadModules(files.map(ruleReferenceOf), "background");
+  return new Map(modules.map((module, index) => [files[index]?.path ?? "", module]));
+}
+
+/** The hooks of one shard: the configured modules, the rules in `rules_dir`, and the embedding application's hooks. */
+export class HookSet {
+  readonly #runner: HookRunner;
+  #own: readonly HookModule[];
+  readonly #logger: Logger;
+  readonly #onLoaded: () => void;
+  #references: readonly HookReference[] = [];
+  #plugins: readonly HookReference[] = [];
+  #configured: readonly HookModule[] = [];
+  #rulesDirectory: string | null = null;
+  /** The rules in the directory, by path. Each rule watches its own file for changes. */
+  #rules: ReadonlyMap<string, HookModule> = new Map();
+  /** The errors of the latest scan of the directory, so that each is logged once. */
+  #ruleProblems: ReadonlySet<string> = new Set();
+  #timer: Timer | null = null;
+  /** Serializes reloads. */
+  readonly #reloads = new Semaphore(1);
+
+  /** @param onLoaded called when new modules are in use */
+  constructor(
+    runner: HookRunner,
+    own: HookDefinitions | readonly HookDefinitions[] | undefined,
+    logger: Logger,
+    onLoaded: () => void,
+  ) {
+    this.#onLoaded = onLoaded;
+    this.#runner = runner;
+    this.#logger = logger;
+    const given = own === undefined ? [] : [own].flat();
+    this.#own = given.map((hooks, index) => ({
+      name: hooks.name ?? `embedded #${index + 1}`,
+      hooks: checkHooks(hooks),
+    }));
+  }
+
+  async start(
+    { hooks, rules_dir }: Pick<Config, "hooks" | "rules_dir">,
+    clock: Clock,
+    plugins: readonly LoadedPlugin[] = [],
+  ): Promise<void> {
+    this.#references = hooks;
+    this.#plugins = plugins.flatMap(({ reference }) => reference ?? []);
+    const { own = [], listed = [] } = Object.groupBy(plugins, ({ reference }) => (reference ? "listed" : "own"));
+    const ofPlugins = await pluginHooks(listed, this.#runner);
+    this.#configured = [...(await loadModules(hooks, "background")), ...ofPlugins];
+    this.#own = [...(await pluginHooks(own, this.#runner)), ...this.#own];
+    this.#rules = await loadRules(rules_dir);
+    const modules = [...this.#configured, ...this.#rules.values(), ...this.#own];
+    this.#warnOfSwitches(modules);
+    await startHooks(this.#runner, modules);
+    this.#rulesDirectory = rules_dir;
+    if (rules_dir !== null) this.#timer = pollFiles(clock, () => this.scanRules());
+    this.#onLoaded();
+  }
+
+  /** Starts the rules that were added to `rules_dir`, and stops the rules that were removed. Logs invalid files. */
+  scanRules(): Promise<void> {
+    if (this.#rulesDirectory === null) return Promise.resolve();
+    return this.#reloads.run(async () => {
+      const problems = new Set<string>();
+      const onError = (error: unknown): void => void problems.add(error instanceof Error ? error.message : "unknown");
+      await this.#scanRules(onError).catch(onError);
+      for (const problem of [...problems].filter((each) => !this.#ruleProblems.has(each))) {
+        this.#logger.error("cannot load a rule from rules_dir; the rule is not active", { problem });
+      }
+      this.#ruleProblems = problems;
+      FaultLogger.report(this.#logger, this, problems.size > 0 ? [{ kind: "reloadFailed", subject: "rule file" }] : []);
+    });
+  }
+
+  async #scanRules(onError: (error: AkasaError) => void): Promise<void> {
+    if (this.#rulesDirectory === null) return;
+    const rules = new Map<string, HookModule>();
+    for (const file of ruleFilesIn(this.#rulesDirectory)) {
+      try {
+        const known = this.#rules.get(file.path);
+        for (const rule of known === undefined ? await loadModules([ruleReferenceOf(file)]) : [known]) {
+          rules.set(file.path, rule);
+        }
+      } catch (error) {
+        if (!(error instanceof AkasaError)) throw error;
+        onError(error);
+      }
+    }
+    if (rules.size === this.#rules.size && [...rules.keys()].every((path) => this.#rules.has(path))) return;
+    await updateHooks(this.#runner, [...this.#configured, ...rules.values(), ...this.#own]);
+    this.#rules = rules;
+    this.#warnOfSwitches([...rules.values()]);
+    this.#onLoaded();
+  }
+
+  /** Reloads the modules. The embedding application's hooks cannot be reloaded and stay in place. */
+  reload(
+    references: readonly HookReference[] = this.#references,
+    plugins: readonly HookReference[] = this.#plugins,
+  ): Promise<void> {
+    return this.#reloads.run(() => this.#reload(references, plugins));
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel();
+    this.#rulesDirectory = null;
+    await this.#reloads.run(() => stopHooks(this.#runner));
+  }
+
+  /** Configuration files of the Rust original disable hook points, which would silently ignore added hooks. */
+  #warnOfSwitches(modules: readonly HookModule[]): void {
+    for (const { name, hooks } of modules) {
+      const off = [...this.#runner.disabled].filter((point) => hooks[point] !== undefined);
+      if (off.length > 0) {
+        this.#logger.warn("hooks are not called: hook.enable_* is false", { module: name, points: off.join(", ") });
+      }
+    }
+  }
+
+  async #reload(references: readonly HookReference[], plugins: readonly HookReference[]): Promise<void> {
+    const loaded = plugins.length === 0 ? [] : await (await pluginLoader()).loadPlugins(plugins);
+    const modules = [...(await loadModules(references)), ...(await pluginHooks(loaded, this.#runner))];
+    await replaceHooks(this.#runner, modules, [...this.#rules.values(), ...this.#own]);
+    this.#references = references;
+    this.#plugins = plugins;
+    this.#configured = modules;
+    this.#warnOfSwitches(modules);
+    this.#onLoaded();
+    if (modules.length > 0) this.#logger.info("hooks loaded", { modules: modules.map(({ name }) => name).join(", ") });
+  }
+}

@@ -1,0 +1,42 @@
+import { type RuleAuthorizerOptions, ruleOptionsOf } from "../../../security/authorization/mod.ts";
+import {
+  type AuthenticatorConfig,
+  type ClientListener,
+  clientListeners,
+  type Config,
+  namedAuthenticators,
+} from "../../../foundation/config/mod.ts";
+
+/** Returns the options for the top-level access rules. */
+export function brokerRuleOptions(config: Config): RuleAuthorizerOptions {
+  const listeners = clientListeners(config.listeners).filter(({ settings }) => settings.acl === null);
+  return { ...ruleOptionsOf(config.acl), overriddenBy: ruleSuppliersOf(config, listeners) };
+}
+
+/** Returns the options for a listener's own access rules, or null if it has none. */
+export function listenerRuleOptions(config: Config, listener: ClientListener): RuleAuthorizerOptions | null {
+  const { acl } = listener.settings;
+  return acl === null ? null : { ...ruleOptionsOf(acl), overriddenBy: ruleSuppliersOf(config, [listener]) };
+}
+
+/** Returns the names of the listeners' authenticators that can give a client access rights. */
+export function ruleSuppliersOf(config: Config, listeners: readonly ClientListener[]): string[] {
+  const isUsed = (name: string): boolean =>
+    listeners.some(({ settings: { authenticators } }) => authenticators.length === 0 || authenticators.includes(name));
+  return namedAuthenticators(config)
+    .filter(({ name, from }) => typeof from === "object" && suppliesRules(from) && isUsed(name))
+    .map(({ name }) => name);
+}
+
+function suppliesRules({ jwt, http, go_auth_http: service, postgresql, mysql, sqlite }: AuthenticatorConfig): boolean {
+  const database = postgresql ?? mysql ?? sqlite;
+  return (
+    (jwt ??
+      http ??
+      database?.acl_query ??
+      database?.superuser_query ??
+      service?.acl_url ??
+      service?.superuser_url ??
+      null) !== null
+  );
+}
