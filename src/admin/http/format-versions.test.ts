@@ -11,6 +11,7 @@ const formatsByVersion: Readonly<Record<string, typeof formatVersions>> = {
   "0.4.0": { storage: 4, wire: 5 },
   "0.5.0": { storage: 5, wire: 5 },
   "0.6.0": { storage: 5, wire: 5 },
+  "0.7.0": { storage: 5, wire: 5 },
 };
 
 test("the version of Akasa determines its storage format and wire format", () => {
