@@ -1,7 +1,7 @@
 // Runs older releases, taken from the repository's history, on data that today's broker has written.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { akasaMain } from "../../kit/akasa-main.ts";
@@ -13,15 +13,16 @@ import { recordingMachine } from "./released-data/recording-machine.ts";
 import { releases } from "./released-data/recordings.ts";
 import { Site } from "./released-data/site.ts";
 
-const previous = releases.at(-1) ?? assert.fail("there is no release");
-
 /** The last release with an earlier format. */
 const beforeFormat = "cb751d19";
 
 /** These releases have the same files as today's store, so only the format number stops them. */
 const sameEngine = releases.slice(releases.indexOf("4927181d"), releases.indexOf(beforeFormat) + 1);
 
-const missing = [...sameEngine, previous].find(
+/** The releases that open today's data directory. */
+const sameFormat = releases.slice(releases.indexOf(beforeFormat) + 1);
+
+const missing = [...sameEngine, ...sameFormat].find(
   (commit) => spawnSync("git", ["cat-file", "-e", commit], { cwd: import.meta.dirname }).status !== 0,
 );
 const skip = missing !== undefined && `the git history does not contain commit ${missing}`;
@@ -33,11 +34,10 @@ function documentedCommands(): string[] {
 }
 
 describe("after today's broker has written data", { skip }, () => {
-  const features = featuresOf(previous);
+  const features = featuresOf(beforeFormat);
   const resources = new AsyncDisposableStack();
   const mains = new Map<string, string>();
   let folder: string;
-  let copy: string;
 
   /** Runs a shell command in which `akasa` is the given release, or today's version. */
   function shell(command: string, release = "today"): { status: number | null; stderr: string } {
@@ -51,8 +51,6 @@ describe("after today's broker has written data", { skip }, () => {
     for (const release of sameEngine) mains.set(release, mainOfRelease(release));
     folder = temporaryFolder("rollback");
     await recordSite(folder, akasaMain, { features, shards: 1, signal: "SIGTERM" });
-    copy = temporaryFolder("rollback");
-    cpSync(folder, copy, { recursive: true });
     renameSync(join(folder, "data"), join(folder, "akasa-data"));
   });
 
@@ -74,16 +72,21 @@ describe("after today's broker has written data", { skip }, () => {
     });
   }
 
-  describe(`and ${previous} has opened the same directory`, () => {
-    let site: Site;
+  for (const release of sameFormat) {
+    describe(`and ${release} has opened the same directory`, () => {
+      const known = featuresOf(release);
+      let site: Site;
 
-    before(async () => {
-      site = resources.use(await Site.open(copy, { features, shards: 1, isRecording: false }));
-      await site.start(mainOfRelease(previous), await recordingMachine(join(copy, "data")));
+      before(async () => {
+        const written = temporaryFolder("rollback");
+        await recordSite(written, akasaMain, { features: known, shards: 1, signal: "SIGTERM" });
+        site = resources.use(await Site.open(written, { features: known, shards: 1, isRecording: false }));
+        await site.start(mainOfRelease(release), await recordingMachine(join(written, "data")));
+      });
+
+      for (const feature of known) it(feature.name, () => feature.verify(site));
     });
-
-    for (const feature of features) it(feature.name, () => feature.verify(site));
-  });
+  }
 
   describe(`and the documented commands have rolled back to ${beforeFormat}`, () => {
     let site: Site;

@@ -94,4 +94,44 @@ const streamPosition: Feature = {
   verify: (site) => expectPosted(site, "/audit", ["waiting"]),
 };
 
-export const flowFeatures: readonly Feature[] = [webhook, outgoingBridge, incomingBridge, streamPosition];
+const windows: Feature = {
+  name: "a flow continues the window of each topic, and still recognizes a duplicate",
+  since: "beddbc68",
+  needsApi: true,
+  flowFiles: () => ({
+    "trend.yaml": {
+      from: ["trend/+"],
+      steps: [
+        { decode: "json" },
+        { window: { length: 3, id: "payload", max_idle_seconds: 100 * 365 * 86_400 } },
+        { select: { all: "window" } },
+      ],
+      to: { topic: "'trends'" },
+    },
+  }),
+  async firstRun(site) {
+    await publish(site, "trend/a", ["1"]);
+    await publish(site, "trend/b", ["10", "20"]);
+  },
+  async lastRun(site) {
+    const client = await site.connect("trends");
+    await client.subscribe("trends", { qos: 0 });
+    await publish(site, "trend/a", ["2", "3"]);
+    await client.receive();
+    await eventually(async () => {
+      const { items } = JSON.parse(await site.api("GET", "/flows")) as {
+        items: { name: string; queuedMessages: number }[];
+      };
+      assert.equal(items.find(({ name }) => name === "trend")?.queuedMessages, 0);
+    });
+  },
+  async verify(site) {
+    const client = await site.connect("trends");
+    await client.subscribe("trends", { qos: 1 });
+    await publish(site, "trend/a", ["3", "4"]);
+    await publish(site, "trend/b", ["30"]);
+    assert.deepEqual(textsOf(await receive(client, 2)), ['{"all":[2,3,4]}', '{"all":[10,20,30]}']);
+  },
+};
+
+export const flowFeatures: readonly Feature[] = [webhook, outgoingBridge, incomingBridge, streamPosition, windows];
