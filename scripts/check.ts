@@ -20,12 +20,12 @@ interface Outcome {
 const root = join(import.meta.dirname, "..");
 const bin = join(root, "node_modules/.bin");
 
-/** Skipped if `npm test`, which includes the same tests, runs next. */
-const unitTests: Step = { name: "unit tests, house rules", command: [process.execPath, "scripts/test.ts", "unit"] };
+/** Skipped if `npm test`, which has the same tests, runs next. */
+const quickTests: Step = { name: "quick tests, house rules", command: [process.execPath, "scripts/test.ts"] };
 
 // Start the slowest step first, so that it overlaps with the others.
 const steps: readonly Step[] = [
-  ...(process.argv.includes("--without-tests") ? [] : [unitTests]),
+  ...(process.argv.includes("--without-tests") ? [] : [quickTests]),
   { name: "lint", command: [join(bin, "oxlint"), "--max-warnings=0"] },
   { name: "types", command: [join(bin, "tsc"), "-p", "."] },
   { name: "types of the dashboard", command: [join(bin, "tsc"), "-p", "dashboard"] },

@@ -3,31 +3,6 @@ import { join, matchesGlob } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** System tests that are quick, need no server other than Akasa, and change nothing outside temporary folders. */
-const coreSystemTests = [
-  "access-after-restart",
-  "access-rules",
-  "archive-commands",
-  "client-commands",
-  "command-line",
-  "delayed-messages",
-  "durable-restart",
-  "embedded-durability",
-  "hostile-packets",
-  "listeners",
-  "mosquitto-clients",
-  "mqttjs-*",
-  "paho",
-  "queues",
-  "released-data",
-  "reload-config",
-  "start-cost",
-  "stopping",
-  "streams",
-  "system-entries",
-  "websocket",
-];
-
 /** The file patterns of each group. A file belongs to the last group that matches it. */
 export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   unit: [
@@ -70,13 +45,12 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   ],
   conformance: ["test/conformance/**/*.test.ts"],
   system: ["test/system/**/*.test.ts"],
-  core: [`test/system/*/{${coreSystemTests.join(",")}}.test.ts`],
   sim: ["test/sim/**/*.test.ts"],
-  // Runs only when it is named: it installs Home Assistant, Node-RED and Java clients.
+  // Installs Home Assistant, Node-RED and Java clients.
   clients: ["test/clients/**/*.test.ts"],
-  // Runs only when it is named: it builds and installs the packages of `npm run release`, which takes minutes.
+  // Builds and installs the packages of `npm run release`, which takes minutes.
   release: ["test/release/**/*.test.ts"],
-  // Runs for a version tag: these tests need a container engine, or take minutes each.
+  // These tests need a container engine, or take minutes each.
   "release-extended": ["test/release/extended/*.test.ts"],
 };
 
@@ -87,17 +61,10 @@ export type TestGroup =
   | "servers"
   | "conformance"
   | "system"
-  | "core"
   | "sim"
   | "clients"
   | "release"
   | "release-extended";
-
-/** The groups of `npm test`. */
-export const quickGroups: readonly TestGroup[] = ["unit", "conformance", "core"];
-
-/** The groups that `npm run test:all` adds. */
-export const extendedGroups: readonly TestGroup[] = ["system", "servers", "slow", "sim"];
 
 export function isTestGroup(name: string): name is TestGroup {
   return Object.hasOwn(testGroups, name);

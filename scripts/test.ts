@@ -9,20 +9,24 @@ import { buildDashboard } from "./build-dashboard.ts";
 import { isBuildCurrent } from "./current-build.ts";
 import { provideDebianPrograms } from "./debian-programs.ts";
 import { provideNativeTransport } from "./native-transport.ts";
+import { areas, isInArea } from "./runner/areas.ts";
 import { recordResults, saveDurations } from "./runner/durations.ts";
 import { environmentOf, type Job, labelsOf } from "./runner/job.ts";
-import { jobsOfPart, type Part, parts } from "./runner/parts.ts";
+import { jobsOfPart, parts } from "./runner/parts.ts";
 import { Report } from "./runner/report.ts";
 import { runJobs } from "./runner/run-jobs.ts";
 import { testJobs, type TestOptions } from "./runner/test-jobs.ts";
-import { groupOf, isTestGroup, quickGroups, testFilesOf, testGroups } from "./test-groups.ts";
+import { type Check, tierOf, tiers } from "./runner/tiers.ts";
+import { groupOf, isTestGroup, testFilesOf, testGroups } from "./test-groups.ts";
 
-const usage = `npm test -- [options] [group or file...]
+const usage = `npm test -- [options] [area, group or file...]
 
-Groups: ${Object.keys(testGroups).join(", ")}. Default: ${quickGroups.join(", ")}.
-  --all             installs missing Debian packages (as root), runs all groups but clients and release, repeats tests
-                    with other listeners and transports, with two shards and on a cluster; the same as npm run test:all
-  --part NAME       runs a part of .ci/run; repeatable: ${parts.join(", ")}
+Without arguments, runs the quick tier. An area, a group or a file runs in whichever tier its tests are.
+Areas: ${Object.keys(areas).join(", ")}.
+Groups: ${Object.keys(testGroups).join(", ")}.
+  --tier NAME       runs the tests up to this tier: ${tiers.join(", ")}; the last two install Debian packages (as root)
+  --part NAME       runs a part of .ci/run, by default up to the tier ci; repeatable: ${parts.join(", ")}
+  --times           ends with tables of the most expensive files and sections
   --list            prints one line per process instead of running the tests
   --watch           runs a test file again when it, or a file that it imports, changes
   --name REGEX      runs only tests whose name matches
@@ -41,17 +45,26 @@ function namedJobs(names: readonly string[], options: TestOptions): Job[] {
   const files = names.flatMap((name) => {
     if (isTestGroup(name)) return testFilesOf(name);
     if (name.endsWith(".test.ts")) return [relative(root, resolve(root, name))];
-    throw new Error(`${name} is neither a group of tests nor a test file\n\n${usage}`);
+    throw new Error(`${name} is not an area, a group or a test file\n\n${usage}`);
   });
   return [...Map.groupBy(new Set(files), groupOf)].flatMap(([group = "other", members]) =>
     testJobs(group, members, options),
   );
 }
 
-function parsePart(name: string): Part {
-  const part = parts.find((known) => known === name);
-  if (part === undefined) throw new Error(`${name} is not a part\n\n${usage}`);
-  return part;
+function parseChoice<Name extends string>(name: string, choices: readonly Name[]): Name {
+  const choice = choices.find((known) => known === name);
+  if (choice === undefined) throw new Error(`${name} is not one of ${choices.join(", ")}`);
+  return choice;
+}
+
+/** Returns the filter for the parts. Areas run in all tiers, unless a tier is named. */
+function selection(tier: string | undefined, chosenAreas: readonly string[]): (check: Check) => boolean {
+  const last = tiers.indexOf(parseChoice(tier ?? (chosenAreas.length > 0 ? "full" : "ci"), tiers));
+  return (check) => {
+    if (tiers.indexOf(tierOf(check)) > last) return false;
+    return chosenAreas.length === 0 || chosenAreas.some((area) => isInArea(check.file, area));
+  };
 }
 
 function build(): void {
@@ -71,7 +84,8 @@ async function main(): Promise<boolean> {
       "upgrade-from": { type: "string" },
       transport: { type: "string" },
       part: { type: "string", multiple: true, default: [] },
-      all: { type: "boolean", default: false },
+      tier: { type: "string" },
+      times: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
       watch: { type: "boolean", default: false },
       "save-durations": { type: "boolean", default: false },
@@ -89,14 +103,15 @@ async function main(): Promise<boolean> {
   const { listener, shards, transport, nodes, name: namePattern } = values;
   if (values["upgrade-from"] !== undefined && !(Number(nodes) > 1)) throw new Error("--upgrade-from needs --nodes");
   const options = { variant: { listener, shards, transport, nodes }, namePattern };
-  const chosen = values.part.map(parsePart);
-  if (chosen.length === 0 && positionals.length === 0) {
-    chosen.push("quick");
-    if (values.all) chosen.push("system", "cluster");
-    if (values.all && (listener ?? shards ?? transport) === undefined) chosen.push("variants");
-  }
+  const chosenAreas = positionals.filter((name) => Object.hasOwn(areas, name));
+  const names = positionals.filter((name) => !chosenAreas.includes(name));
+  if (names.length > 0 && values.tier !== undefined) throw new Error("--tier does not apply to groups and files");
+  const includes = selection(values.tier, chosenAreas);
+  const chosen = values.part.map((name) => parseChoice(name, parts));
+  if (chosen.length === 0 && (values.tier !== undefined || chosenAreas.length > 0)) chosen.push(...parts);
+  if (chosen.length === 0 && names.length === 0) chosen.push("quick");
   provideNativeTransport();
-  if (values.all && !values.list) {
+  if ((values.tier ?? "quick") !== "quick" && !values.list) {
     provideDebianPrograms();
     if (!isBuildCurrent()) build();
   }
@@ -104,9 +119,9 @@ async function main(): Promise<boolean> {
   // Hundreds of processes load the same sources, so they share a compile cache.
   process.env["NODE_COMPILE_CACHE"] ??= join(root, "node_modules/.cache/compiled");
   const report = new Report();
-  const jobs = namedJobs(positionals, options);
+  const jobs = namedJobs(names, options);
   for (const part of new Set(chosen))
-    jobs.push(...(await jobsOfPart(part, { ...options, report, env: { ...process.env } })));
+    jobs.push(...(await jobsOfPart(part, { ...options, report, includes, env: { ...process.env } })));
   if (values.list) {
     for (const job of jobs) process.stdout.write(`${job.section}: ${labelsOf(job).join(", ")}\n`);
     return true;
@@ -117,6 +132,7 @@ async function main(): Promise<boolean> {
   if (nodes === undefined) await runJobs(jobs, root, report);
   else await runOnNodes(Number(nodes), jobs, report, values["upgrade-from"]);
   if (namePattern === undefined) recordResults(report.results);
+  if (values.times) report.writeTimes();
   return report.finish();
 }
 

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [check, quick, system, cluster, variants, stress, compare, release]
+        part: [check, quick, system, cluster, variants, stress, compare, release clients deployments]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The tests install Debian 12 packages as root. The privileges are for network namespaces, tmpfs and io_uring.

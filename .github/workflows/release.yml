@@ -1,4 +1,4 @@
-# Builds the packages for a version tag, tests those files, and attaches them to a draft release.
+# Runs all tests for a version tag, builds the packages, tests those files, and attaches them to a draft release.
 name: Release
 
 on:
@@ -10,6 +10,9 @@ permissions:
   contents: read
 
 jobs:
+  full:
+    uses: ./.github/workflows/full.yml
+
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 90
@@ -66,7 +69,7 @@ jobs:
           TEST_CHECK_SKIPS: ${{ matrix.group == 'release' && '1' || '0' }}
 
   draft:
-    needs: test
+    needs: [full, test]
     if: github.ref_type == 'tag'
     runs-on: ubuntu-latest
     permissions:

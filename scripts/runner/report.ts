@@ -16,7 +16,7 @@ export interface Result extends Cost {
   readonly skipped: number;
 }
 
-/** Prints one line per file and each failure in full. Ends with the times, the failures, the skips and the totals. */
+/** Prints one line per file and each failure in full. Ends with the failures, the skips and the totals. */
 export class Report {
   readonly write: (text: string) => void;
   readonly results: Result[] = [];
@@ -55,20 +55,23 @@ export class Report {
     this.#failures.push(line);
   }
 
+  /** Prints the most expensive files, and the sums of the sections. */
+  writeTimes(): void {
+    const { results } = this;
+    const costliest = results.toSorted((a, b) => b.cpuSeconds - a.cpuSeconds).slice(0, costliestCount);
+    this.#writeTable(
+      "file",
+      costliest.map((result) => [result.label, [result]]),
+    );
+    this.#writeTable("section (sums over its files)", [
+      ...Map.groupBy(results, ({ section }) => section),
+      ["total", results],
+    ]);
+  }
+
   /** Prints the summary, with the totals in the format of node:test. Returns true if the run passed. */
   finish(): boolean {
     const { results } = this;
-    if (results.length > costliestCount) {
-      const costliest = results.toSorted((a, b) => b.cpuSeconds - a.cpuSeconds).slice(0, costliestCount);
-      this.#writeTimes(
-        "file",
-        costliest.map((result) => [result.label, [result]]),
-      );
-      this.#writeTimes("section (sums over its files)", [
-        ...Map.groupBy(results, ({ section }) => section),
-        ["total", results],
-      ]);
-    }
     if (this.#failures.length > 0) this.write(`\nfailed:\n${this.#failures.join("")}\n`);
     for (const [reason, count] of this.#skipped) this.write(`﹣ skipped ${count}: ${reason}\n`);
     const [tests, failed, skipped] = [sum(results, "tests"), sum(results, "failed"), sum(results, "skipped")];
@@ -77,7 +80,7 @@ export class Report {
     return this.#failures.length === 0;
   }
 
-  #writeTimes(heading: string, rows: readonly (readonly [string, readonly Result[]])[]): void {
+  #writeTable(heading: string, rows: readonly (readonly [string, readonly Result[]])[]): void {
     this.write(`\n  wall s   CPU s  ${heading}\n`);
     for (const [name, results] of rows) {
       const seconds = [sum(results, "wallSeconds"), sum(results, "cpuSeconds")];

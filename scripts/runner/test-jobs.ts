@@ -6,7 +6,7 @@ import { type Lock, type TestJob, type Variant, withOptions } from "./job.ts";
 const root = join(import.meta.dirname, "../..");
 
 /** The most files of each group that share a process, which saves loading and compiling the broker for each file. */
-const sharingFilesMax: Readonly<Record<string, number>> = { unit: 40, conformance: 50, core: 8, slow: 8, system: 10 };
+const sharingFilesMax: Readonly<Record<string, number>> = { unit: 40, conformance: 50, slow: 8, system: 10 };
 
 /** A file gets its own process if its text matches one of these patterns. */
 const needsOwnProcess = [

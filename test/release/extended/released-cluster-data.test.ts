@@ -1,5 +1,5 @@
 // Runs a cluster of the last release from the repository's history, and starts this release on its data and its etcd.
-// Not part of `npm run test:all`: a defect of the old release must not fail the checks of a change.
+// Only in the full tier: a defect of the old release must not fail the checks of a change.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
