@@ -547,6 +547,15 @@ groups:
         annotations:
           summary: The memory budget is almost used up.
           description: Add memory, or delete sessions or retained messages. `akasa clients` shows long queues.
+      - alert: AkasaClientsAwaitMemory
+        expr: akasa_problems{problem="clientsAwaitMemory"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: clientsAwaitMemory
+        annotations:
+          summary: Clients wait for memory to receive their queued messages.
+          description: They continue when slower clients have finished. If this lasts, add memory, or send smaller messages.
       - alert: AkasaClientIdConflict
         expr: akasa_problems{problem="clientIdConflict"} > 0
         for: 10m

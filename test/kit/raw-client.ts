@@ -265,6 +265,11 @@ export class RawClient {
     this.#stream.pause();
   }
 
+  /** Takes at most this many bytes while reading is paused. */
+  readSome(bytes: number): void {
+    this.#stream.read(Math.min(bytes, this.#stream.readableLength));
+  }
+
   resumeReading(): void {
     this.#stream.resume();
   }

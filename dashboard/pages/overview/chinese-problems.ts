@@ -146,6 +146,10 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   ruleFailing: ["规则执行失败。", "默认情况下，相关消息会被拒绝。`akasa rules` 会显示最近的错误以及需要提高的限制。"],
   hookErrors: ["钩子出错。", "首个错误见日志。请修正钩子，然后运行 `akasa reload`。"],
   eventLoopLate: ["事件循环延迟超过 100 毫秒。", "请用 `akasa top` 查找发送过快的客户端，检查耗时的钩子，或增加分片。"],
+  clientsAwaitMemory: [
+    "客户端正在等待内存，以接收排队的消息。",
+    "较慢的客户端接收完毕后即可继续。如果持续出现，请增加内存或发送较小的消息。",
+  ],
   memoryBudgetLow: ["内存预算即将用尽。", "请增加内存，或删除会话和保留消息。`akasa clients` 会显示较长的队列。"],
   clientIdConflict: ["多台设备使用同一个客户端标识符。", "它们会互相挤下线。请为每台设备分配独立的标识符。"],
   connectionsRefused: ["有连接被拒绝。", "`akasa clients --refused` 会列出客户端和原因。"],

@@ -21,6 +21,7 @@ type Name =
   | "pluginProblem"
   | "eventLoopLate"
   | "memoryBudgetLow"
+  | "clientsAwaitMemory"
   | "clientIdConflict"
   | "connectionsRefused";
 
@@ -116,6 +117,17 @@ export const brokerProblems: ProblemRows<Name> = {
     remedy: "Add memory, or delete sessions or retained messages. `akasa clients` shows long queues.",
     // Sessions and retained messages are refused just below their threshold.
     find: ({ shards }) => when(shards.some(({ budgetUsage = 0 }) => budgetUsage * 100 > MemoryUse.state - 5)),
+  },
+  clientsAwaitMemory: {
+    severity: "warning",
+    summary: "Clients wait for memory to receive their queued messages.",
+    remedy: "They continue when slower clients have finished. If this lasts, add memory, or send smaller messages.",
+    alert: { forMinutes: 5 },
+    find: ({ shards }) =>
+      when(
+        shards.some(({ waitingReaders = 0 }) => waitingReaders > 0),
+        { warning: "clients wait for memory to receive their queued messages" },
+      ),
   },
   clientIdConflict: {
     severity: "warning",

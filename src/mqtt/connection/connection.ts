@@ -6,6 +6,7 @@ import { PacketType, type ProtocolVersion, type Qos, ReasonCode } from "../../fo
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import {
   type ClientWriter,
+  type OutputUsage,
   PublishFlag,
   type Qos0Admission,
   SendResult,
@@ -202,6 +203,13 @@ export class Connection implements ChannelOwner, ClientWriter {
   /** Bytes that wait to be sent. */
   get outputBytes(): number {
     return this.channel.waitingBytes + this.channel.outBytes + (this.#session?.waitingBytes ?? 0);
+  }
+
+  get output(): OutputUsage {
+    const { waitingBytes, outBytes, large } = this.channel;
+    const referencedBytes = large?.sharedBytes ?? 0;
+    const written = this.messagesOut + this.bytesOut - waitingBytes - outBytes;
+    return { copiedBytes: this.outputBytes - referencedBytes, referencedBytes, written };
   }
 
   closeStalled(): void {

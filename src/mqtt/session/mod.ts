@@ -18,6 +18,7 @@ export type { Arrival } from "./queue/newest-values.ts";
 export { OutState } from "./queue/outbox.ts";
 export {
   type ClientWriter,
+  type OutputUsage,
   PublishFlag,
   type Qos0Admission,
   SendResult,

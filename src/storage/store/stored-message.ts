@@ -30,6 +30,8 @@ export interface QueueRequest {
   readonly messagesMax: number;
   /** Reading stops after this many bytes, but returns at least one message. */
   readonly bytesMax: number;
+  /** The shared bodies that the caller has in memory. The result omits them: see `StoredPage.shareBodies`. */
+  readonly knownBodies?: readonly number[];
 }
 
 /** Totals of a session's stored queue. */

@@ -1,10 +1,15 @@
-import { LastTopic, type MessageReadOptions } from "./events/message-bytes.ts";
+import { numberAt } from "./events/big-endian.ts";
+import { bodyLayout, eventHead, EventType, queuedLayout } from "./events/event-type.ts";
+import { LastTopic, type MessageReadOptions, readMessage } from "./events/message-bytes.ts";
 import { readEntry } from "./events/queue-entry.ts";
-import type { PackedValues } from "./packed-values.ts";
+import { joinBytes, type PackedValues, packValues, unpackValues } from "./packed-values.ts";
 import type { StoredMessage } from "./stored-message.ts";
 
 /** Memory overhead of a decoded message, including garbage that awaits collection. */
 const messageOverhead = 2000;
+
+/** Sharing a smaller body saves less than its message costs anyway. */
+const sharedBytesMin = messageOverhead;
 
 /**
  * An encoded slice of a session's queue. Messages are decoded on demand, because a decoded message uses many times its
@@ -12,8 +17,9 @@ const messageOverhead = 2000;
  */
 export class StoredPage {
   readonly #reading: MessageReadOptions;
-  readonly #onEnd: () => void;
-  #bytes: Buffer;
+  readonly #bodies = new Map<number, Buffer>();
+  #onEnd: () => void;
+  #bytes: Buffer<ArrayBuffer>;
   #next = 0;
 
   /**
@@ -32,6 +38,36 @@ export class StoredPage {
     return this.#bytes.buffer.byteLength;
   }
 
+  /** The encoded size of the messages, including {@link bodies}. Valid before {@link take}. */
+  get contentBytes(): number {
+    return this.#bodies.values().reduce((sum, { length }) => sum + length, this.#bytes.length);
+  }
+
+  /** The result of {@link shareBodies}, by body number. */
+  get bodies(): ReadonlyMap<number, Buffer> {
+    return this.#bodies;
+  }
+
+  /**
+   * Moves the large bodies that other queues contain too into {@link bodies}. Call before {@link take}.
+   * @param find returns a body of another page, and must have all of `QueueRequest.knownBodies`
+   */
+  shareBodies(find: (number: number) => Buffer | undefined): void {
+    const bytes = this.#bytes;
+    for (let at = 4; at < bytes.length; at += bytes.readUInt32BE(at - 4) + 4) {
+      const size = sharedBodyBytes(bytes, at);
+      if (size === 0 && bytes[at] !== EventType.queued) continue;
+      const number = numberAt(bytes, at + (size === 0 ? queuedLayout.body : bodyLayout.body));
+      const body = find(number) ?? (size === 0 ? null : joinBytes([bytes.subarray(at, at + size)]));
+      if (body !== null) this.#bodies.set(number, body);
+    }
+    if (this.#bodies.size === 0) return;
+    const entries = unpackValues(bytes).map((value) => value.subarray(sharedBodyBytes(value, 0)));
+    this.#bytes = Buffer.from(packValues(entries).buffer);
+    this.#onEnd();
+    this.#onEnd = () => {};
+  }
+
   /** True if all messages have been taken. */
   get isEmpty(): boolean {
     return this.#next === this.#bytes.length;
@@ -47,7 +83,10 @@ export class StoredPage {
     const chunk = this.#copyNext(bytesMax);
     for (let at = 0; at < chunk.length;) {
       const end = at + 4 + chunk.readUInt32BE(at);
-      messages.push(readEntry(chunk, this.#reading, at + 4, end));
+      const entry = readEntry(chunk, this.#reading, at + 4, end);
+      const body = this.#sharedBodyAt(chunk, at + 4);
+      const publication = body && readMessage(body, bodyLayout.message, body.length, this.#reading);
+      messages.push(publication === undefined ? entry : { ...entry, publication, isLost: false });
       at = end;
     }
     if (this.isEmpty && messages.length > 0) {
@@ -58,18 +97,29 @@ export class StoredPage {
     return messages;
   }
 
+  #sharedBodyAt(bytes: Buffer, at: number): Buffer | undefined {
+    return bytes[at] === EventType.queued ? this.#bodies.get(numberAt(bytes, at + queuedLayout.body)) : undefined;
+  }
+
   /** Copies the next values. The messages reference the copy, and any one of them keeps it alive. */
   #copyNext(bytesMax: number): Buffer {
     const start = this.#next;
     for (let bytes = 0; bytes < bytesMax && !this.isEmpty;) {
       const size = 4 + this.#bytes.readUInt32BE(this.#next);
+      bytes += messageOverhead + size + (this.#sharedBodyAt(this.#bytes, this.#next + 4)?.length ?? 0);
       this.#next += size;
-      bytes += messageOverhead + size;
     }
     const chunk = Buffer.allocUnsafeSlow(this.#next - start);
     this.#bytes.copy(chunk, 0, start, this.#next);
     return chunk;
   }
+}
+
+/** Returns the size of the body that starts the value at `at`, or 0 unless that body is worth sharing. */
+function sharedBodyBytes(bytes: Buffer, at: number): number {
+  if (bytes[at] !== EventType.body || bytes.readUInt32BE(at + bodyLayout.references) < 2) return 0;
+  const size = eventHead + bytes.readUInt32BE(at + 1);
+  return size < sharedBytesMin ? 0 : size;
 }
 
 const nothing = Buffer.alloc(0);

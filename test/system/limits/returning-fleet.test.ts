@@ -11,7 +11,7 @@ scenario(
   "a fleet that fetches 240 MB keeps a broker below 256 MiB of real memory, and no device is refused",
   async () => {
     if (process.platform !== "linux") throw new SkipTest("the real memory is read from /proc");
-    const fleet = ["--devices=1200", "--messages=2", "--bytes=100000", "--ack-milliseconds=800"];
+    const fleet = ["--devices=1200", "--messages=2", "--bytes=100000", "--ack-milliseconds=800", "--distinct"];
     const { exitCode, output, errors } = await run(process.execPath, [program, ...fleet], slowly).finished;
     assert.equal(exitCode, 0, errors);
     const { peakMiB, peakBudget } = JSON.parse(output) as { peakMiB: number; peakBudget: number };

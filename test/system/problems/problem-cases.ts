@@ -291,6 +291,7 @@ const injectedStatistics: ProblemCase = async (site, see) => {
     ["storeRepaired", { gauges: { ...gauges, faults: [{ kind: "storeRepaired", subject: "repair-a lost nothing" }] } }],
     ["storeLostData", { journal: { ...journal, lostBytes: 1 } }],
     ["memoryBudgetLow", { shards: [{ ...shard, budgetUsage: 0.85 }] }],
+    ["clientsAwaitMemory", { shards: [{ ...shard, waitingReaders: 1 }] }],
     ["eventLoopLate", { shards: [{ ...shard, loopDelayMax: 101 }] }],
     ["flowSlow", { flows: [{ ...flow, state: "running", oldestSeconds: 121 }] }],
     ["flowMoving", { flows: [{ ...flow, state: "moving" }] }],

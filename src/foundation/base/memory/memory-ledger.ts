@@ -77,6 +77,8 @@ export class MemoryLedger {
   isShort = false;
   /** The memory of stored messages on their way to clients. Reads wait for room, so they make nothing else fail. */
   readBytes = 0;
+  /** The sessions that wait for that room. */
+  waitingReaders = 0;
   readonly #budget: MemorySize;
   readonly #measure: () => MemorySample;
   #sampled = unused;

@@ -25,6 +25,15 @@ export interface Successor {
   readonly isLate: boolean;
 }
 
+/** A snapshot of the bytes that wait to be sent to a client. */
+export interface OutputUsage {
+  readonly copiedBytes: number;
+  /** The bytes of large payloads, which are sent without a copy. */
+  readonly referencedBytes: number;
+  /** Grows when the socket takes a part of a message. */
+  readonly written: number;
+}
+
 /** A session's interface to the connection that currently serves its client. */
 export interface ClientWriter {
   /** The result of authentication. Absent for an in-process client. */
@@ -64,8 +73,8 @@ export interface ClientWriter {
   readonly consumers?: { readonly inflight: number; claimsTurn(): boolean } | null;
   /** Pumps the session in a later turn, when output space or data from the store is available. */
   pumpLater(): void;
-  /** Bytes that wait to be sent. Absent for an in-process client. */
-  readonly outputBytes?: number;
+  /** Absent for an in-process client. */
+  readonly output?: OutputUsage;
   /** Closes the connection, because other clients wait for the memory of its unacknowledged messages. */
   closeStalled?(): void;
   /** Sends PUBREL. */

@@ -319,11 +319,11 @@ export class DurableQueue {
   }
 
   /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
-  readPage(bytesMax: number): Promise<StoredPage> {
+  readPage(bytesMax: number, knownBodies: readonly number[]): Promise<StoredPage> {
     this.#changes = null;
     // Estimate how many messages fit from their average size.
     const messagesMax = Math.min(pageMessages, Math.ceil((bytesMax * this.messages) / Math.max(1, this.bytes)));
-    const request = { session: this.session, after: this.loadedTo, messagesMax, bytesMax };
+    const request = { session: this.session, after: this.loadedTo, messagesMax, bytesMax, knownBodies };
     if (!this.#unsettled) return this.#journal.readPage(request);
     this.#unsettled = false;
     return this.#journal.settled().then(() => this.#journal.readPage(request));

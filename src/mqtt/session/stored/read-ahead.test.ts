@@ -1,13 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { MemoryLedger } from "../../../foundation/base/mod.ts";
-import { ReadAhead } from "./read-ahead.ts";
+import { ReadAhead, type ReaderUsage } from "./read-ahead.ts";
 import { Statistics } from "../statistics.ts";
 
 class Queue {
   turns = 0;
   heldBytes = 0;
-  neededBytes = 1 << 30;
+  neededBytes: number | null = 1 << 30;
+  written = 1;
+
+  measure(): ReaderUsage {
+    return { heldBytes: this.heldBytes, copiedBytes: 0, pendingBytes: this.heldBytes, written: this.written };
+  }
 
   disconnect(): void {
     this.heldBytes = 0;
@@ -90,10 +95,10 @@ describe("when unacknowledged messages use up the memory for reads", () => {
     const time = { now: 0 };
     const statistics = new Statistics(new MemoryLedger({ heapBytes: 1000, totalBytes: 1000 }));
     const shared = new ReadAhead(100, statistics, () => time.now);
-    const queues = [50, 500, 0].map((heldBytes) => Object.assign(new Queue(), { heldBytes }));
+    const queues = [50, 5000, 0].map((heldBytes) => Object.assign(new Queue(), { heldBytes }));
     for (const queue of queues) shared.enter(queue);
     const [small, large, next] = queues as [Queue, Queue, Queue];
-    return { shared, small, large, next, tick: (now: number) => shared.onTick((time.now = now)) };
+    return { shared, statistics, small, large, next, tick: (now: number) => shared.onTick((time.now = now)) };
   }
 
   it("the next session waits for acknowledgements", () => {
@@ -105,8 +110,8 @@ describe("when unacknowledged messages use up the memory for reads", () => {
     assert.equal(next.turns, 1);
   });
 
-  it("a flow or a client with a short queue does not wait", () => {
-    const short = Object.assign(new Queue(), { neededBytes: 0 });
+  it("a flow does not wait", () => {
+    const short = Object.assign(new Queue(), { neededBytes: null });
     exhausted().shared.enter(short);
     assert.equal(short.turns, 1);
   });
@@ -124,17 +129,51 @@ describe("when unacknowledged messages use up the memory for reads", () => {
     assert.deepEqual([small.heldBytes, large.heldBytes, next.turns], [50, 0, 1]);
   });
 
+  it("a client whose socket takes bytes stays connected without an acknowledgement", () => {
+    const { large, tick } = exhausted();
+    large.written++;
+    tick(60_000);
+    assert.equal(large.heldBytes, 5000);
+  });
+
+  it("a client has time to download what the kernel has taken", () => {
+    const { large, tick } = exhausted();
+    large.heldBytes = 200_000;
+    tick(120_000);
+    assert.equal(large.heldBytes, 200_000);
+  });
+
+  it("the waiting sessions are reported until they have had their turns", () => {
+    const { statistics, large, tick } = exhausted();
+    tick(100);
+    assert.equal(statistics.memory.waitingReaders, 1);
+    large.heldBytes = 0;
+    tick(200);
+    assert.equal(statistics.memory.waitingReaders, 0);
+  });
+
+  it("a prompt client does not wait again for its next large message", () => {
+    const { shared, small } = exhausted();
+    shared.leave(small);
+    shared.enter(small);
+    assert.equal(small.turns, 1);
+    small.heldBytes = 0;
+    shared.update(small);
+    assert.equal(small.turns, 2);
+  });
+
   it("a client that makes progress stays connected", () => {
     const { large, tick } = exhausted();
-    large.heldBytes = 399;
+    large.heldBytes = 4999;
     tick(60_000);
-    assert.equal(large.heldBytes, 399);
+    assert.equal(large.heldBytes, 4999);
   });
 });
 
 describe("behind a thousand stalled clients", () => {
   function stalled(queuedBytes: number, bytesMax = 16 << 20) {
     const statistics = new Statistics(new MemoryLedger({ heapBytes: bytesMax, totalBytes: bytesMax }));
+    statistics.memory.allowanceBytes = 500;
     const shared = new ReadAhead(bytesMax, statistics, () => 0);
     const arrive = (count: number, neededBytes: number): Queue[] =>
       Array.from({ length: count }, () => {
@@ -150,7 +189,7 @@ describe("behind a thousand stalled clients", () => {
   const served = (queues: Queue[]): Queue[] => queues.filter(({ turns }) => turns > 0);
 
   for (const queuedBytes of [30_000, 140_000, 5_000_000]) {
-    it(`with ${queuedBytes} bytes each, a shorter queue does not wait`, () => {
+    it(`with ${queuedBytes} bytes each, a smaller message does not wait`, () => {
       assert.equal(served(stalled(queuedBytes).arrive(1, 20_000)).length, 1);
     });
   }
@@ -161,7 +200,7 @@ describe("behind a thousand stalled clients", () => {
 
   it("many short queues together stay within the reserve", () => {
     const queues = stalled(140_000).arrive(1000, 20_000);
-    assert.ok(served(queues).length * 20_000 <= 1024 * 1024);
+    assert.ok(served(queues).length * 20_000 <= 4 * 1024 * 1024);
   });
 
   it("acknowledgements make room for the other short queues", () => {

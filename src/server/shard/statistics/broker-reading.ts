@@ -71,6 +71,8 @@ export interface ShardStats {
   readonly heapBytes: number;
   /** The used part of the memory budget. */
   readonly budgetUsage?: number;
+  /** The clients whose stored messages wait for memory. */
+  readonly waitingReaders?: number;
   readonly loop: LoopStats;
   /** Maximum timer delay in the last minute, in milliseconds. */
   readonly loopDelayMax: number;

@@ -49,6 +49,7 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
         messagesDelivered,
         heapBytes,
         budgetUsage: shard.memory.ledger.filled,
+        waitingReaders: shard.memory.ledger.waitingReaders,
         loop: { active: active - waited, idle: idle + waited },
         loopDelayMax: shard.lateness.max(clock.now()),
       },

@@ -15,7 +15,7 @@ const entryOverhead = 32;
 
 /**
  * Reads the next committed entries of a session's queue in order, each preceded by its body. An entry without a body,
- * or from `lostEntry`, represents a missing or corrupt message.
+ * or from `lostEntry`, represents a missing or corrupt message, unless the request names that body as known.
  */
 export async function readQueue(database: Database, request: QueueRequest, allocate: Allocate): Promise<PackedValues> {
   const { messagesMax, bytesMax } = request;
@@ -31,7 +31,7 @@ export async function readQueue(database: Database, request: QueueRequest, alloc
     if (page.next === null) break;
     next = { ...range, gte: page.next, limit: next.limit - page.count, bytesMax: next.bytesMax - page.bytes.length };
   }
-  return packInline(pages, allocate) ?? packValues(await valuesOf(database, pages, bytesMax), allocate);
+  return packInline(pages, allocate) ?? packValues(await valuesOf(database, pages, request), allocate);
 }
 
 /** Packs entries without an object for each. Returns null unless all are intact and contain their bodies. */
@@ -58,17 +58,18 @@ function packInline(pages: readonly Page[], allocate: Allocate): PackedValues | 
   return packed;
 }
 
-async function valuesOf(database: Database, pages: readonly Page[], bytesMax: number): Promise<Buffer[][]> {
+async function valuesOf(database: Database, pages: readonly Page[], request: QueueRequest): Promise<Buffer[][]> {
+  const known = new Set(request.knownBodies);
   const values: Buffer[][] = [];
   const apart: { readonly index: number; readonly body: number }[] = [];
   let bytes = 0;
   for (const [key, stored] of pages.flatMap(entriesOf)) {
     // An entry with a shared body is small, but its message may be large.
-    if (bytes >= bytesMax) break;
+    if (bytes >= request.bytesMax) break;
     const value = openIfIntact(key, stored) ?? lostEntry(key);
     const body = bodyReference(value);
     bytes += entryOverhead + (body > 0 ? value.readUInt32BE(queuedLayout.storedBytes) : value.length);
-    if (body > 0) apart.push({ index: values.length, body });
+    if (body > 0 && !known.has(body)) apart.push({ index: values.length, body });
     values.push([value]);
   }
   if (apart.length > 0) await addBodies(database, values, apart);
