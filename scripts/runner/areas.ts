@@ -8,7 +8,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   compatibility: ["test/compatibility", "test/stored-formats"],
   dashboard: [],
   delivery: ["src/mqtt/session/", "src/mqtt/connection/", "src/mqtt/router/", "test/delivery/", "test/sim/session"],
-  flows: ["src/processing/flow/", "src/processing/sink/", "src/integrations/", "test/system/cluster/cluster-flow"],
+  flows: ["src/processing/flow/", "src/integrations/", "test/system/cluster/cluster-flow"],
   http: ["src/admin/http/", "src/admin/telemetry/"],
   limits: [
     "src/mqtt/admission/",
@@ -18,7 +18,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   ],
   listeners: ["src/network/", "src/server/shard/listeners/", "test/fuzz/listener/"],
   migration: ["src/admin/migrate/"],
-  plugins: ["src/server/plugins/", "src/server/broker/"],
+  plugins: ["src/server/broker/"],
   problems: ["src/admin/problems/"],
   rules: ["src/processing/rules/", "src/processing/builtins/", "src/server/shard/hooks/", "test/fuzz/rules/"],
   service: ["src/admin/daemon/", "src/foundation/config/", "src/server/shard/settings/"],
