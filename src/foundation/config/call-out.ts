@@ -58,8 +58,9 @@ function problemsOf(settings: CallOutConfig, index: number): Problem[] {
   const problems: Problem[] = [];
   const add = (key: string, message: string): void =>
     void problems.push({ path: ["authenticators", String(index), "http", key], message });
+  // A URL parser skips any number of slashes before the host.
   for (const key of ["url", "acl_url"] as const)
-    if (/^\w+:\/\/[^/?]*\$\{[\w.-]+\}/.test(settings[key] ?? "")) add(key, "a client must not choose the host");
+    if (/^\w+:[/\\\s]*[^/?]*\$\{[\w.-]+\}/.test(settings[key] ?? "")) add(key, "a client must not choose the host");
   const schemas: Readonly<Record<string, { readonly default: unknown }>> = callOutFormatKeys;
   for (const key of unusedKeys[settings.format])
     if (settings[key] !== (schemas[key]?.default ?? null)) add(key, `does not apply to the format ${settings.format}`);
