@@ -61,3 +61,7 @@ test(`a seed gives the same history again (seed ${seed})`, async () => {
   assert.ok(one.lines.length > 1000);
   assert.deepEqual(one, other);
 });
+
+test("a failback that waits for a full log does not keep other nodes from joining (seed 880049)", async () => {
+  assert.ok((await runHistory({ seed: 880_049, deathsOverlap: true })) > 0);
+});

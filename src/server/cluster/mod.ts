@@ -23,6 +23,7 @@ export { LogRetention } from "./log/log-retention.ts";
 export { NodeLog } from "./log/node-log.ts";
 export { ReplicatedWriter } from "./log/replicated-writer.ts";
 export { localNodeInfo } from "./node/node-info.ts";
+export { repeatDuring } from "./node/retry.ts";
 export { homeSlots, slotsMax } from "./node/slot-homes.ts";
 export { catchUp, hasPartialSnapshot } from "./log/catch-up.ts";
 export { type ClusterState, type Progress, readClusterState } from "./node/membership.ts";

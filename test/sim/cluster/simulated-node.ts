@@ -5,6 +5,7 @@ import {
   type LogRetention,
   NodeLog,
   slotsMax,
+  repeatDuring,
   ReplicatedWriter,
   TakeoverWatch,
 } from "../../../src/server/cluster/mod.ts";
@@ -309,7 +310,7 @@ export class NodeRun {
       if (isOwn && isHomeReady && (isEmpty || !isStarting)) {
         const running = this.shards.get(slot);
         if (running?.isStarted === true && running.shard.mesh?.claims.drain() === false) continue;
-        await this.#stopShard(writer, store, slot);
+        await repeatDuring(this.life, this.#stopShard(writer, store, slot), () => this.#read());
         const now = await this.#read();
         if (now.slots.get(slot)?.run === this.name) await this.#assign(slot, home, now);
       } else if (isOwn ? isEmpty && !isArriving : !isHomeReady && !isFailing(writer.state) && !isLive(state, slot)) {

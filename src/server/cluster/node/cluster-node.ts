@@ -46,7 +46,7 @@ import { QuietWatch } from "./quiet-watch.ts";
 import { PeerWarnings } from "./peer-warnings.ts";
 import { type EndCause, rejoinObstacle, runningObstacle } from "./readiness.ts";
 import { ReplicaHealth } from "./replica-health.ts";
-import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
+import { keepProcessAlive, repeatDuring, retryUntilAvailable } from "./retry.ts";
 import { SlotFailover } from "./slot-failover.ts";
 import { slotsMax } from "./slot-homes.ts";
 import { homeSlotListeners } from "./slot-listeners.ts";
@@ -446,7 +446,12 @@ export class ClusterNode implements ClusterPeers {
     run.relay.onQuestion = async () => serialize(await threads.readCounters());
     this.isCoordinator =
       index === Math.min(...[...state.nodes].flatMap(([node, { isReady }]) => (isReady ? [node] : [])));
-    await failover.reconcile(state, threads);
+    // A failback waits for a commit. With a full log, that commit needs the nodes that are waiting to meet this node.
+    await repeatDuring(this.#options.clock, failover.reconcile(state, threads), async () => {
+      const latest = await run.membership.read();
+      run.log.checkProgress(latest.end);
+      run.meet(latest);
+    });
     if (threads.isStopping) return undefined;
     const isShardStarting = [...state.slots.keys()].some((slot) => threads.stateOf(slot) === "begins");
     const mayTakeOver = run.data.canHostOthers && state.list.length > 1;

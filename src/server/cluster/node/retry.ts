@@ -89,3 +89,11 @@ export async function keepProcessAlive<T>(run: () => Promise<T>): Promise<T> {
   using _ = holdProcess();
   return await run();
 }
+
+/** Waits for `work`, and meanwhile runs `step` at intervals. A failed step is tried again. */
+export async function repeatDuring(clock: Clock, work: Promise<void>, step: () => Promise<unknown>): Promise<void> {
+  const ended = work.then(() => "ended" as const);
+  while ((await Promise.race([ended, pause(clock, pollMilliseconds.normal)])) !== "ended") {
+    await step().catch(() => null);
+  }
+}
