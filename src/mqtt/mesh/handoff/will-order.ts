@@ -59,11 +59,14 @@ export class WillOrder implements WillPeers {
     return publication.retain && this.#mesh.replication.unheardPublisherOf(publication.topic.name) === clientId;
   }
 
-  settle(will: DueWill, then: () => void): void {
+  settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void {
     this.afterSettling(() => {
+      // A receipt that has timed out proves nothing, and the client's next message could take the inbox.
+      const recovery = outcome === "publish" ? this.#mesh.reachability.recoveryFor(will.publication) : null;
+      if (recovery !== null) return void recovery.then(() => this.settle(will, outcome, then));
       this.#own.delete(will);
       this.#broadcast(Record.willSettled, nameOf(will));
-      then();
+      return then();
     });
   }
 

@@ -48,3 +48,36 @@ test("an isolated node refuses the message that has waited, and counts the messa
   assert.deepEqual(site.publisher.words(), ["puback #2 0x83"]);
   assert.equal(site.cluster.shards[0]?.statistics.messagesAtRisk, 1);
 });
+
+test("a client's next message does not take the inbox while its QoS 0 will is behind a stalled link", async () => {
+  using folder = testFolder();
+  await using cluster = await DurableCluster.start({
+    folder: folder.path,
+    shards: 2,
+    seed: 5,
+    leaseMilliseconds: 60_000,
+  });
+  const link = { isStalled: false, progress: 0 };
+  const progress = (): number => (link.isStalled ? link.progress : ++link.progress);
+  Object.assign(cluster.network.carrier(0), { isDistributed: true, progress });
+  const elapse = async (seconds: number): Promise<void> => {
+    for (let tick = 0; tick < seconds * 10; tick++) await cluster.advance(0.1);
+  };
+  const stored = { cleanStart: false, properties: { sessionExpiryInterval: 3600 } };
+  const [older, newer, watcher] = [cluster.stream(0), cluster.stream(0), cluster.stream(1)];
+  const will = { topic: "status", payload: Buffer.from("offline"), qos: 0, retain: false, properties: {} } as const;
+  older.connect("device", { ...stored, will });
+  watcher.connect("watcher", stored);
+  watcher.subscribe("status", { qos: 1 });
+  await elapse(0.5);
+  watcher.take();
+  link.isStalled = true;
+  cluster.network.carrier(1).hold(0);
+  newer.connect("device", stored);
+  newer.publish("status", "online", { qos: 1 });
+  await elapse(4);
+  link.isStalled = false;
+  cluster.network.carrier(1).release(0);
+  await elapse(1);
+  assert.deepEqual(watcher.words(), ["offline qos0", "online qos1 #1"]);
+});

@@ -1,5 +1,6 @@
 import type { Timer } from "../../../foundation/base/mod.ts";
 import type { Topic } from "../../router/mod.ts";
+import type { Publication } from "../../../storage/store/mod.ts";
 import type { Link } from "../link/link.ts";
 import type { Mesh } from "../mesh.ts";
 import { timeouts } from "../timing.ts";
@@ -50,6 +51,15 @@ export class Reachability {
   nextRecovery(): Promise<void> | null {
     if (this.#stalled.size === 0 || this.#mesh.journal.state === "cut_off") return null;
     return (this.#change ??= Promise.withResolvers()).promise;
+  }
+
+  /** Like {@link nextRecovery}, but null unless a subscriber's copy of this message has taken a stalled link. */
+  recoveryFor(publication: Publication): Promise<void> | null {
+    if (this.#stalled.size === 0) return null;
+    const { router, forwarding } = this.#mesh;
+    const { remote } = router.route(router.topics.findName(publication.topic.name));
+    const overMesh = forwarding?.takes(publication) === true ? remote?.passing : remote?.shards;
+    return overMesh?.some((shard) => this.#stalled.has(shard)) === true ? this.nextRecovery() : null;
   }
 
   /**

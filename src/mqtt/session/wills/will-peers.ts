@@ -17,7 +17,7 @@ export interface WillPeers {
   /** Returns true if a later connection of the client is known to have published. */
   isOutdated(will: DueWill): boolean;
   /** Call when an announced will is published or discarded. Calls `then` once no message can overtake the will. */
-  settle(will: DueWill, then: () => void): void;
+  settle(will: DueWill, outcome: "publish" | "discard", then: () => void): void;
   /** Calls `then` once no message from another shard can overtake the messages that this shard has published. */
   afterSettling(then: () => void): void;
   /** Call before the first message of a session. */

@@ -306,7 +306,7 @@ export class WillPublisher {
     will.forget?.();
     if (outcome === "publish") this.#dispatch(will);
     if (peers === null) this.gate.open(clientId);
-    else peers.settle(will, () => this.gate.open(clientId));
+    else peers.settle(will, outcome, () => this.gate.open(clientId));
   }
 
   #dispatch(will: DueWill): void {
