@@ -1,4 +1,5 @@
-// Counts the work of the code under test. Unlike its CPU time, a count is the same on every machine.
+// Counts the work of the code under test. Unlike its CPU time, a count is the same on every machine. A count
+// misses the work that it does not know, so CPU time has a generous bound too.
 import assert from "node:assert/strict";
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
@@ -67,6 +68,21 @@ export const scanningCosts: readonly Cost[] = [
   [Buffer.prototype as object, ["copy"], (_, bytes) => Number(bytes) / 10_000],
 ];
 
+/** CPU time does not grow while other processes have the cores. Counting makes each step more expensive. */
+const cpuMillisecondsMax = { turn: 500, wait: 800, step: 0.01 };
+
+function millisecondsOf({ user, system }: NodeJS.CpuUsage): number {
+  return (user + system) / 1000;
+}
+
+/** Fails if synchronous `work` takes as much CPU time as a stall. */
+export function assertBrief(work: () => void): void {
+  const before = process.threadCpuUsage();
+  work();
+  const milliseconds = millisecondsOf(process.threadCpuUsage(before));
+  assert.ok(milliseconds < cpuMillisecondsMax.turn, `one call took ${milliseconds} ms of CPU time`);
+}
+
 /** Counts the steps of this thread, until it is disposed of. */
 export class StepCounter implements Disposable {
   steps = 0;
@@ -89,11 +105,18 @@ export class StepCounter implements Disposable {
     syncBuiltinESMExports();
   }
 
-  /** Returns the steps that this thread takes until `work` has ended. */
+  /** Returns the steps that this thread takes until `work` has ended. Fails if uncounted work stalls the thread. */
   async during(work: () => Promise<unknown>): Promise<number> {
     const before = this.steps;
+    const cpuBefore = process.threadCpuUsage();
     await work();
-    return Math.round(this.steps - before);
+    const milliseconds = millisecondsOf(process.threadCpuUsage(cpuBefore));
+    const steps = Math.round(this.steps - before);
+    assert.ok(
+      milliseconds < cpuMillisecondsMax.wait + steps * cpuMillisecondsMax.step,
+      `the wait took ${milliseconds} ms of CPU time`,
+    );
+    return steps;
   }
 
   [Symbol.dispose](): void {
@@ -111,7 +134,10 @@ export async function assertYields(work: () => Promise<unknown>): Promise<void> 
   const counter = stack.use(new StepCounter(parsingCosts));
   const start = systemClock.now();
   stack.use(intercept(systemClock, "now", { apply: () => start + counter.steps / 1000 }));
+  const cpu = { before: process.threadCpuUsage(), longest: 0 };
   const endTurn = (): void => {
+    cpu.longest = Math.max(cpu.longest, millisecondsOf(process.threadCpuUsage(cpu.before)));
+    cpu.before = process.threadCpuUsage();
     count.longest = Math.max(count.longest, counter.steps - count.before);
     count.before = counter.steps;
     if (count.isRunning) setImmediate(endTurn);
@@ -120,4 +146,5 @@ export async function assertYields(work: () => Promise<unknown>): Promise<void> 
   await work();
   await nextTurn();
   assert.ok(count.longest < stepsPerTurnMax, `one turn of the event loop took ${count.longest} steps`);
+  assert.ok(cpu.longest < cpuMillisecondsMax.turn, `one turn of the event loop took ${cpu.longest} ms of CPU time`);
 }

@@ -6,6 +6,8 @@ import { countBrokerWork } from "../../kit/thread-work.ts";
 import { startRunningBroker } from "../kit/running-broker.ts";
 import { scenario } from "../kit/scenario.ts";
 
+/** Only a single shard runs in this thread, where its work is counted, and makes its clients wait for each other. */
+const countedShard = { shards: 1 };
 const megabyte = 1024 * 1024;
 /** The fixed header of a packet of 268,435,455 bytes, the most that MQTT can announce. */
 const announced = (firstByte: number): Buffer => Buffer.from([firstByte, 0xff, 0xff, 0xff, 0x7f]);
@@ -102,7 +104,7 @@ scenario("a large packet that trickles in costs memory for what has come, not fo
 });
 
 scenario("a client that floods with tiny packets does not keep the others from being served", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startRunningBroker(countedShard);
   const flooding = await RawClient.connected(broker, 4);
   const other = await RawClient.connected(broker, 5);
   using work = countBrokerWork();
@@ -115,7 +117,7 @@ scenario("a client that floods with tiny packets does not keep the others from b
 scenario(
   "a CONNECT with a hundred thousand user properties, or with garbage after it, is decided quickly",
   async () => {
-    await using broker = await startTestBroker();
+    await using broker = await startRunningBroker(countedShard);
     const other = await RawClient.connected(broker, 5);
     const heavy = await RawClient.open(broker, 5);
     const properties = Array.from({ length: 100_000 }, () => [0x26, ["", ""]] as const);
@@ -144,7 +146,7 @@ scenario("a client that subscribes up to the limit of a session gets an error co
 });
 
 scenario("filters crafted to match in many ways, and topics of many levels, do not block the broker", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startRunningBroker(countedShard);
   const client = await RawClient.connected(broker, 5);
   const levels = 16;
   const filters = Array.from({ length: 4000 }, (_, index) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HashedNumbers } from "./hashed-numbers.ts";
 import { hashOf } from "./linked-table.ts";
-import { observeReads } from "../../../../test/kit/count-work.ts";
+import { assertBrief, observeReads } from "../../../../test/kit/count-work.ts";
 
 test("numbers are found by the text that they were added with, in their order", () => {
   const numbers = new HashedNumbers();
@@ -42,7 +42,7 @@ test("no number takes long to add, however many there are", () => {
   const numbers = new HashedNumbers();
   for (let index = 0; index < 20_000; index++) {
     reads = 0;
-    numbers.add(`user${index}`, index);
+    assertBrief(() => numbers.add(`user${index}`, index));
     // Without any read, the entries would be objects, which cause long garbage collections.
     assert.ok(reads > 0 && reads < 200, `number ${index} took ${reads} reads`);
   }
