@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { inMemory, onDisk, run } from "../fuzz/shard/session-history.ts";
 
 // The same in every run, so that a change is refused for what it does. `npm run fuzz` looks for new histories.
-const seed = 20_260_104;
+const seed = Number(process.env["TEST_SEED"] ?? 20_260_104);
 
 test(`random histories of three clients go as the model says (seed ${seed})`, async () => {
   assert.equal(await run({ seed, runs: 300 }), 300);

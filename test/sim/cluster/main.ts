@@ -54,6 +54,10 @@ if (values.help || !isValid) {
     } catch (error) {
       const { message, cause } = error as Error;
       print(values.trace && cause instanceof Error ? `${cause.stack}` : message);
+      const options = [`--seed ${seed} --runs 1 --shards ${values.shards}`];
+      if (values.faults !== faultNames.join()) options.push(`--faults ${values.faults}`);
+      if (values.overlap) options.push("--overlap");
+      print(`FAILED: node_modules/.bin/node test/sim/cluster/main.ts ${options.join(" ")} --trace`);
       process.exitCode = 1;
     }
   }
