@@ -47,3 +47,4 @@ export { registerSink } from "./sinks/mod.ts";
 export function loadSinkSuite(): Promise<typeof suite> {
   return import("./suite/delivery-contract.ts");
 }
+export { schemaProblem } from "./definition/schema-problem.ts";

@@ -70,3 +70,15 @@ test("a connection keeps this node's path of a secret file", () => {
   const signing = (folder: string): string => `http:\n  signing_key: \${file:${folder}/key}\n`;
   assert.match(localized("connections/new", signing("/nowhere"), signing("../akasa-files")), /\.\.\/akasa-files\/key/);
 });
+
+test("a node does not apply a flow whose schema it lacks", () => {
+  const refusal = catalog.creatable("flows/new")?.refusalOf?.(Buffer.from(decoding(original)), null);
+  assert.match(String(refusal), /a\.proto: there is no such file/);
+});
+
+test("another node can create schemas only inside the managed directory", () => {
+  const managed = new ConfigurationCatalog(createConfig({ data_dir: flows_dir, managed_files: true }));
+  assert.equal(managed.creatable("schemas/rules/a.proto")?.path, join(flows_dir, "managed/rules/a.proto"));
+  for (const id of ["schemas/../a.proto", "schemas//a.proto", "schemas/passwords"])
+    assert.equal(managed.creatable(id), null, id);
+});

@@ -2,18 +2,19 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { isMosquittoLine, scramUserOfLine, userKeyOfLine, userOfLine } from "../../security/authentication/mod.ts";
-import { AkasaError, noUsersLine } from "../../foundation/base/mod.ts";
+import { AkasaError, decodeText, noUsersLine, readFileBytes } from "../../foundation/base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
 import {
   clientListeners,
   type Config,
   type HookReference,
   managedFolder,
-  type ModuleOption,
   moduleFileProblem,
+  type ModuleOption,
   moduleOptions,
   modulePathOf,
   namedAuthenticators,
+  readYaml,
   ruleFilesIn,
 } from "../../foundation/config/mod.ts";
 import {
@@ -22,10 +23,12 @@ import {
   folderSignature,
   foreignConnectionProblem,
   foreignFlowProblem,
+  schemaProblem,
 } from "../../processing/flow/mod.ts";
 import { authorityDocuments } from "./authority-documents.ts";
 import { checkImport } from "./check-import.ts";
 import { withLocalPaths } from "./local-paths.ts";
+import { schemaDocument, schemaDocuments, schemaPrefix } from "./schema-documents.ts";
 
 const passwordLines: LineFormat = {
   nameOf: userOfLine,
@@ -44,6 +47,7 @@ const keyLines: LineFormat = {
 /** A login has another name in each role, and the last admin must stay. */
 const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
 
+const definitionBytesMax = 16 * 1024 * 1024;
 const flowPrefix = "flows/";
 const flowModulePrefix = "flow-modules/";
 const rulePrefix = "rules-dir/";
@@ -52,6 +56,7 @@ const modulePrefix = "rule-modules/";
 /** The configuration files of this node. */
 export class ConfigurationCatalog implements DocumentCatalog {
   readonly #directory: string | null;
+  readonly #managed: string;
   readonly #config: Config;
   readonly #accessFiles: readonly DocumentFile[];
   #ruleFiles: readonly DocumentFile[];
@@ -60,6 +65,7 @@ export class ConfigurationCatalog implements DocumentCatalog {
 
   constructor(config: Config) {
     this.#directory = config.flows_dir === null ? null : resolve(config.flows_dir);
+    this.#managed = resolve(config.data_dir, managedFolder);
     this.#config = config;
     this.#accessFiles = accessFilesOf(config);
     this.#ruleFiles = ruleFilesOf(config.hooks);
@@ -76,6 +82,7 @@ export class ConfigurationCatalog implements DocumentCatalog {
       ...this.#ruleFiles,
       ...this.#rulesOfDirectory(),
       ...this.#flowFiles(),
+      ...(this.#config.managed_files ? schemaDocuments(this.#managed) : []),
       // A CA can be added while the node runs.
       ...authorityDocuments(this.#config.data_dir).filter(({ path, lines }) =>
         existsSync(lines === undefined ? path : dirname(path)),
@@ -94,17 +101,22 @@ export class ConfigurationCatalog implements DocumentCatalog {
     return file === undefined ? null : this.#withOwner(file);
   }
 
-  checkImport(file: DocumentFile, content: Buffer): Promise<void> {
-    return checkImport(this.#config, file, content);
+  async checkImport(file: DocumentFile, content: Buffer): Promise<void> {
+    if (!file.id.startsWith(schemaPrefix)) return checkImport(this.#config, file, content);
+    for (const { path } of this.list().filter(({ id }) => id.startsWith(rulePrefix) || id.startsWith(flowPrefix))) {
+      const problem = schemaProblem(readFileBytes(path, { bytesMax: definitionBytesMax }), dirname(path));
+      if (problem?.includes(file.path) === true) throw new AkasaError("config_invalid", problem);
+    }
   }
 
   /** The cluster owns the files in the managed directory, except pre-shared keys. */
   #withOwner(file: DocumentFile): DocumentFile {
-    const isInside = resolve(file.path).startsWith(resolve(this.#config.data_dir, managedFolder) + sep);
+    const isInside = resolve(file.path).startsWith(this.#managed + sep);
     return isInside && (file.isPrivate !== true || file.isRemovable === true) ? { ...file, isManaged: true } : file;
   }
 
   #definitionFile(id: string): DocumentFile | null {
+    if (id.startsWith(schemaPrefix)) return this.#config.managed_files ? schemaDocument(this.#managed, id) : null;
     const pathIn = (prefix: string, folder: string | null, end?: number): string | null =>
       folder === null || !id.startsWith(prefix) ? null : flowPathFor(folder, id.slice(prefix.length, end));
     const rule = pathIn(rulePrefix, this.#config.rules_dir);
@@ -223,11 +235,19 @@ function definitionFile(id: string, path: string): DocumentFile {
 }
 
 function flowFile(id: string, path: string): DocumentFile {
-  return { ...definitionFile(id, path), isRemovable: true, isFlow: true, refusalOf: foreignFlowProblem };
+  const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
+    foreignFlowProblem(content, current) ?? schemaProblem(content, dirname(path));
+  return { ...definitionFile(id, path), isRemovable: true, isFlow: true, refusalOf };
 }
 
 function directoryRule(id: string, path: string): DocumentFile {
-  return { ...definitionFile(id, path), isRemovable: true };
+  const refusalOf = (content: Buffer): string | null => {
+    const { values } = readYaml(decodeText(content));
+    const modules = moduleOptions.filter((option) => option in values).map((option) => modulePathOf(path, option));
+    const missing = modules.find((file) => !existsSync(file));
+    return missing === undefined ? schemaProblem(content, dirname(path)) : `${missing}: there is no such file`;
+  };
+  return { ...definitionFile(id, path), isRemovable: true, refusalOf };
 }
 
 function directoryModule(ruleFile: string, option: ModuleOption): DocumentFile {
@@ -240,5 +260,5 @@ function binaryFile(id: string, path: string, option: ModuleOption): DocumentFil
     const problem = moduleFileProblem(option, content);
     return problem && `the new version ${problem}`;
   };
-  return { id, path, isBinary: true, keepsPrevious: true, refusalOf };
+  return { id, path, isBinary: true, isDependency: true, keepsPrevious: true, refusalOf };
 }

@@ -36,6 +36,8 @@ export interface DocumentFile {
   readonly isFlow?: boolean;
   /** The text with which the broker creates the file. Default: empty. */
   readonly initialText?: string;
+  /** True for a file that flows or rules need. It is committed and applied before them. */
+  readonly isDependency?: boolean;
   /** True for a WebAssembly module. */
   readonly isBinary?: boolean;
   /** True if the file can contain secrets. Unless it is removable, it is compared, but never replicated. */

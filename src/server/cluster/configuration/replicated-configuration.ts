@@ -348,7 +348,7 @@ export class ReplicatedConfiguration {
       if (file !== null) files.set(id, file);
     }
     for (const id of this.#documents.keys()) if (!files.has(id)) this.#documents.delete(id);
-    return Array.from(files.values(), (file) => this.#localOf(file));
+    return Array.from(files.values(), (file) => this.#localOf(file)).toSorted(dependenciesFirst);
   }
 
   #localOf(file: DocumentFile): LocalDocument {
@@ -403,7 +403,10 @@ export class ReplicatedConfiguration {
       file.lines === undefined ? "whole" : "lines",
     );
     // A renamed flow must not be absent in between, so removals come last.
-    whole.sort((one, other) => Number(one.report.digest === "") - Number(other.report.digest === ""));
+    whole.sort(
+      (one, other) =>
+        Number(one.report.digest === "") - Number(other.report.digest === "") || dependenciesFirst(one, other),
+    );
     for (const local of whole) await this.#files.run(() => this.#adoptIfAgreed(local, members));
     // A running node with blank files must not get the users without the access rules.
     const lacksRules = missing.some(
@@ -430,6 +433,8 @@ export class ReplicatedConfiguration {
       this.#options.logger.info("adopted a file as the cluster configuration", { document: id });
       await this.#store.refresh();
       if (isSaved) await local.noteCommitted(version);
+      // A definition and its files can be saved in any order.
+      for (const other of this.#documents.values()) if (other.isSaved) other.refusedDigest = null;
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
       // etcd is full. The node must start nevertheless, because it helps to free space.
@@ -453,6 +458,10 @@ export class ReplicatedConfiguration {
     if (this.#driftLog.size === 0 && [...before.values()].includes(Infinity))
       logger.info("configuration drift resolved");
   }
+}
+
+function dependenciesFirst(one: LocalDocument, other: LocalDocument): number {
+  return Number(other.file.isDependency === true) - Number(one.file.isDependency === true);
 }
 
 function isRequired({ isManaged, isOptional }: DocumentFile): boolean {
