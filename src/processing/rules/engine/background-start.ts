@@ -2,13 +2,12 @@
 
 import { errorDetail, FaultLogger, timedOut, type Timer, within } from "../../../foundation/base/mod.ts";
 import type { HookBroker } from "../../../mqtt/hooks/mod.ts";
-import { ModelRefused } from "../models/model-refused.ts";
 
-/** Long enough to find the errors of most models, which then prevent the start like any rule error. */
+/** Long enough for most models. */
 const waitMilliseconds = 3000;
 const retryMilliseconds = 30_000;
 
-/** The start of a rule with a model, which can outlast the broker's start. */
+/** The start of a rule with a model or with an error, which can outlast the broker's start. */
 export class BackgroundStart {
   /** Resolves when the current attempt has ended. */
   attempt: Promise<void> = Promise.resolve();
@@ -34,19 +33,11 @@ export class BackgroundStart {
     return this.#problem;
   }
 
-  /** @throws the error of a load that fails during the wait, unless it is a {@link ModelRefused} */
+  /** Waits briefly for the first attempt. A failure affects only the messages of the rule. */
   async begin(): Promise<void> {
-    const loading = this.#load();
-    try {
-      if ((await within(this.#broker.clock, waitMilliseconds, loading)) !== timedOut) {
-        this.#state = "loaded";
-        return;
-      }
+    this.attempt = this.#follow(this.#load());
+    if ((await within(this.#broker.clock, waitMilliseconds, this.attempt)) === timedOut)
       this.#broker.logger.info("model is still loading; the messages of its rule wait", { rule: this.#rule });
-    } catch (error) {
-      if (!ModelRefused.hasCaused(error)) throw error;
-    }
-    this.attempt = this.#follow(loading);
   }
 
   /** Repeats a failed load. */
@@ -72,12 +63,12 @@ export class BackgroundStart {
     if (problem === null) {
       this.#state = "loaded";
       FaultLogger.report(logger, this, []);
-      logger.info("model loaded", { rule });
+      logger.info("rule loaded", { rule });
       return;
     }
     this.#state = "failed";
-    FaultLogger.report(logger, this, [{ kind: "ruleFailing", subject: `${rule}: its model cannot be loaded` }]);
-    logger.error("model failed to load; retrying in 30 s", { rule, problem });
+    FaultLogger.report(logger, this, [{ kind: "ruleFailing", subject: `${rule}: cannot be loaded` }]);
+    logger.error("rule failed to load; retrying in 30 s", { rule, problem });
     this.#timer = clock.after(retryMilliseconds, () => this.retry());
   }
 }

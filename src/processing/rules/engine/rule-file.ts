@@ -5,6 +5,7 @@ import { readTextFile, AkasaError } from "../../../foundation/base/mod.ts";
 import { moduleOptions, modulePathOf, readYaml } from "../../../foundation/config/mod.ts";
 import { type CompiledRule, compileRule } from "./compile-rule.ts";
 import { checkNames, OptionError, ruleOptionNames, type RuleOptions } from "../../../mqtt/hooks/mod.ts";
+import { protoFilesOf } from "../decoders/formats.ts";
 
 /** A file with the expressions of a rule. */
 export interface ExpressionsFile {
@@ -39,6 +40,25 @@ export function expressionsFileOf({ file, name, ...others }: RuleOptions, from: 
  */
 export function readExpressionsFile(file: ExpressionsFile, from: string = file.path): CompiledRule {
   return readExpressions(readTextFile(from, { bytesMax }), file, from);
+}
+
+/**
+ * Returns the topics and the failure policy of a rule file that cannot be loaded, as a rule that must not evaluate
+ * messages. Returns null if they are unknown too, as with a misspelled key.
+ */
+export function readOutline({ path, name }: ExpressionsFile): CompiledRule | null {
+  try {
+    const { values, problems } = readYaml(readTextFile(path, { bytesMax }));
+    if (problems.length > 0) return null;
+    checkNames(values, fileOptions);
+    const { filter = "#", on_error = "refuse", decode } = values as RuleOptions;
+    const rule = compileRule({ name: name ?? basename(path, extname(path)), filter, on_error }, dirname(path));
+    const hasGuard = ["refuse_unless", "drop_unless", "wasm"].some((option) => option in values);
+    return { ...rule, hasGuard, protoFiles: protoFilesOf(decode) };
+  } catch {
+    // The caller reports the error of the whole file.
+    return null;
+  }
 }
 
 /** Compiles the contents of a rule file. @throws AkasaError with the line number if they are invalid */

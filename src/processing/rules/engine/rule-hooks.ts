@@ -46,7 +46,13 @@ import { type GuestVerdict, threadInputOf } from "./guest-verdict.ts";
 import { applyChanges, changesOf } from "./message-changes.ts";
 import { MessageSamples } from "./message-samples.ts";
 import { contentVariables, decodedMessage, RuleDecoding } from "./rule-decoding.ts";
-import { type ExpressionsFile, expressionsFileOf, readExpressions, readExpressionsFile } from "./rule-file.ts";
+import {
+  type ExpressionsFile,
+  expressionsFileOf,
+  readExpressions,
+  readExpressionsFile,
+  readOutline,
+} from "./rule-file.ts";
 import { RuleHealth } from "./rule-health.ts";
 import { RuleNotes } from "./rule-notes.ts";
 import { clientControlOf, predictRuleTopic } from "./rule-topic.ts";
@@ -86,7 +92,7 @@ export class RuleHooks implements CountingHooks {
 
   /**
    * @param from base directory for file paths
-   * @param models `background` leaves the loading of a model to {@link start}, which waits only briefly
+   * @param models `background` leaves a model, and a rule file that fails to load, to {@link start}
    * @throws TypeError if an option or a file is invalid
    */
   static async open(options: RuleOptions, from: string, models: ModelLoading = "wait"): Promise<RuleHooks> {
@@ -99,6 +105,8 @@ export class RuleHooks implements CountingHooks {
     try {
       return await open(readExpressionsFile(source));
     } catch (error) {
+      const outline = models === "background" ? readOutline(source) : null;
+      if (outline !== null) return new RuleHooks(RuleVersion.unloaded(outline), source);
       throw new OptionError("file", `file: ${textOf(error)}`, error);
     }
   }
@@ -120,7 +128,7 @@ export class RuleHooks implements CountingHooks {
   }
 
   start(broker: HookBroker): Promise<void> {
-    if (this.#rule.model === null || this.#version.gate !== null) return this.#start(broker);
+    if (this.#version.isLoaded) return this.#start(broker);
     this.#background = new BackgroundStart(() => this.#loadAndStart(broker), broker, this.#name);
     return this.#background.begin();
   }
@@ -128,6 +136,7 @@ export class RuleHooks implements CountingHooks {
   async #loadAndStart(broker: HookBroker): Promise<void> {
     const source = this.#source;
     this.#version = await versionOf(source === null ? this.#rule : readExpressionsFile(source), source);
+    this.#onFilters();
     if (!this.#isStopped) await this.#start(broker);
     // The rule may have been stopped during either step.
     if (this.#isStopped) this.stop();

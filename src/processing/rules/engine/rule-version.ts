@@ -11,6 +11,7 @@ export class RuleVersion {
   readonly rule: CompiledRule;
   readonly gate: GuestGate | null;
   readonly shadow: ShadowGuest | null;
+  #isLoaded = true;
 
   private constructor(rule: CompiledRule, gate: GuestGate | null, shadow: ShadowGuest | null) {
     this.rule = rule;
@@ -35,7 +36,13 @@ export class RuleVersion {
 
   /** Stands for a version whose modules are still loading. It must not evaluate messages. */
   static unloaded(rule: CompiledRule): RuleVersion {
-    return new RuleVersion(rule, null, null);
+    const version = new RuleVersion(rule, null, null);
+    version.#isLoaded = false;
+    return version;
+  }
+
+  get isLoaded(): boolean {
+    return this.#isLoaded;
   }
 
   /** Like {@link open}, for the rule in the file at `path`. @throws AkasaError if a module is invalid */
