@@ -163,6 +163,14 @@ groups:
         annotations:
           summary: Messages are being dropped.
           description: Raise the limit behind the reason, or fix the subscriber. `akasa explain receive` checks one client.
+      - alert: AkasaShardMissing
+        expr: akasa_problems{problem="shardMissing"} > 0
+        labels:
+          severity: critical
+          problem: shardMissing
+        annotations:
+          summary: A shard cannot start, so the clients of its sessions are refused.
+          description: Correct the error that the log shows. The broker retries the start.
       - alert: AkasaListenerDown
         expr: akasa_problems{problem="listenerDown"} > 0
         labels:

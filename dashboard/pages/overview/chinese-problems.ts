@@ -131,6 +131,7 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   flowMoving: ["队列迁移期间，数据流暂停写入。", "请等待迁移完成。若一直未完成，请查看日志。"],
   messagesDropped: ["消息正在被丢弃。", "请调高相应的上限，或修复订阅者。`akasa explain receive` 可检查单个客户端。"],
   pluginProblem: ["插件报告了问题。", "请查看日志和该插件的文档。"],
+  shardMissing: ["分片无法启动，其会话的客户端会被拒绝。", "请修正日志中的错误。服务会自动重试。"],
   listenerDown: ["监听器未能打开。", "错误见日志。请释放地址或修正监听器，然后运行 `akasa reload`。"],
   crlUnusable: [
     "某个 CA 的 CRL 缺失或已过期，其客户端证书会被拒绝。",

@@ -10,6 +10,7 @@ const subjectCharactersMax = 256;
 
 type Name =
   | "messagesDropped"
+  | "shardMissing"
   | "listenerDown"
   | "crlUnusable"
   | "connectionLimit"
@@ -36,6 +37,12 @@ export const brokerProblems: ProblemRows<Name> = {
       dropReasonNames.flatMap((subject, index) =>
         when(!isIntendedDrop(subject), { subject, total: statistics.messagesDropped[index] ?? 0 }),
       ),
+  },
+  shardMissing: {
+    severity: "critical",
+    summary: "A shard cannot start, so the clients of its sessions are refused.",
+    remedy: "Correct the error that the log shows. The broker retries the start.",
+    find: faultsOf("shardMissing", (slot) => `${slot}: its shard cannot start; see the log`),
   },
   listenerDown: {
     severity: "critical",

@@ -4,6 +4,7 @@ import { dirname, isAbsolute, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 import { entryImporter, generationKey, type ImportedCode, ModuleGraph, realDirectoryFor } from "./module-graph.ts";
+import { isReplaced, replayedBytes, replayedFiles } from "./files/running-files.ts";
 
 const extension = import.meta.url.endsWith(".ts") ? "ts" : "js";
 
@@ -57,6 +58,7 @@ export async function importUncached(
   graph = modules;
   let path = "";
   const loading = nodeModule.registerHooks({
+    ...(hasReplacedCode() && { load: loadRunning }),
     resolve(wanted, context, next) {
       if (wanted === entry) {
         const resolved = next(specifier, { ...context, parentURL: `${parent}${query}` });
@@ -78,6 +80,16 @@ export async function importUncached(
   if (result.status === "rejected") throw result.reason;
   return { exports: result.value, code: modules.codeOf(path) };
 }
+
+/** A load hook changes how Node.js evaluates CommonJS, so it is registered only if it is needed. */
+function hasReplacedCode(): boolean {
+  return [...(replayedFiles()?.keys() ?? [])].some((path) => /\.(?:[cm]?[jt]s|json)$/.test(path) && isReplaced(path));
+}
+
+const loadRunning: nodeModule.LoadHookSync = (url, context, next) => {
+  const bytes = url.startsWith("file:") ? replayedBytes(fileURLToPath(url)) : null;
+  return { ...next(url, context), ...(bytes && { source: bytes.toString() }) };
+};
 
 /** Like the modules that need it, this hook stays for the life of the thread. */
 let packageHook: nodeModule.ModuleHooks | null = null;

@@ -86,6 +86,16 @@ export { freeBuffer, SpareBuffers } from "./memory/spare-buffers.ts";
 export { finishInSlices, finishNow, type Steps } from "./time/steps.ts";
 export { StripedMap, type StripedPage } from "./collections/striped-map.ts";
 export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
+export {
+  noteRead,
+  recordLoad,
+  recordRemoval,
+  replayedBytes,
+  replayedFiles,
+  type RunningFiles,
+  trackRunningFiles,
+  withRunningFiles,
+} from "./files/running-files.ts";
 export { syncDirectory, syncDirectorySync } from "./files/sync-directory.ts";
 export { isSystemEntry, withoutSystemEntries } from "./files/system-entries.ts";
 export { systemCode, systemReason } from "./errors/system-reason.ts";

@@ -7,6 +7,7 @@ import { createRequire, isBuiltin, type ResolveHookSync } from "node:module";
 import { dirname, isAbsolute, join, resolve, sep } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { isModuleNamespaceObject } from "node:util/types";
+import { noteRead, replayedBytes } from "./files/running-files.ts";
 
 /** The URL parameter that makes Node.js evaluate an ECMAScript module again. Its value is the generation. */
 export const generationKey = "akasa-import";
@@ -76,6 +77,7 @@ export class ModuleGraph {
       if (alias !== null) source.aliases.add(alias);
       if (isRequire) source.requests.set(importer, new Set(source.requests.get(importer)).add(wanted));
     }
+    if (isReloaded) noteSource(path);
     source.loaded ??= { stamp: stampOf(path), digest: digestOf(path) };
     if (isReloaded) source.evaluations.set(source.loaded.digest, ++this.#evaluationCount);
     const manifest = alias === null ? manifestOf(wanted, dirname(importer)) : manifestIn(file);
@@ -269,9 +271,19 @@ function stampOf(path: string): string {
   return stats === null ? "" : `${stats.ino} ${stats.size} ${stats.ctimeMs}`;
 }
 
+function noteSource(path: string): void {
+  try {
+    if (replayedBytes(path) === null) noteRead(path, readFileSync(path));
+  } catch {
+    // The import reports the unreadable file.
+  }
+}
+
 function digestOf(path: string): string {
   try {
-    return createHash("sha256").update(readFileSync(path)).digest("base64");
+    return createHash("sha256")
+      .update(replayedBytes(path) ?? readFileSync(path))
+      .digest("base64");
   } catch {
     // The import reports the unreadable file.
     return "";

@@ -1,7 +1,7 @@
 // The rules in `rules_dir`, as hook modules.
 import { readdirSync } from "node:fs";
-import { join, parse } from "node:path";
-import { AkasaError, systemReason } from "../base/mod.ts";
+import { basename, dirname, join, parse, resolve } from "node:path";
+import { AkasaError, replayedFiles, systemReason } from "../base/mod.ts";
 import { modelFileProblem } from "./model-file.ts";
 import type { Config, HookReference } from "./config.ts";
 
@@ -20,7 +20,7 @@ export interface RuleDirectoryFile {
 export function ruleFilesIn(directory: string | null): readonly RuleDirectoryFile[] {
   if (directory === null) return [];
   try {
-    return readdirSync(directory)
+    return namesIn(directory)
       .toSorted()
       .flatMap((file) => {
         const name = fileName.exec(file)?.[1];
@@ -31,6 +31,12 @@ export function ruleFilesIn(directory: string | null): readonly RuleDirectoryFil
     const problem = `rules_dir: ${directory} cannot be read (${systemReason(error)})`;
     throw new AkasaError("file_unreadable", problem, { cause: error });
   }
+}
+
+function namesIn(directory: string): string[] {
+  const running = replayedFiles();
+  if (running === null) return readdirSync(directory);
+  return [...running].flatMap(([path, bytes]) => (bytes && dirname(path) === resolve(directory) ? basename(path) : []));
 }
 
 /** The hook module that runs a rule file. */

@@ -8,6 +8,7 @@ import {
   fileSignature,
   type Logger,
   pollFiles,
+  recordLoad,
   type Timer,
   TruncationGuard,
 } from "../../foundation/base/mod.ts";
@@ -68,8 +69,11 @@ export class TlsReload {
     let material: TlsMaterial;
     const isRetry = this.#access === "retrying";
     try {
-      material = await TlsMaterial.loadInSlices(settings);
-      this.#checkTruncation(material);
+      material = await recordLoad(async () => {
+        const loaded = await TlsMaterial.loadInSlices(settings);
+        this.#checkTruncation(loaded);
+        return loaded;
+      });
       this.#access = "readable";
       this.#hasFailed = false;
     } catch (error) {

@@ -12,6 +12,7 @@ import {
   silentLogger,
   systemClock,
   unpredictableRandom,
+  withRunningFiles,
 } from "../../foundation/base/mod.ts";
 import {
   acmeFilesOf,
@@ -32,7 +33,6 @@ import {
   HookRunner,
   type HookDefinitions,
   type ObservingPoint,
-  isRuleHooks,
 } from "../../mqtt/hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import { chooseTransport, preallocateDescriptors, type TransportChoice } from "../../network/transport/mod.ts";
@@ -117,6 +117,8 @@ export interface BrokerServices {
 export interface OneShardDependencies extends BrokerServices, Pick<SuspensionServices, "changeClusterSuspensions"> {
   /** The link to the broker's other shards. Default: this is the only shard. */
   readonly carrier?: Carrier;
+  /** True if the shard starts from the versions of the files that its process is running. Default: false. */
+  readonly isLater?: boolean;
   /** Default: the shard loads the configured plugins. */
   readonly loadedPlugins?: readonly LoadedPlugin[];
   /** Shards in this process. Default: `config.shards`, which is the number of slots. */
@@ -260,14 +262,13 @@ export async function startShard(config: Config, services: OneShardDependencies 
   let rechecks: AccessRechecks | null = null;
   const onChange = (): void => rechecks?.sourceChanged();
   const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
+  const local = { ...config, shards: services.localShards ?? config.shards };
+  const watching = { clock, logger, onChange };
   using opening = new DisposableStack();
-  const authenticators = await Authenticators.open(
-    { ...config, shards: services.localShards ?? config.shards },
-    { clock, logger, counters, onChange, hooks },
-  );
+  const authenticators = await withRunningFiles(() => Authenticators.open(local, { ...watching, counters, hooks }));
   opening.defer(() => authenticators.close());
   await authenticators.logReconnectTime(logger);
-  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), { clock, logger, onChange });
+  const authorizer = await withRunningFiles(() => RuleAuthorizer.open(brokerRuleOptions(config), watching));
   opening.defer(() => authorizer.close());
   const descriptors = connectionsByDescriptors();
   // This call blocks in the kernel, so overlap it with opening the database on another thread.
@@ -319,7 +320,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     bans?.close();
   };
   try {
-    const plugins = services.loadedPlugins ?? (await openPlugins(config.plugins));
+    const plugins = services.loadedPlugins ?? (await withRunningFiles(() => openPlugins(config.plugins)));
     await openClientEvents(config, shard);
     shard.context.logins = logins = await openLogins(config, shard, { ...services, clock, logger });
     bans = await openBans(config, shard, { clock, logger });
@@ -331,13 +332,14 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await streams.start(config);
     if (buffersEvents(config)) services.onBuffering?.(() => shard.abort());
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
-    await hookSet.start(config, clock, plugins);
+    await withRunningFiles(() => hookSet.start(config, clock, plugins));
+    if (services.isLater === true) await catchUp([authenticators, authorizer, bans], hookSet);
     hooksStarted(hooks);
     const allHooks = hooks.modules.map((module) => module.hooks);
     requireAuthentication(config, allHooks);
     if (warns) await warnOfConfig(config, hooks, logger);
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
-    if (opened !== null) await listenerSet.start(opened, config);
+    if (opened !== null) await listenerSet.start(opened, config, services);
     // After the listeners, which know the revoked certificates.
     startDelayed(shard, rechecks);
     warnOfMemory(shard, settings.admission.overload.memoryBytesMax, logger);
@@ -354,17 +356,20 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await listenerSet.apply(applied);
   };
   const reloadFiles = async (): Promise<unknown> => {
-    await hookSet.scanRules();
     if (config.flows_dir !== null && mayHaveFlows(config.flows_dir)) await actions.operations.openFlows();
     const flows = actions.operations.flows?.loadChanges();
-    const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
     const users = authenticators.reload().then(() => void rechecks.lookUpAll());
-    return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
+    return Promise.all([users, authorizer.reload(), bans?.reload(), flows, hookSet.loadRuleChanges()]);
   };
   const parts = { ...sources, config, stopAll, listenerSet, choice, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
   const calls = { applyConfig, reloadFiles, attachWebSocket, readRepairs: repairFaults(config, journal, logger) };
   return new RunningShard({ ...parts, ...calls, logger, certificates, onStatistics: services.onStatistics });
+}
+
+/** Loads the files that have changed since the running versions, for example while the process had no shard. */
+async function catchUp(sources: readonly ({ reload(): Promise<void> } | null)[], hookSet: HookSet): Promise<void> {
+  await Promise.all([...sources.map(async (source) => source?.reload()), hookSet.loadRuleChanges()]);
 }
 
 function startDelayed(shard: Shard, rechecks: AccessRechecks): void {
@@ -419,7 +424,7 @@ async function openBans(
 ): Promise<OperatorBans | null> {
   if (path === null && cluster === null) return null;
   const bans = (await import("./access/kept-bans.ts")).OperatorBans.of(shard, services.clock, { cluster });
-  if (path !== null) await bans.watch(path, services);
+  if (path !== null) await withRunningFiles(() => bans.watch(path, services));
   return bans;
 }
 

@@ -1,5 +1,5 @@
 import { type Transferable, Worker } from "node:worker_threads";
-import { errorDetail, errorSummaryWithStack, type Logger } from "../../foundation/base/mod.ts";
+import { errorDetail, errorSummaryWithStack, type Logger, type RunningFiles } from "../../foundation/base/mod.ts";
 import { PendingCalls, threadProgram } from "../../foundation/async/mod.ts";
 import { errorOf } from "../../storage/store/mod.ts";
 import type { SuspensionChange } from "../shard/mod.ts";
@@ -24,6 +24,7 @@ export interface ThreadDependencies {
   readonly open: (data: ThreadData) => ThreadChannel;
   readonly logger: Logger;
   readonly onEvent: (event: ThreadEvent) => void;
+  readonly onLoaded?: (files: RunningFiles) => void;
   readonly onSuspension?: (change: SuspensionChange) => void;
 }
 
@@ -122,6 +123,8 @@ export class ShardThread {
         return this.#calls.reject(message.id, errorOf(message));
       case "suspension":
         return this.#dependencies.onSuspension?.(message.change);
+      case "loaded":
+        return this.#dependencies.onLoaded?.(message.files);
       case "log":
         return this.#dependencies.logger[message.level](message.message, message.fields);
       case "message":

@@ -1,8 +1,11 @@
 import {
+  AkasaError,
   type Clock,
   errorDetail,
+  type Fault,
   type Logger,
   randomToken,
+  type RunningFiles,
   systemClock,
   type Timer,
   within,
@@ -96,6 +99,8 @@ interface Slot {
   thread: ShardThread | null;
   /** The backoff timer after repeated crashes. */
   restartTimer: Timer | null;
+  /** True from a failed start until a shard runs. */
+  hasFailed: boolean;
 }
 
 /** A thread whose shard has not started yet. */
@@ -133,6 +138,10 @@ export class ShardThreads {
   #past: BrokerStats = emptyStats();
   #listeners: readonly BrokerListener[] = [];
   #transport: Broker["transport"] | null = null;
+  /** The versions of the files that the shards have loaded last. */
+  readonly #files = new Map<string, Uint8Array | null>();
+  /** Where the next shard gets its files. */
+  #source: "disk" | "running" = "disk";
   #stopping = false;
   #changed = Promise.withResolvers<void>();
 
@@ -192,7 +201,7 @@ export class ShardThreads {
   /** Starts a new ownership period for a slot, which cancels any pending work for the previous period. */
   #claim(shardIndex: number): Slot {
     this.#disown(shardIndex);
-    const slot: Slot = { shardIndex, thread: null, restartTimer: null };
+    const slot: Slot = { shardIndex, thread: null, restartTimer: null, hasFailed: false };
     this.#slots.set(shardIndex, slot);
     return slot;
   }
@@ -288,14 +297,19 @@ export class ShardThreads {
       }),
     );
     const known = [this.#past, ...readings].filter((reading) => reading !== null);
-    const sum = { ...sumStats(known), shardCrashes: this.crashes };
+    const total = sumStats(known);
+    const vacant = [...this.#slots.values()]
+      .filter(({ hasFailed }) => hasFailed)
+      .map(({ shardIndex }): Fault => ({ kind: "shardMissing", subject: `slot ${shardIndex}` }));
+    const gauges = { ...total.gauges, faults: [...(total.gauges.faults ?? []), ...vacant] };
+    const sum = { ...total, gauges, shardCrashes: this.crashes };
     return this.#store === null ? sum : { ...sum, journal: this.#store.statistics };
   }
 
   /** Applies the reloadable settings of a configuration to all shards, including shards that start later. */
   async applyConfig(config: Config): Promise<readonly BrokerListener[]> {
     const { count, listeners } = this.#options;
-    this.#config = { ...renewedConfig(this.#config, config), plugins: this.#config.plugins };
+    this.#config = { ...renewedConfig(this.#config, config), hooks: this.#config.hooks, plugins: this.#config.plugins };
     const byIndex = [...this.#threads].toSorted(([one], [other]) => (one % count) - (other % count));
     let open: readonly BrokerListener[] = [];
     for (const [shard, thread] of byIndex) {
@@ -307,9 +321,9 @@ export class ShardThreads {
     return open;
   }
 
-  /** Sets the plugins of shards that start later. Call this only after a reload has succeeded. */
-  setPlugins(plugins: Config["plugins"]): void {
-    this.#config = { ...this.#config, plugins };
+  /** Sets the hooks and plugins of shards that start later. Call this only after a reload has succeeded. */
+  setModules(hooks: Config["hooks"] = this.#config.hooks, plugins: Config["plugins"] = this.#config.plugins): void {
+    this.#config = { ...this.#config, hooks, plugins };
   }
 
   /** Sends the cluster-wide bans to all shards. Resolves when the shards that are listening have applied them. */
@@ -361,7 +375,10 @@ export class ShardThreads {
       void peers?.bans.changeSuspensions(change).catch((error: unknown) => {
         logger.error("cannot record suspended tenants in etcd", { error: errorDetail(error) });
       });
-    const thread = new ShardThread(data, { open, logger, onEvent, onSuspension });
+    const onLoaded = (files: RunningFiles): void => {
+      for (const [path, bytes] of files) this.#files.set(path, bytes);
+    };
+    const thread = new ShardThread(data, { open, logger, onEvent, onSuspension, onLoaded });
     const gone = thread.ended.then(() => this.#gone(shard, shardIndex));
     if (this.#store !== null) {
       const { port1, port2 } = new MessageChannel();
@@ -391,9 +408,15 @@ export class ShardThreads {
   #prepare({ slot, thread }: Prepared): Promise<void> {
     const { count, peers } = this.#options;
     const config = { ...this.#config, shards: count };
+    const files = this.#source === "running" ? this.#files : null;
+    // If the running versions do not start, a correction on the disk must get its chance.
+    thread.started.catch((error: unknown) => {
+      if (error instanceof AkasaError) this.#source = files === null ? "running" : "disk";
+    });
     thread.send({
       kind: "prepare",
       config,
+      files,
       localShards: peers?.homeSlots.length ?? count,
       node: peers ? { name: peers.cluster.node, isHome: peers.homeSlots.includes(slot.shardIndex) } : undefined,
       ticketSecret: this.#ticketSecret,
@@ -413,6 +436,8 @@ export class ShardThreads {
     this.#transport ??= started.transport;
     this.#listeners = listeners.known(this.#listeners, started.listeners);
     slot.thread = thread;
+    slot.hasFailed = false;
+    this.#source = "running";
     onStarted(thread);
     void gone.then(() => this.#crashed(shard, slot));
   }
@@ -464,6 +489,7 @@ export class ShardThreads {
       await made?.thread.worker.terminate();
       await made?.gone;
       if (!this.#isWanted(slot)) return;
+      slot.hasFailed = true;
       this.#restart("failed to start a replacement shard", { error: String(error) }, slot);
     }
   }

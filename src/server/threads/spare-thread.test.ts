@@ -13,7 +13,7 @@ test("a spare thread runs a shard like any thread, and handles early messages im
   const data = { shard: 0, debugEnabled: false, eventBytesWaiting: new SharedArrayBuffer(4) };
   const thread = new ShardThread(data, { open: spare.open, logger: silentLogger, onEvent: () => {} });
   const config = createConfig({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, durability: "memory", shards: 1 });
-  thread.send({ kind: "prepare", localShards: 1, clusterBans: "", config, ticketSecret: "secret" });
+  thread.send({ kind: "prepare", files: null, localShards: 1, clusterBans: "", config, ticketSecret: "secret" });
   thread.send({ kind: "start", config });
   const { listeners } = await thread.started;
   assert.deepEqual(

@@ -131,7 +131,7 @@ export class ThreadedBroker extends StartedBroker implements Broker {
       // Reload in sequence: if the first shard rejects the modules, all shards keep the previous hooks.
       for (const thread of this.#threads.running) await orElse(undefined, thread.call("reloadHooks", modules, plugins));
       if (modules !== undefined) this.clusterFiles?.setHooks(modules);
-      if (plugins !== undefined) this.#threads.setPlugins(plugins);
+      this.#threads.setModules(modules, plugins);
     });
   }
 

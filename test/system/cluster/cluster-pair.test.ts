@@ -2,7 +2,7 @@
 // start. Only the first node forbids a single copy.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { needEtcd } from "../../kit/etcd.ts";
 import { freePortRow } from "../../kit/free-ports.ts";
@@ -63,6 +63,8 @@ const second = new Machine(ports[1], {});
 const witness = new Machine(ports[2], { witness: true });
 /** The numbers of the acknowledged messages that the reader has not received. */
 const owed = new Set<number>();
+const typoFiles = ["access.acl", "rules/a.proto"].map((name) => `akasa-data/managed/${name}`);
+const validTexts = new Map<string, string>();
 let published = 0;
 let filling = Promise.resolve();
 
@@ -117,6 +119,32 @@ test("a rule in the configuration file of one node is drift until the other node
   await eventually(async () => assert.doesNotMatch(await second.akasa("cluster"), /settings\/hooks/));
 });
 
+async function refusesLargeValues(node: Machine): Promise<void> {
+  await using client = await node.connect();
+  await client.client.publishAsync("decoded", Buffer.of(8, 1), { qos: 1 });
+  await assert.rejects(client.client.publishAsync("decoded", Buffer.of(8, 9), { qos: 1 }), { code: 0x83 });
+}
+
+test("a rule that is saved on one node travels with its schema and the schema's imports", slow, async () => {
+  const at = (name: string): string => first.at(`akasa-data/managed/rules/${name}`);
+  writeFileSync(at("small.yaml"), "{ filter: decoded, decode: { protobuf: a.proto }, refuse_unless: payload.n < 5 }");
+  await first.reports(/reloadFailed/);
+  mkdirSync(at("types"));
+  writeFileSync(at("a.proto"), 'syntax = "proto3"; import "types/b.proto"; message A { int32 n = 1; B b = 2; }');
+  writeFileSync(at("types/b.proto"), 'syntax = "proto3"; message B {}');
+  await eventually(() => refusesLargeValues(second));
+});
+
+test("a typo in the standby's files does not reach the other node", slow, async () => {
+  for (const name of typoFiles) {
+    validTexts.set(name, second.read(name));
+    writeFileSync(second.at(name), "a typo\n");
+  }
+  await second.reports(/access file: reload failed/);
+  await first.reports(/nodeDrift/);
+  for (const name of typoFiles) assert.equal(first.read(name), validTexts.get(name));
+});
+
 test("a flow that is saved as a file on the first node runs after that node has failed", slow, async () => {
   const file = "akasa-data/managed/flows/copy.yaml";
   writeFileSync(first.at(file), `from: [in]\nto: { topic: "'out'" }\n`);
@@ -128,6 +156,12 @@ test("a flow that is saved as a file on the first node runs after that node has 
   await client.client.subscribeAsync("out", { qos: 1 });
   await client.client.publishAsync("in", "reading", { qos: 1 });
   assert.equal((await client.next()).text, "reading");
+});
+
+test("the standby with the typo serves the persistent sessions of the failed node", slow, async () => {
+  await receiveAll(second);
+  await refusesLargeValues(second);
+  for (const [name, text] of validTexts) writeFileSync(second.at(name), text);
 });
 
 test("one node accepts more than etcd's quota during an outage, and reports one copy", slow, async () => {

@@ -72,6 +72,17 @@ const shardCrash: ProblemCase = async (site, see) => {
   site.skipMinutes(2);
 };
 
+const failedReplacement: ProblemCase = async (site, see) => {
+  const marker = site.write("marker", "");
+  const hooks = `{ start: () => void statSync(${JSON.stringify(marker)}), afterPublish: () => process.exit(1) }`;
+  const module = site.write("crash.mjs", `import { statSync } from "node:fs"; export const hooks = ${hooks};`);
+  await site.start({ shards: 2, durability: "memory", hooks: [module] });
+  rmSync(marker);
+  (await RawClient.connected(site, 5)).publish("a", "1");
+  await see("shardMissing");
+  site.write("marker", "");
+};
+
 const keyServerOutage: ProblemCase = async (site, see) => {
   const body = JSON.stringify({ keys: [await exportJWK((await generateKeyPair("ES256")).publicKey)] });
   let status = 503;
@@ -325,6 +336,7 @@ export const problemCases: Readonly<Record<string, ProblemCase>> = {
   "a queue with failing jobs": failingJobs,
   "trouble with clients": unrulyClients,
   "a shard crash": shardCrash,
+  "a shard that cannot start": failedReplacement,
   "a JWKS outage": keyServerOutage,
   "an invalid password file on two shards": invalidFile("", (password_file) => ({
     shards: 2,

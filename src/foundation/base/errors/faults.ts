@@ -6,7 +6,14 @@ import type { LogFields, Logger } from "../logging/log.ts";
 /** A lasting error. */
 export interface Fault {
   /** A row in the table of problems. */
-  readonly kind: "reloadFailed" | "listenerDown" | "crlUnusable" | "ruleFailing" | "pluginProblem" | "storeRepaired";
+  readonly kind:
+    | "reloadFailed"
+    | "listenerDown"
+    | "crlUnusable"
+    | "ruleFailing"
+    | "pluginProblem"
+    | "storeRepaired"
+    | "shardMissing";
   /** What has failed, such as "password file". /health shows it, so it contains no path and no error text. */
   readonly subject: string;
 }

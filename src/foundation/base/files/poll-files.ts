@@ -4,8 +4,12 @@ import { type BigIntStats, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { type Clock, repeat, type Timer } from "../time/clock.ts";
 import { isError } from "../errors/is-error.ts";
+import { isReplaced, replayedFiles } from "./running-files.ts";
 
 const pollMilliseconds = 1000;
+
+/** Differs from the signature of any file, so that the first poll after a replay loads the disk's version. */
+const replayed = "replayed";
 
 /** Calls `check` once a second until it is cancelled. An asynchronous check ends before the next second starts. */
 export function pollFiles(clock: Clock, check: () => Promise<void> | void): Timer {
@@ -14,15 +18,17 @@ export function pollFiles(clock: Clock, check: () => Promise<void> | void): Time
 
 /** Returns a string that changes whenever the file is written, replaced, removed or created. */
 export function fileSignature(path: string): Promise<string> {
+  if (replayedFiles() !== null) return Promise.resolve(fileSignatureSync(path));
   return stat(path, { bigint: true }).then(signatureOf, signatureOfFailure);
 }
 
 /** Like {@link fileSignature}, but synchronous. */
 export function fileSignatureSync(path: string): string {
   try {
-    return signatureOf(statSync(path, { bigint: true }));
+    const signature = signatureOf(statSync(path, { bigint: true }));
+    return isReplaced(path) ? replayed : signature;
   } catch (error) {
-    return signatureOfFailure(error);
+    return isReplaced(path) ? replayed : signatureOfFailure(error);
   }
 }
 

@@ -5,6 +5,7 @@ import { isError } from "../errors/is-error.ts";
 import { decodeWithLatin1 } from "../text/invalid-bytes.ts";
 import { systemReason } from "../errors/system-reason.ts";
 import { AkasaError } from "../errors/akasa-error.ts";
+import { noteRead, replayedBytes } from "./running-files.ts";
 
 /** The size limit and error wording for reading a file. */
 export interface TextFileOptions {
@@ -33,10 +34,12 @@ export function readTextFile(path: string, options: TextFileOptions): string {
  */
 export function readFileBytes(path: string, options: TextFileOptions): Buffer {
   try {
+    const replayed = replayedBytes(path);
+    if (replayed !== null) return replayed;
     const descriptor = openSync(path, "r");
     try {
       checkSize(fstatSync(descriptor).size, path, options);
-      return readFileSync(descriptor);
+      return noteRead(path, readFileSync(descriptor));
     } finally {
       closeSync(descriptor);
     }
@@ -72,9 +75,11 @@ export function utf8BytesOf(bytes: Buffer): Buffer {
 
 async function loadFileBytes(path: string, options: TextFileOptions): Promise<Buffer> {
   try {
+    const replayed = replayedBytes(path);
+    if (replayed !== null) return replayed;
     await using file = await open(path, "r");
     checkSize((await file.stat()).size, path, options);
-    return await file.readFile();
+    return noteRead(path, await file.readFile());
   } catch (error) {
     throw unreadable(error, path, options);
   }
@@ -213,6 +218,7 @@ function unreadable(error: unknown, path: string, options: TextFileOptions): Aka
   const { missing = "there is no such file" } = options;
   const shownAs = isContent ? "expected a path, not the content of a file" : (options.shownAs ?? path);
   const isMissing = isError(error) && "code" in error && error.code === "ENOENT";
+  if (isMissing) noteRead(path, null);
   if (isMissing) return new AkasaError("file_missing", `${shownAs}: ${missing}`, { cause: error });
   return new AkasaError("file_unreadable", `${shownAs}: cannot be read (${systemReason(error)})`, { cause: error });
 }

@@ -4,6 +4,7 @@ import { type Fault, FaultLogger } from "../errors/faults.ts";
 import type { LogFields, Logger } from "../logging/log.ts";
 import { fileSignature, pollFiles } from "./poll-files.ts";
 import { AkasaError } from "../errors/akasa-error.ts";
+import { recordLoad } from "./running-files.ts";
 
 /** How a {@link WatchedFile} is parsed and named in the log. */
 export interface WatchedFileOptions<Content> {
@@ -130,7 +131,7 @@ interface Loaded<Content> {
 async function load<Content>(options: WatchedFileOptions<Content>): Promise<Loaded<Content>> {
   // Take the signature first, so that a change during the read is detected at the next poll.
   const signature = await signatureOf(options);
-  return { content: await options.read(options.path), signature };
+  return { content: await recordLoad(() => options.read(options.path)), signature };
 }
 
 async function signatureOf<Content>({ path, otherPaths = [] }: WatchedFileOptions<Content>): Promise<string> {

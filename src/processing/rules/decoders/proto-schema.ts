@@ -1,8 +1,14 @@
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, isAbsolute, join } from "node:path";
 import type { NamespaceBase, Root, Type } from "protobufjs";
 
-import { errorDetail, readTextFile } from "../../../foundation/base/mod.ts";
+import {
+  errorDetail,
+  fileSignatureSync,
+  readTextFile,
+  recordLoad,
+  replayedFiles,
+} from "../../../foundation/base/mod.ts";
 import { sparseMap } from "./decoded-value.ts";
 import { loadProtobuf, loadWellKnownFile } from "./libraries.ts";
 
@@ -38,9 +44,9 @@ export class ProtoSchema {
    * @throws TypeError once for each invalid version, in which case the previous type stays in use
    */
   refresh(): void {
-    if ([...this.#files].every(([path, signature]) => signatureOf(path) === signature)) return;
+    if ([...this.#files].every(([path, signature]) => fileSignatureSync(path) === signature)) return;
     this.isOutdated = true;
-    this.#type = this.#read();
+    this.#type = recordLoad(() => this.#read());
     this.isOutdated = false;
   }
 
@@ -66,7 +72,7 @@ export class ProtoSchema {
 
   /** The library's own loader reads neither a BOM nor UTF-16, and resolves imports only from the importing file. */
   #parse(path: string, root: Root): Import[] {
-    this.#files.set(path, signatureOf(path));
+    this.#files.set(path, fileSignatureSync(path));
     const { imports = [], weakImports = [] } = inFile(path, () =>
       loadProtobuf().parse(readTextFile(path, { bytesMax: fileBytesMax }), root, { keepCase: true }),
     );
@@ -79,9 +85,9 @@ export class ProtoSchema {
       for (const start of [importer, this.#path]) {
         for (let inner = start; dirname(inner) !== inner; inner = dirname(inner)) {
           const path = join(dirname(inner), name);
-          if (existsSync(path)) return path;
+          if (replayedFiles()?.get(path) ?? existsSync(path)) return path;
           // Its creation must trigger a reload.
-          this.#files.set(path, signatureOf(path));
+          this.#files.set(path, fileSignatureSync(path));
         }
       }
     }
@@ -136,15 +142,5 @@ function inFile<Result>(path: string, run: () => Result): Result {
   } catch (error) {
     const text = errorDetail(error);
     throw new TypeError(text.includes(path) ? text : `${path}: ${text}`, { cause: error });
-  }
-}
-
-function signatureOf(path: string): string {
-  try {
-    const { ino, size, mtimeNs, ctimeNs } = statSync(path, { bigint: true });
-    return `${ino} ${size} ${mtimeNs} ${ctimeNs}`;
-  } catch {
-    // Reading the file reports the cause.
-    return "";
   }
 }

@@ -4,7 +4,7 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { basename } from "node:path";
 
-import { AkasaError, systemReason } from "../../../foundation/base/mod.ts";
+import { AkasaError, noteRead, replayedFiles, systemReason } from "../../../foundation/base/mod.ts";
 import { modelFileProblem, savedModelProblem } from "../../../foundation/config/mod.ts";
 import { missingLibraryText, missingPackage } from "../../../foundation/outbound/mod.ts";
 import { GuestTrap } from "../wasm/guest.ts";
@@ -105,6 +105,8 @@ async function readShared(
   file: string,
   memoryMegabytes: number,
 ): Promise<{ readonly bytes: Uint8Array; readonly digest: string }> {
+  const running = replayedFiles()?.get(file);
+  if (running) return { bytes: running, digest: createHash("sha256").update(running).digest("hex") };
   try {
     const stats = await stat(file);
     if (stats.isDirectory()) throw invalid(file, savedModelProblem(basename(file)));
@@ -120,7 +122,7 @@ async function readShared(
       hash.update(chunk);
       length += chunk.length;
     }
-    return { bytes: bytes.subarray(0, length), digest: hash.digest("hex") };
+    return { bytes: noteRead(file, bytes.subarray(0, length)), digest: hash.digest("hex") };
   } catch (error) {
     if (error instanceof AkasaError) throw error;
     throw new AkasaError("file_unreadable", `${file} cannot be read (${systemReason(error)})`, { cause: error });

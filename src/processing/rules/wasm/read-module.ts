@@ -2,7 +2,14 @@
 import { webcrypto } from "node:crypto";
 import { readFile } from "node:fs/promises";
 
-import { AkasaError, errorDetail, isError, systemReason } from "../../../foundation/base/mod.ts";
+import {
+  AkasaError,
+  errorDetail,
+  isError,
+  noteRead,
+  replayedBytes,
+  systemReason,
+} from "../../../foundation/base/mod.ts";
 import { runInWorker, threadProgram } from "../../../foundation/async/mod.ts";
 import type { GuestImage } from "./guest-image.ts";
 import type { OutputLimits } from "./guest-message.ts";
@@ -100,7 +107,7 @@ function quicklyStarted(limits: ModuleLimits): ModuleLimits {
 
 async function contentOf(file: string): Promise<Uint8Array<ArrayBuffer>> {
   try {
-    return new Uint8Array(await readFile(file));
+    return new Uint8Array(replayedBytes(file) ?? noteRead(file, await readFile(file)));
   } catch (error) {
     if (isError(error) && "code" in error && error.code === "ENOENT") {
       throw new AkasaError("file_missing", `${file} cannot be read: there is no such file`, { cause: error });

@@ -5,19 +5,29 @@ import {
   type Logger,
   pollFiles,
   randomToken,
+  recordLoad,
+  recordRemoval,
   Semaphore,
   type Timer,
 } from "../../../foundation/base/mod.ts";
-import { type Config, type HookReference, ruleFilesIn, ruleReferenceOf } from "../../../foundation/config/mod.ts";
+import {
+  type Config,
+  type HookReference,
+  moduleOptions,
+  modulePathOf,
+  ruleFilesIn,
+  ruleReferenceOf,
+} from "../../../foundation/config/mod.ts";
 import {
   checkHooks,
+  type HookDefinitions,
   type HookLimits,
   type HookModule,
   type HookPointName,
   type HookRunner,
-  type HookDefinitions,
   type HookSwitch,
   hookSwitches,
+  isRuleHooks,
   type ModelLoading,
   replaceHooks,
   startHooks,
@@ -58,7 +68,7 @@ export async function openPlugins(
 ): Promise<readonly LoadedPlugin[]> {
   if (references.length + own.length === 0) return [];
   const { loadPlugins, registerSinks } = await pluginLoader();
-  const plugins = await loadPlugins(references, own);
+  const plugins = await recordLoad(() => loadPlugins(references, own));
   await registerSinks(plugins);
   return plugins;
 }
@@ -68,7 +78,7 @@ export async function pluginHooks(plugins: readonly LoadedPlugin[], runner?: Hoo
   return plugins.length === 0 ? [] : (await pluginLoader()).hooksOf(plugins, runner?.statistics.counters ?? {});
 }
 
-/** An invalid rule prevents the start, because the broker would otherwise accept messages that the rule refuses. */
+/** A rule whose topics are unknown prevents the start, because the broker would accept messages that it refuses. */
 async function loadRules(directory: string | null): Promise<ReadonlyMap<string, HookModule>> {
   const files = ruleFilesIn(directory);
   const modules = await loadModules(files.map(ruleReferenceOf), "background");
@@ -119,9 +129,9 @@ export class HookSet {
     this.#plugins = plugins.flatMap(({ reference }) => reference ?? []);
     const { own = [], listed = [] } = Object.groupBy(plugins, ({ reference }) => (reference ? "listed" : "own"));
     const ofPlugins = await pluginHooks(listed, this.#runner);
-    this.#configured = [...(await loadModules(hooks, "background")), ...ofPlugins];
+    this.#configured = [...(await recordLoad(() => loadModules(hooks, "background"))), ...ofPlugins];
     this.#own = [...(await pluginHooks(own, this.#runner)), ...this.#own];
-    this.#rules = await loadRules(rules_dir);
+    this.#rules = await recordLoad(() => loadRules(rules_dir));
     const modules = [...this.#configured, ...this.#rules.values(), ...this.#own];
     this.#warnOfSwitches(modules);
     await startHooks(this.#runner, modules);
@@ -145,6 +155,12 @@ export class HookSet {
     });
   }
 
+  /** Like {@link scanRules}, and then has each rule load its changed files. */
+  async loadRuleChanges(): Promise<void> {
+    await this.scanRules();
+    await Promise.all(this.#runner.modules.flatMap(({ hooks }) => (isRuleHooks(hooks) ? [hooks.loadChanges()] : [])));
+  }
+
   async #scanRules(onError: (error: AkasaError) => void): Promise<void> {
     if (this.#rulesDirectory === null) return;
     const rules = new Map<string, HookModule>();
@@ -161,6 +177,8 @@ export class HookSet {
     }
     if (rules.size === this.#rules.size && [...rules.keys()].every((path) => this.#rules.has(path))) return;
     await updateHooks(this.#runner, [...this.#configured, ...rules.values(), ...this.#own]);
+    const removed = [...this.#rules.keys()].filter((path) => !rules.has(path));
+    recordRemoval(removed.flatMap((path) => [path, ...moduleOptions.map((option) => modulePathOf(path, option))]));
     this.#rules = rules;
     this.#warnOfSwitches([...rules.values()]);
     this.#onLoaded();
@@ -171,7 +189,7 @@ export class HookSet {
     references: readonly HookReference[] = this.#references,
     plugins: readonly HookReference[] = this.#plugins,
   ): Promise<void> {
-    return this.#reloads.run(() => this.#reload(references, plugins));
+    return this.#reloads.run(() => recordLoad(() => this.#reload(references, plugins)));
   }
 
   async stop(): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { MessagePort } from "node:worker_threads";
 import type { RuleAuthorizer } from "../../../security/authorization/mod.ts";
-import { AkasaError, type Fault, FaultLogger, Semaphore } from "../../../foundation/base/mod.ts";
+import { AkasaError, type Fault, FaultLogger, Semaphore, withRunningFiles } from "../../../foundation/base/mod.ts";
 import {
   type ClientListener,
   clientListeners,
@@ -79,9 +79,20 @@ export class ListenerSet {
    * @param ofBroker the configuration with the listeners of all shards
    * @throws AkasaError an address is unavailable, or a TLS file is invalid
    */
-  async start(config: Config, ofBroker: Config): Promise<void> {
+  async start(
+    config: Config,
+    ofBroker: Config,
+    { isLater = false }: { readonly isLater?: boolean } = {},
+  ): Promise<void> {
     this.#config = config;
-    for (const client of clientListeners(config.listeners)) await this.#open(client, config);
+    const { authorizer } = this.#dependencies;
+    for (const client of clientListeners(config.listeners)) {
+      const rules = listenerRuleOptions(config, client);
+      await withRunningFiles(() => authorizer.setListenerRules(client.name, rules));
+      if (rules !== null) await authorizer.reload();
+      const open = await withRunningFiles(() => this.#open(client, config));
+      if (isLater) await open.reload?.();
+    }
     await this.#addUnopened(ofBroker);
     this.#dependencies.shard.context.willChecks.listenersOpened();
   }
