@@ -10,6 +10,7 @@ import { root, run, runStep, version } from "./run.ts";
 const files = [
   "bin",
   "dist",
+  "examples/wear",
   "native/install.js",
   "native/src",
   "packaging/keepalived",

@@ -65,14 +65,7 @@ export {
   replaceChecked,
   stateFolderOf,
 } from "./files/replace-checked.ts";
-export {
-  previousOf,
-  replaceFile,
-  replaceFileAsync,
-  signatureFileOf,
-  targetOf,
-  withCompanions,
-} from "./files/replace-file.ts";
+export { previousOf, replaceFile, replaceFileAsync, targetOf, withCompanions } from "./files/replace-file.ts";
 export { RecentMaximum } from "./collections/recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./text/invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./logging/redact.ts";

@@ -27,7 +27,7 @@ export { aliasOf, variableOf } from "./expressions/selected-names.ts";
 export { type TimeOptions, TimeReader } from "./expressions/time-reader.ts";
 export { ExactTime, parseTime } from "./expressions/time-value.ts";
 export { changeVersion, type ReplaceableFile, type VersionedFiles } from "./file-versions.ts";
-export { LiveModel, modelDefaults, type ModelOptions } from "./models/live-model.ts";
+export { LiveModel, modelDefaults, type ModelForce, type ModelOptions } from "./models/live-model.ts";
 export { type ModelExpressions, NaNResult, outputVariables } from "./models/model-expressions.ts";
 export { missingRuntime } from "./models/model-version.ts";
 export { type Score, type Scored, StepScorer } from "./models/step-scorer.ts";

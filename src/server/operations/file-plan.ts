@@ -1,5 +1,6 @@
 import { AkasaError, type CheckedFile } from "../../foundation/base/mod.ts";
 import type { FlowDefinition } from "../../processing/flow/mod.ts";
+import type { ModelForce } from "../../processing/rules/mod.ts";
 import type { ChangeFlowArgs } from "./flows.ts";
 import type { OperationShard } from "./operation.ts";
 
@@ -51,4 +52,14 @@ export async function checkFlowModels(
     if (error instanceof AkasaError) return error.message;
     throw error;
   }
+}
+
+/** The arguments of {@link forceModel}. */
+export type ForceModelArgs = ModelForce;
+
+/** Passes a phase of a forced upload to the models of this shard's rules and flows. */
+export async function forceModel({ flows }: OperationShard, force: ForceModelArgs): Promise<null> {
+  const { LiveModel } = await import("../../processing/rules/mod.ts");
+  await Promise.all([LiveModel.force(force), flows?.forceModel(force)]);
+  return null;
 }

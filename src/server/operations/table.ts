@@ -101,7 +101,7 @@ import type { RequestExplanation, RequestArgs } from "./explain-request.ts";
 import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs } from "./pages.ts";
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
 import { listRetained, type MessageReport, type RetainedArgs } from "./retained.ts";
-import type { FilePlan, FlowModelsArgs, PlanFlowArgs } from "./file-plan.ts";
+import type { FilePlan, FlowModelsArgs, ForceModelArgs, PlanFlowArgs } from "./file-plan.ts";
 import {
   endSession,
   type QueueReport,
@@ -324,6 +324,8 @@ export interface Operations extends TenantOperations {
   readonly planFlowChange: Single<PlanFlowArgs, FilePlan | null>;
   /** Internal: loads the models of a flow. Returns the error, or an empty string if they fit. */
   readonly checkFlowModels: Single<FlowModelsArgs, string | null>;
+  /** Internal: begins or ends the forced upload of a model. */
+  readonly forceModel: Single<ForceModelArgs, null>;
   /** Validates expressions and dry-runs them on the rule's recent messages. Returns null if the rule does not exist. */
   readonly tryRule: Operation<TryRuleArgs, RuleDraft | null, RuleDraft | null>;
   /** Returns the status of all flows. */
@@ -555,6 +557,12 @@ const operations: Operations = {
   planFlowChange: onAnyShard(null, async (shard, args) => (await import("./file-plan.ts")).planFlowChange(shard, args)),
   checkFlowModels: onAnyShard<FlowModelsArgs, string | null>(null, async (shard, args) =>
     (await import("./file-plan.ts")).checkFlowModels(shard, args),
+  ),
+  forceModel: onAllShards(
+    null,
+    async (shard, args) => (await import("./file-plan.ts")).forceModel(shard, args),
+    () => null,
+    30_000,
   ),
   tryRule: onAllShards(null, tryRule, joinDrafts),
   flows: onAllShards([], readFlows, joinFlows),

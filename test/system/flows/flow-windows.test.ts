@@ -1,13 +1,13 @@
 // Flows that `akasa flows create` builds from flags. model-fleet.test.ts kills their broker.
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 
 import { temporaryFolder } from "../../kit/mod.ts";
 import { eventually } from "../cluster/cluster-processes.ts";
 import { FlowSink } from "./flow-sink.ts";
-import { fileOf, start } from "../rules/model-broker.ts";
+import { start } from "../rules/model-broker.ts";
 
 const flows_dir = temporaryFolder("flow-windows");
 const broker = await start({}, { flows_dir });
@@ -18,10 +18,10 @@ const create = (name: string, flags: string) =>
 const statusOf = async (name: string) =>
   (await broker.api.admin.broker.call("flows", null)).find((flow) => flow.name === name);
 
-async function edit(name: string, from: string, to: string): Promise<void> {
+async function edit(name: string, from: string, to: string, flags = ""): Promise<void> {
   const file = join(temporaryFolder("flow-edit"), "flow.yaml");
   writeFileSync(file, readFileSync(join(flows_dir, `${name}.yaml`), "utf8").replace(from, to));
-  await broker.cli(`flows update ${name} ${file}`);
+  await broker.cli(`flows update ${name} ${file}${flags}`);
 }
 
 it("each key has its own moving average, at its stride", async () => {
@@ -126,25 +126,21 @@ it("the model of a flow is shadowed, promoted, rolled back and removed like the 
   );
 });
 
-it("a copied model that no longer fits stays refused after an edit, and the readings wait for an upload", async () => {
-  await create("copied", "--model double.onnx --input payload --select y=output[0]");
-  await broker.burst("copied/1", [[1, 1]]);
-  copyFileSync(fileOf("three-inputs"), join(flows_dir, "copied.model"));
-  await assert.rejects(edit("copied", "output[0]", "output[1]"), /no longer fits/);
-  const file = join(flows_dir, "copied.yaml");
-  writeFileSync(file, readFileSync(file, "utf8").replace("output[0]", "output[1]"));
-  await broker.api.admin.broker.reload();
-  await broker.burst("copied/1", [[1, 3]], 0);
-  await eventually(async () => assert.match((await statusOf("copied"))?.error ?? "", /no longer fits/));
-  await broker.cli("flows upload copied square.onnx");
-  assert.deepEqual(await broker.next(), { y: 9 });
+it("a model with other inputs needs a forced upload, each time", async () => {
+  for (const name of ["forced", "unforced"]) {
+    await create(name, "--model double.onnx --input payload --select y=output[0]");
+    await broker.burst(`${name}/1`, [[1, 1]]);
+  }
+  await broker.cli("flows upload forced three-inputs.onnx --force");
+  assert.deepEqual(await broker.burst("forced/1", [[1, 2, 3]]), [{ y: 2 }]);
+  await assert.rejects(broker.cli("flows upload unforced three-inputs.onnx"), /no longer fits/);
 });
 
-it("a window and its model can grow in one edit", async () => {
+it("a window and its model grow in one update, and a pair that does not fit changes nothing", async () => {
   await create("grown", "--window 2 --model double.onnx --select y=sub(output,window)");
-  await broker.burst("grown/1", [1, 2], 1);
-  copyFileSync(fileOf("three-inputs"), join(flows_dir, "grown.model"));
-  await edit("grown", "length: 2", "length: 3");
+  await assert.rejects(edit("grown", "length: 2", "length: 4", " --model three-inputs.onnx"), /a window of 4/);
+  assert.deepEqual(await broker.burst("grown/1", [1, 2], 1), [{ y: [1, 2] }]);
+  await edit("grown", "length: 2", "length: 3", " --model three-inputs.onnx");
   assert.deepEqual(await broker.burst("grown/1", [3]), [{ y: [1, 2, 3] }]);
 });
 

@@ -143,6 +143,7 @@ const impossible = [
   "POST /rules/{rule}/rollback",
   "POST /rules/{rule}/back",
   "PUT /flows/{flow}/file",
+  "PUT /flows/{flow}/model",
   "POST /flows/{flow}/promote",
   "POST /flows/{flow}/rollback",
   "POST /flows/{flow}/back",

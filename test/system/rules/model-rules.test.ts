@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it, type TestContext } from "node:test";
 
@@ -274,36 +274,37 @@ it("a model that no longer fits is refused as an upload, a promotion, a rollback
 });
 
 /** Runs a scoring rule, stops its broker, and copies another model over the rule's file. Returns the directory. */
-async function replacedWhileStopped(model: string, flags = ""): Promise<string> {
+async function replacedWhileStopped(model: string): Promise<string> {
   const rules_dir = temporaryFolder("model-restart");
   {
     await using broker = await start({}, { rules_dir });
-    await broker.cli(scoring + flags);
+    await broker.cli(scoring);
   }
   copyFileSync(fileOf(model), join(rules_dir, "worn.model"));
   return rules_dir;
 }
 
-for (const model of ["three-inputs", "torch-embedding"]) {
-  it(`a restart refuses the copied model ${model}, and passes readings until an upload fits`, async () => {
-    await using broker = await start({}, { rules_dir: await replacedWhileStopped(model) });
-    assert.deepEqual(await broker.burst("in", [{ x: [3, 3] }]), [{ x: [3, 3] }]);
-    assert.match((await broker.report("worn"))?.problem ?? "", /The previous model is x float32\[\?, 2\]/);
-    await broker.cli("rules upload worn square.onnx");
-    assert.deepEqual(await broker.burst("in", [{ x: [3, 3] }]), [{ x: [3, 3], y: 9 }]);
-  });
-}
+it("a forced upload replaces a model with other inputs, also after its copy was refused", async () => {
+  await using broker = await start({});
+  await broker.cli(scoring);
+  copyFileSync(fileOf("three-inputs"), join(broker.rules_dir, "worn.model"));
+  await assert.rejects(broker.cli("rules upload worn three-inputs.onnx"), /with --force/);
+  await assert.rejects(broker.cli("rules upload worn torch-embedding.onnx --force"), /for each input/);
+  await broker.cli("rules upload worn three-inputs.onnx --force");
+  assert.deepEqual(await broker.burst("in", [{ x: [1, 2, 3] }]), [{ x: [1, 2, 3], y: 2 }]);
+});
 
-it("a guard whose model is refused at a restart does not acknowledge a 3.1.1 reading", async () => {
-  const rules_dir = await replacedWhileStopped("three-inputs", " --drop-unless output[0]>0");
-  await using broker = await start({}, { rules_dir });
-  await using device = await MqttJs.connected(broker.api.admin, 4);
+it("a guard whose model cannot load does not acknowledge a 3.1.1 reading", async (t) => {
+  await using broker = await startImpatiently(t, "external-data", { drop_unless: "output[0] > 0" });
+  broker.load();
+  await using device = await MqttJs.connected(broker, 4);
   const outcome = await new Promise((resolve) => {
     device.client.once("close", () => resolve("closed")).once("packetreceive", ({ cmd }) => resolve(cmd));
-    device.client.publish("in", '{"x":[1,2]}', { qos: 1 });
+    device.client.publish("scored", "[1,2]", { qos: 1 });
   });
   assert.equal(outcome, "closed");
-  assert.deepEqual(await broker.burst("other", [1]), [1]);
+  await using bystander = await MqttJs.connected(broker, 4);
+  await bystander.client.publishAsync("other", "1", { qos: 1 });
 });
 
 it("a broker that a model has got killed twice starts without the model, and reports why", async (t) => {
@@ -320,9 +321,8 @@ it("a broker that a model has got killed twice starts without the model, and rep
   await eventually(async () => assert.match(await problem(), /too little memory/));
 });
 
-it("a model with other inputs starts after its signature file is deleted", async () => {
+it("a model with other inputs runs after a restart", async () => {
   const rules_dir = await replacedWhileStopped("three-inputs");
-  rmSync(join(rules_dir, ".worn.model.signature"));
   await using broker = await start({}, { rules_dir });
   assert.deepEqual(await broker.burst("in", [{ x: [1, 2, 3] }]), [{ x: [1, 2, 3], y: 2 }]);
 });
@@ -331,7 +331,7 @@ it("a rule from the command takes a shadow, and a rejected shadow leaves no file
   await using broker = await start({});
   await broker.cli(scoring);
   await assert.rejects(broker.cli("rules upload worn torch-embedding.onnx --shadow"), /for each input/);
-  assert.deepEqual(readdirSync(broker.rules_dir), [".worn.model.signature", "worn.model", "worn.yaml"]);
+  assert.deepEqual(readdirSync(broker.rules_dir), ["worn.model", "worn.yaml"]);
   for (const [command, y] of [
     ["upload worn square.onnx --shadow", 6],
     ["promote worn", 9],

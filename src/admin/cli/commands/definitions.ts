@@ -9,7 +9,7 @@ import { ExitCode } from "../exit-code.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
-import { addFlowFlags, uploadFlowFiles } from "./flow-create.ts";
+import { addFlowFlags, updateWithModel, uploadFlowFiles } from "./flow-create.ts";
 import { addRuleFlags, printModel, uploadRuleFiles } from "./rule-create.ts";
 
 type Noun = "flow" | "connection" | "rule";
@@ -47,16 +47,18 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
     else process.stdout.write(safeLines(definition.text ?? patchYaml("", definition.values)));
   });
   const kept = noun === "connection" ? " Asterisks keep the stored secret." : "";
-  command("update", `Replace the definition of a ${noun}.${kept}`)
+  const update = command("update", `Replace the definition of a ${noun}.${kept}`)
     .argument("<file>", "the new definition")
-    .action(async (name: string, file: string, options: ApiOptions) => {
+    .action(async (name: string, file: string, options: ApiOptions & { readonly model?: string }) => {
       const text =
         noun === "rule"
           ? await uploadRuleFiles(name, file, options, (await definitionOf(name, options)).values)
           : readWholeText(file);
-      await callApi(options, pathOf(name), { method: "PUT", json: { text } });
+      if (options.model === undefined) await callApi(options, pathOf(name), { method: "PUT", json: { text } });
+      else await updateWithModel(name, text, options.model, options);
       report(name, "updated", options);
     });
+  if (noun === "flow") update.option("--model <file>", "replace the flow's ONNX model in the same step");
   const queue = noun === "flow" ? " Unwritten messages stay in an orphaned queue." : "";
   command("remove", `Delete the file of a ${noun}.${queue}`).action(async (name: string, options: ApiOptions) => {
     await callApi(options, pathOf(name), { method: "DELETE" });

@@ -75,6 +75,12 @@ export async function uploadFlowFiles(name: string, file: string | undefined, fl
   return text;
 }
 
+/** Replaces the definition and the model of a flow together. */
+export async function updateWithModel(name: string, text: string, file: string, options: ApiOptions): Promise<void> {
+  const model = Buffer.from(readModelBody(file).content).toString("base64");
+  await callApi(options, `/flows/${nameInProxiedPath(name)}/model`, { method: "PUT", json: { text, model } });
+}
+
 function flowOf(name: string, flags: FlowFlags): Record<string, unknown> {
   const { from, where, window: length, by: key, value, stride, id, model, dropUnless } = flags;
   if (from === undefined) throw usage("expected a YAML file, or --from");

@@ -34,6 +34,7 @@ interface QueueCounts {
 interface StepOptions extends ApiOptions {
   readonly step?: number;
   readonly shadow?: true;
+  readonly force?: true;
 }
 
 const more = `
@@ -81,6 +82,7 @@ export function addFlows(program: Command): void {
     .argument("<flow>", "name of the flow")
     .argument("<file>", "the new version")
     .addOption(step)
+    .option("--force", "accept a model with other inputs or outputs than the active model")
     .option("--shadow", "run it as a shadow of the active module");
   addApiOptions(upload).action(async (flow: string, file: string, options: StepOptions) => {
     await callApi(options, pathOf(flow, "file", options), { method: "PUT", file: readBody(file) });
@@ -181,9 +183,10 @@ function errorsOf({ state, error, fileError, orphanedMessages, deadLettersFull }
   return errors.filter(Boolean).join("; ");
 }
 
-function pathOf(flow: string, route: "file" | "promote" | "back", { step, shadow }: StepOptions): string {
+function pathOf(flow: string, route: "file" | "promote" | "back", { step, shadow, force }: StepOptions): string {
   const query = new URLSearchParams();
   if (step !== undefined) query.set("step", String(step));
+  if (force === true) query.set("force", "true");
   if (shadow === true) query.set("shadow", "true");
   return `/flows/${nameInProxiedPath(flow)}/${route}?${query.toString()}`;
 }

@@ -46,6 +46,7 @@ export function addRules(program: Command): void {
     .description("Replace the file of a rule: a WebAssembly module, a model, or expressions in YAML.")
     .argument("<rule>", "name of the rule")
     .argument("<file>", "the new version")
+    .option("--force", "accept a model with other inputs or outputs than the active model")
     .option("--shadow", "run it as a shadow of the active module")
     .addOption(new Option("--data", "replace the data file of the module").conflicts("shadow"));
   addApiOptions(upload).action(uploadFile);
@@ -97,9 +98,10 @@ async function listRules(options: ApiOptions): Promise<void> {
 async function uploadFile(
   rule: string,
   file: string,
-  options: ApiOptions & { readonly shadow?: true; readonly data?: true },
+  options: ApiOptions & { readonly shadow?: true; readonly data?: true; readonly force?: true },
 ): Promise<void> {
-  const query = (["shadow", "data"] as const).map((flag) => (options[flag] === true ? `?${flag}=true` : "")).join("");
+  const flags = (["shadow", "data", "force"] as const).filter((flag) => options[flag] === true);
+  const query = flags.length === 0 ? "" : `?${flags.map((flag) => `${flag}=true`).join("&")}`;
   await callApi(options, `/rules/${nameInProxiedPath(rule)}/file${query}`, { method: "PUT", file: readBody(file) });
   printUpdated(rule, options);
 }

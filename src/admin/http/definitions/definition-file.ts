@@ -7,7 +7,6 @@ import {
   decodeText,
   replaceFile,
   replaceFileAsync,
-  signatureFileOf,
   systemReason,
   withCompanions,
 } from "../../../foundation/base/mod.ts";
@@ -88,8 +87,6 @@ export async function swapModuleFile(
 ): Promise<readonly string[]> {
   if (content === null && !existsSync(path)) return [];
   checkWritable(path);
-  // A definition that was deleted by hand must not restrict the model of a new definition.
-  rmSync(signatureFileOf(path), { force: true });
   if (clusterFiles !== null) {
     const before = existsSync(path) ? await readFile(path) : null;
     const unapplied = await clusterFiles.swap({ document: `${noun}-modules/${basename(path)}`, path, before, content });

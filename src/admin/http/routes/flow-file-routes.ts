@@ -7,10 +7,12 @@ import type { ConfigControl } from "../config-control.ts";
 import { addShadow } from "../definitions/add-shadow.ts";
 import { flowKind } from "../definitions/definition-kinds.ts";
 import { tagOf } from "../definitions/definition-file.ts";
+import { forceParameter, withForcedModel } from "../definitions/forced-model.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { deprecatedField, orNull } from "../schemas/schema-types.ts";
+import { addFlowModelRoute } from "./flow-model-routes.ts";
 import { versionRoutes } from "./version-routes.ts";
 
 const flowParameter = Type.Object({ flow: Type.String({ description: "Name of the flow." }) });
@@ -29,6 +31,7 @@ const fileQuery = Type.Object(
   {
     ...stepQuery.properties,
     shadow: Type.Optional(Type.Boolean({ description: "Replace the step's shadow module." })),
+    force: forceParameter,
   },
   { additionalProperties: false },
 );
@@ -154,11 +157,14 @@ export async function addFlowFileRoutes(
         response: done,
       },
     },
-    async ({ params: { flow }, query: { step = null, shadow }, body }, reply) => {
-      await change(flow, { step, action: shadow === true ? "shadow" : "replace", content: fileIn(body) }, reply);
+    async ({ params: { flow }, query: { step = null, shadow, force }, body }, reply) => {
+      const wanted = { step, action: shadow === true ? "shadow" : "replace", content: fileIn(body) } as const;
+      const upload = (): Promise<void> => change(flow, wanted, reply);
+      await (force === true ? withForcedModel(broker, wanted.content, upload) : upload());
       return reply.code(204).send();
     },
   );
+  addFlowModelRoute(api, { broker, control }, change);
   for (const { path, action, ...documentation } of versionRoutes) {
     api.post<Request>(
       `/flows/:flow/${path}`,

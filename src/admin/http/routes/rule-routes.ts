@@ -7,6 +7,7 @@ import type { TriedRule } from "../../../server/operations/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
 import { addShadow } from "../definitions/add-shadow.ts";
 import { isInRulesDirectory, localRulePath, ruleKind, withFileName } from "../definitions/definition-kinds.ts";
+import { forceParameter, withForcedModel } from "../definitions/forced-model.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem, wrongField } from "../problem.ts";
@@ -81,6 +82,7 @@ const fileQuery = Type.Object(
   {
     shadow: Type.Optional(Type.Boolean({ description: "Add or replace the rule's shadow module." })),
     data: Type.Optional(Type.Boolean({ description: "Replace the data file of the rule's module." })),
+    force: forceParameter,
   },
   { additionalProperties: false },
 );
@@ -156,10 +158,12 @@ export async function addRuleRoutes(
         response: done,
       },
     },
-    async ({ params: { rule }, query: { shadow, data }, body }, reply) => {
+    async ({ params: { rule }, query: { shadow, data, force }, body }, reply) => {
       if (shadow === true && data === true) throw wrongField("query.data", "false, because shadow is true");
       const active = data === true ? "data" : "replace";
-      await change(rule, { action: shadow === true ? "shadow" : active, content: fileIn(body) }, reply);
+      const content = fileIn(body);
+      const upload = (): Promise<void> => change(rule, { action: shadow === true ? "shadow" : active, content }, reply);
+      await (force === true ? withForcedModel(broker, content, upload) : upload());
       return reply.code(204).send();
     },
   );

@@ -46,14 +46,10 @@ export function previousOf(path: string): string {
   return `${path}.previous`;
 }
 
-/** Returns the path at which the broker records the inputs and outputs of a model file's active version. */
-export function signatureFileOf(path: string): string {
-  return join(dirname(path), `.${basename(path)}.signature`);
-}
-
 /** Returns a file's path, followed by the paths of the files that are deleted with it. */
 export function withCompanions(path: string): readonly string[] {
-  return [path, previousOf(path), signatureFileOf(path)];
+  // Version 0.6.0 has left a signature file beside each model.
+  return [path, previousOf(path), join(dirname(path), `.${basename(path)}.signature`)];
 }
 
 /**

@@ -18,6 +18,8 @@ import type { ModelChecker } from "../steps/check-model.ts";
 export type FlowChange = {
   /** Zero-based index of the `wasm` or `model` step whose file changes. Null: the flow file, or its only model. */
   readonly step: number | null;
+  /** The definition that a new model must fit, because it is saved next. Absent: the current definition. */
+  readonly draft?: FlowDefinition;
 } & (
   | { readonly action: "replace"; readonly content: Uint8Array }
   /** A new version of the step's shadow module. */
@@ -47,7 +49,8 @@ export async function changeFlow(
   write: FileWriter = replaceChecked,
 ): Promise<CheckedFile> {
   const { directory, name, definition, checkModel } = flow;
-  if (change.step !== null) return changeVersion(filesOfStep(flow, change.step), change, write);
+  if (change.step !== null)
+    return changeVersion(filesOfStep({ ...flow, definition: change.draft ?? definition }, change.step), change, write);
   const check = async (candidate: string): Promise<void> => {
     const draft = { ...readFlowFile(candidate, directory), name };
     checkModules(draft, definition, directory);

@@ -26,6 +26,7 @@ import { decodesSparkplug, deletedTenantMarker } from "../steps/decode-step.ts";
 import { type FlowTrialMessage, publicationOf, type TriedMessage } from "../steps/flow-trial.ts";
 import { IncomingFlow, later, type SentMessage, type SentReport } from "./incoming-flow.ts";
 import { appendRecord } from "./stored-births.ts";
+import type { ModelForce } from "../../rules/mod.ts";
 import { stateClientIdsOf } from "./stored-windows.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
@@ -312,6 +313,11 @@ export class Flows {
     if (this.#stopping) return { ok: false, error: "the broker is shutting down" };
     return this.#lifecycle.test((test) => ({ kind: "checkModel", test, candidate }));
   };
+
+  /** Passes a phase of a forced upload to the flow thread. */
+  async forceModel(force: ModelForce): Promise<void> {
+    if (!this.#stopping) await this.#lifecycle.test((test) => ({ kind: "forceModel", test, force }));
+  }
 
   /** Loads the flows and modules that have changed, without waiting for the next poll. */
   async loadChanges(): Promise<void> {

@@ -90,7 +90,7 @@ export class FlowTrial {
     const logger: Logger = { ...silentLogger, info: record, warn: record, error: record };
     this.#definition = definition;
     this.#steps = new FlowSteps(definition.steps, expressionsOf(definition.connection.system, definition.target), {
-      dependencies: { directory, clock: systemClock, logger, isTrial: true },
+      dependencies: { directory, clock: systemClock, logger },
       states: {},
       valuesMax: definition.max_values,
       onStep: (name, messages) => {

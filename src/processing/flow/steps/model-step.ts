@@ -72,7 +72,6 @@ export class ModelStep {
     const dependencies = this.#dependencies;
     assert(dependencies !== null, "steps compiled for validation cannot run");
     const model = await LiveModel.open(this.optionsOf(key, dependencies.directory), this.expressions);
-    model.isTrial = dependencies.isTrial === true;
     await model.watch(dependencies).catch((error: unknown) => {
       model.close();
       throw error;

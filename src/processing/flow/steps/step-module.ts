@@ -45,8 +45,6 @@ export interface ModuleDependencies {
   readonly directory: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** True in a dry run, which writes no files. */
-  readonly isTrial?: boolean;
   /** Called when a module starts and stops running. */
   readonly onRun?: (isRunning: boolean) => void;
   /** Wraps calls into JavaScript modules. If absent, they are called directly. */

@@ -8,7 +8,7 @@ import {
   unpredictableRandom,
 } from "../../../foundation/base/mod.ts";
 import { type Outcome, PendingCalls } from "../../../foundation/async/mod.ts";
-import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
+import { type BirthRecord, LiveModel, type ModelForce, type ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { Driver } from "../driver.ts";
 import { BatchWriter, readBatch } from "../batch.ts";
@@ -119,6 +119,9 @@ export function runFlowThread(
         return;
       case "checkModel":
         void thread.checkModel(message.test, message.candidate);
+        return;
+      case "forceModel":
+        void thread.forceModel(message.test, message.force);
         return;
       case "try":
         void thread.try(message);
@@ -312,6 +315,11 @@ class FlowThread {
 
   async checkModel(test: number, candidate: ModelCandidate): Promise<void> {
     this.#post({ kind: "tested", test, outcome: await checkModel(candidate) });
+  }
+
+  async forceModel(test: number, force: ModelForce): Promise<void> {
+    await LiveModel.force(force);
+    this.#post({ kind: "tested", test, outcome: { ok: true } });
   }
 
   async try({ test, definition, directory, messages }: StepsTest): Promise<void> {

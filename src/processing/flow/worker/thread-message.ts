@@ -1,6 +1,6 @@
 import type { Fault, LogFields } from "../../../foundation/base/mod.ts";
 import type { Outcome } from "../../../foundation/async/mod.ts";
-import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
+import type { BirthRecord, ModelForce, ShadowStats } from "../../rules/mod.ts";
 import type { BridgeEvent } from "../bridge/bridge.ts";
 import type { SessionRecord, SourceFilter } from "../bridge/remote-subscriptions.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
@@ -46,6 +46,7 @@ export type ToFlowThread =
   /** Pauses or resumes the flow's source. */
   | { readonly kind: "pause" | "resume"; readonly flow: number }
   | { readonly kind: "checkModel"; readonly test: number; readonly candidate: ModelCandidate }
+  | { readonly kind: "forceModel"; readonly test: number; readonly force: ModelForce }
   | ConnectionTest
   | StepsTest
   | {

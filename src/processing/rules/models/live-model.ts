@@ -2,7 +2,6 @@
 import {
   AkasaError,
   assert,
-  errorDetail,
   type Logger,
   systemClock,
   WatchedFile,
@@ -15,10 +14,9 @@ import { GuestTrap } from "../wasm/guest.ts";
 import { mismatchOf, type ModelExpressions } from "./model-expressions.ts";
 import type { RuleSource } from "./model-requests.ts";
 import { ModelRuntime } from "./model-runtime.ts";
-import { activeUseOf, updateProblemOf } from "./model-update.ts";
+import { updateProblemOf } from "./model-update.ts";
 import { ModelVersion } from "./model-version.ts";
 import type { Signature } from "./signature.ts";
-import { checkRecordedUses, recordUse } from "./signature-file.ts";
 
 /** The default limits of a model, in a rule and in a flow. */
 export const modelDefaults = { memoryMegabytes: 512, timeoutMilliseconds: 5000 } as const;
@@ -42,9 +40,19 @@ const validatedMilliseconds = 10_000;
 /** The started models of this thread. A file must fit them even if a reload opens it for a new rule object. */
 const started = new Set<LiveModel>();
 
+/** The digests of the models that are being uploaded with `force`. */
+const forced = new Set<string>();
+
+/** Announces a forced upload, or its end, to a thread that may run models. */
+export interface ModelForce {
+  /** SHA-256 of the new file. */
+  readonly digest: string;
+  readonly phase: "begin" | "end";
+}
+
 /** The active version of a model file. It has the same methods as a `RuleThread`. */
 export class LiveModel {
-  /** Set before the start of a dry run: nothing is recorded, and a rule logs the tensors of each message. */
+  /** Set before the start of a dry run: a rule logs the tensors of each message. */
   isTrial = false;
   readonly options: ModelOptions;
   readonly expressions: ModelExpressions;
@@ -69,11 +77,22 @@ export class LiveModel {
 
   /** Validates `candidate` as the next version of the file. @throws AkasaError */
   static async checkUpdate(options: ModelOptions, expressions: ModelExpressions, candidate: string): Promise<void> {
-    const { signature } = await readFitting(options, expressions, candidate);
-    if (options.isShadow === true || usersOf(options).length > 0) return;
+    const { signature, digest } = await readFitting(options, expressions, candidate);
+    if (options.isShadow === true || forced.has(digest) || usersOf(options).length > 0) return;
     // The model runs in another thread or on another node. Any model may replace an invalid file.
     const current = await LiveModel.open(options, expressions).catch(() => null);
-    refuse(current && updateProblemOf(activeUseOf(current), { signature, expressions }));
+    refuse(current && updateProblemOf(current, { signature, expressions }));
+  }
+
+  /** Between the two phases, the model need not fit the version that it replaces. */
+  static async force({ digest, phase }: ModelForce): Promise<void> {
+    if (phase === "begin") return void forced.add(digest);
+    for (const model of started) {
+      // The same file may have been copied, and refused, before its upload.
+      if (model.problem !== null) model.#watched?.invalidate();
+      await model.reload();
+    }
+    forced.delete(digest);
   }
 
   get version(): ModelVersion {
@@ -169,18 +188,6 @@ export class LiveModel {
       this.#version.release(this);
       this.#version = version;
     }
-    if (!this.isTrial && this.options.isShadow !== true) this.#record();
-  }
-
-  #record(): void {
-    const { file } = this.options;
-    try {
-      recordUse(file, activeUseOf(this));
-    } catch (error) {
-      // A read-only directory is a valid place for a model.
-      const fields = { file, problem: errorDetail(error) };
-      this.#logger?.info("model signature not recorded; the next start will not compare the model", fields);
-    }
   }
 
   async #runBatch(batch: Packed): Promise<BatchResponse | GuestTrap> {
@@ -207,8 +214,8 @@ async function readFitting(options: ModelOptions, expressions: ModelExpressions,
   const timer = systemClock.after(validatedMilliseconds, () => version.release(timer));
   version.hold(timer);
   const { signature } = version;
-  for (const user of usersOf(options)) refuse(updateProblemOf(activeUseOf(user), { signature, expressions }));
-  if (options.isShadow !== true) checkRecordedUses(options.file, { signature, expressions });
+  const users = forced.has(version.digest) ? [] : usersOf(options);
+  for (const user of users) refuse(updateProblemOf(user, { signature, expressions }));
   refuse(mismatchOf(expressions, signature));
   return version;
 }

@@ -1,55 +1,42 @@
 // Decides whether a new version of a model fits the messages that the active version handles. The expressions do not
 // show the length of a list in a payload, but the active model does.
-import { hash } from "node:crypto";
-
 import type { Expression } from "../expressions/expressions.ts";
 import { childrenOf, nodesOf } from "../expressions/syntax-tree.ts";
 import { expressionFor, mismatchOf, type ModelExpressions, outputOf, partOf } from "./model-expressions.ts";
 import { hasRows, type Shape, type Signature, signatureText, specText, type TensorSpec } from "./signature.ts";
 
-/** A new version of a model, with the expressions around it. */
-export interface NextUse {
+/** A version of a model, with the expressions around it. */
+export interface ModelUse {
   readonly signature: Signature;
   readonly expressions: ModelExpressions;
 }
 
-/** The active version of a model, with digests of the expressions around it. It is stored as JSON. */
-export interface ActiveUse {
-  readonly signature: Signature;
-  /** In the order of the signature. */
-  readonly inputs: readonly string[];
-  readonly readers: readonly string[];
-}
-
-/** Describes a version for later comparisons. */
-export function activeUseOf({ signature, expressions }: NextUse): ActiveUse {
-  return {
-    signature,
-    inputs: signature.inputs.map((spec) => inputDigestOf(spec, expressions)),
-    readers: expressions.readers.map(([, { text }]) => hash("sha256", text)),
-  };
-}
-
 /** An input such as `window` keeps its text when an edit of an earlier step changes its value. */
-function inputDigestOf(spec: TensorSpec, { input, origin }: ModelExpressions): string {
-  return hash("sha256", JSON.stringify([expressionFor(spec, input)?.text, origin]));
+function sourceOf(spec: TensorSpec, { input, origin }: ModelExpressions): string {
+  return JSON.stringify([expressionFor(spec, input)?.text, origin]);
+}
+
+function inputsFedBy(source: string, { signature, expressions }: ModelUse): readonly TensorSpec[] {
+  return signature.inputs.filter((spec) => sourceOf(spec, expressions) === source);
 }
 
 /** Returns why `next` would fail on messages that `active` handles, or null. Changed expressions are not compared. */
-export function updateProblemOf(active: ActiveUse, next: NextUse): string | null {
+export function updateProblemOf(active: ModelUse, next: ModelUse): string | null {
   const before = signatureText(active.signature);
   if (before === signatureText(next.signature)) return null;
-  const problem =
-    mismatchOf(next.expressions, next.signature) ?? inputProblemOf(active, next) ?? outputProblemOf(active, next);
-  const remedy = "For a model with other inputs or outputs, create a new rule or flow with its own file";
+  const mismatch = mismatchOf(next.expressions, next.signature);
+  const problem = mismatch ?? inputProblemOf(active, next) ?? outputProblemOf(active, next);
+  const remedy =
+    mismatch === null
+      ? "If that is intended, upload the model with --force"
+      : "To change the expressions too, use `akasa flows update --model`, or create a new rule";
   return problem && `${problem}. The previous model is ${before}. ${remedy}`;
 }
 
-function inputProblemOf(active: ActiveUse, next: NextUse): string | null {
+function inputProblemOf(active: ModelUse, next: ModelUse): string | null {
   for (const spec of next.signature.inputs) {
     const expression = expressionFor(spec, next.expressions.input);
-    const digest = inputDigestOf(spec, next.expressions);
-    const fed = active.signature.inputs.filter((_, index) => active.inputs[index] === digest);
+    const fed = inputsFedBy(sourceOf(spec, next.expressions), active);
     const fits = (old: TensorSpec): boolean =>
       (old.type === spec.type ||
         (expression?.type !== "bytes" && old.type !== "string" && /^float(?:32|64)$/.test(spec.type))) &&
@@ -69,11 +56,12 @@ function covers(shape: Shape, given: Shape): boolean {
   return shape.length === given.length && shape.every((size, at) => size === null || size === given[at]);
 }
 
-function outputProblemOf(active: ActiveUse, next: NextUse): string | null {
+function outputProblemOf(active: ModelUse, next: ModelUse): string | null {
   // With a longer window, an autoencoder's output is longer too.
-  if (!activeUseOf(next).inputs.some((digest) => active.inputs.includes(digest))) return null;
+  if (next.signature.inputs.every((spec) => inputsFedBy(sourceOf(spec, next.expressions), active).length === 0))
+    return null;
   for (const [option, reader] of next.expressions.readers) {
-    if (!active.readers.includes(hash("sha256", reader.text))) continue;
+    if (!active.expressions.readers.some(([, { text }]) => text === reader.text)) continue;
     const [before, after] = [active, next].map(({ signature }) => partsReadBy(reader, signature));
     if (before !== after)
       return `${option}: ${reader.text} no longer fits, because it would read ${after} instead of ${before}`;
