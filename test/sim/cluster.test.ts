@@ -65,3 +65,7 @@ test(`a seed gives the same history again (seed ${seed})`, async () => {
 test("a failback that waits for a full log does not keep other nodes from joining (seed 880049)", async () => {
   assert.ok((await runHistory({ seed: 880_049, deathsOverlap: true })) > 0);
 });
+
+test("a node without a quorum does not confirm a session whose start is not committed (seed 910120)", async () => {
+  assert.ok((await runHistory({ seed: 910_120, deathsOverlap: true })) > 0);
+});
