@@ -59,6 +59,15 @@ function retainedStates(name: string, rate: number, pairs: number): Workload {
 /** Loads that are typical of deployments: persistent sessions, moderate rates, fleets of devices, and no traffic. */
 export const deploymentWorkloads: readonly Workload[] = [
   ...persistentWorkloads.flatMap((workload) => [workload, withRoundTrip(workload)]),
+  flow("retained-30ms", "2,000 pairs, one retained message under way each, QoS 1, persistent subscribers, 30 ms acks", {
+    publishers: 2000,
+    subscribers: 2000,
+    window: 1,
+    qos: 1,
+    retain: 1,
+    clean: 0,
+    ...roundTrip,
+  }),
   retainedStates("retained-5000", 5000, 2000),
   retainedStates("retained-500", 500, 200),
   retainedStates("retained-gateways", 5000, 50),

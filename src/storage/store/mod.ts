@@ -73,7 +73,9 @@ export {
   type PublicationTopic,
 } from "./publication.ts";
 export {
+  type HeldMessage,
   type RetainedCursor,
+  type RetainedTopic,
   type RetainedLimits,
   type RetainedPage,
   RetainedStore,

@@ -320,10 +320,11 @@ test("a large store returns every field of a message unchanged, and frees its by
   });
   const more = fc.record({ durable: fc.boolean(), author: fc.option(text) });
   fc.assert(
-    fc.property(parts, more, fc.constantFrom("set", "restore", "adoptCopy"), ({ name, ...rest }, fields, add) => {
+    fc.property(parts, more, fc.constantFrom("set", "restore", "adoptHeld"), ({ name, ...rest }, fields, add) => {
       const given = Object.assign(new Publication({ ...rest, topic: { name, bytes: Buffer.from(name) } }), fields);
       const filter = name as string as TopicFilter;
-      assert.equal(store[add](given) ?? null, null);
+      if (add !== "adoptHeld") assert.equal(store[add](given), null);
+      else store.adoptHeld({ name, retainedLevel: null }, store.hold(given) ?? given, "live");
       const reads = [store.get(name), walk(store.match(filter))[0], store.page(filter, null, 1).messages[0]];
       for (const read of reads) assert.deepEqual(contentOf(read), contentOf(given));
       store.delete(name);

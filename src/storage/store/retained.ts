@@ -42,6 +42,11 @@ export interface RetainedCache {
   retainedLevel: object | null;
 }
 
+/** A topic of the topic table. */
+export interface RetainedTopic extends RetainedCache {
+  readonly name: TopicName;
+}
+
 /** A walk over retained messages. */
 export interface RetainedCursor {
   /** True once the walk is complete. */
@@ -178,7 +183,8 @@ function hasBit(packed: PackedMessage, bit: number): boolean {
   return (packed.charCodeAt(layout.bits) & bit) !== 0;
 }
 
-type HeldMessage = KeptMessage | PackedMessage;
+/** A message in the form in which a {@link RetainedStore} holds it. Only the store reads it. */
+export type HeldMessage = KeptMessage | PackedMessage;
 
 function unpacked(message: HeldMessage, slab: MessageSlab): Publication {
   return typeof message === "string" ? unpack(message, slab) : message.keep();
@@ -237,9 +243,13 @@ export class RetainedStore {
   lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
   /** Always empty with one shard. */
   readonly undelivered: UndeliveredChanges = new UndeliveredChanges({
-    current: (topic) => ({ message: this.get(topic), number: this.#levelOf(topic)?.number ?? 0 }),
+    current: (topic) => {
+      const level = this.#cachedLevel(topic);
+      return { message: level?.message ?? null, number: level?.number ?? 0, waiting: 0 };
+    },
+    hold: (change) => this.hold(change),
     renumber: (topic) => {
-      const level = this.#levelOf(topic);
+      const level = this.#cachedLevel(topic);
       if (level !== null) level.number = this.#lastNumber + 1;
       return ++this.#lastNumber;
     },
@@ -349,9 +359,28 @@ export class RetainedStore {
     this.#put(message.topic.name, message, this.#openLevel(message.topic.name), isLive);
   }
 
-  /** Like {@link adopt} for a live message, but stores a copy in the smallest form. Reads may return another object. */
-  adoptCopy(message: Publication): void {
-    this.#put(message.topic.name, this.#smallest(message));
+  /** Returns a lasting copy of a change in its smallest form; null for a deletion. */
+  hold(change: Publication): HeldMessage | null {
+    return change.isEmpty ? null : this.#smallest(change);
+  }
+
+  /** Like {@link get}, without the cost of unpacking. */
+  held(topic: RetainedTopic): HeldMessage | null {
+    return this.#cachedLevel(topic)?.message ?? null;
+  }
+
+  /**
+   * Like {@link adopt}, for the result of {@link hold} or {@link held}.
+   * @param arrival `replayed` if subscribers do not receive the change now
+   */
+  adoptHeld(topic: RetainedTopic, message: HeldMessage | null, arrival: "live" | "replayed"): void {
+    if (message === null) this.delete(topic.name);
+    else this.#put(topic.name, message, this.#cachedLevel(topic) ?? this.#openLevel(topic.name), arrival === "live");
+  }
+
+  #cachedLevel(topic: RetainedTopic): Level | null {
+    const cached = topic.retainedLevel as Level | null;
+    return cached !== null && cached.message !== null ? cached : (topic.retainedLevel = this.#levelOf(topic.name));
   }
 
   #put(topic: TopicName, message: HeldMessage, level = this.#openLevel(topic), isLive = true): void {
@@ -597,7 +626,7 @@ class LevelCursor implements RetainedCursor {
     const delivered = this.undelivered?.lastDelivered(message.topic.name);
     if (delivered === undefined) return message;
     this.isNewer = delivered.number > this.#lastNumber;
-    return delivered.message;
+    return delivered.message === null ? null : unpacked(delivered.message, this.#slab);
   }
 
   /** Like {@link next}, without the cost of unpacking. */

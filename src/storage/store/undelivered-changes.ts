@@ -1,17 +1,21 @@
 import { hasWildcard, type TopicFilter, topicMatches, type TopicName } from "../../foundation/protocol/mod.ts";
 import type { Publication } from "./publication.ts";
+import type { HeldMessage, RetainedTopic } from "./retained.ts";
 
 /** A topic's retained message, and its sequence number in the retained store. */
 export interface NumberedMessage {
-  message: Publication | null;
+  message: HeldMessage | null;
   number: number;
+  /** The number of later changes whose delivery waits. */
+  waiting: number;
 }
 
 /** What {@link UndeliveredChanges} needs from the retained store. */
 export interface NumberedTopics {
-  current(topic: TopicName): NumberedMessage;
+  current(topic: RetainedTopic): NumberedMessage;
+  hold(change: Publication): HeldMessage | null;
   /** Gives the topic's message, if any, the next sequence number. Returns that number. */
-  renumber(topic: TopicName): number;
+  renumber(topic: RetainedTopic): number;
 }
 
 /** With more topics, a wildcard filter is assumed to match one, because a search would cost more than it saves. */
@@ -23,7 +27,7 @@ const searchedTopicsMax = 256;
  */
 export class UndeliveredChanges {
   readonly #store: NumberedTopics;
-  readonly #topics = new Map<string, NumberedMessage & { waiting: number }>();
+  readonly #topics = new Map<string, NumberedMessage>();
 
   constructor(store: NumberedTopics) {
     this.#store = store;
@@ -34,25 +38,26 @@ export class UndeliveredChanges {
   }
 
   /** Call before applying a change whose delivery waits. */
-  add(topic: TopicName): void {
-    const known = this.#topics.get(topic);
-    if (known === undefined) this.#topics.set(topic, { waiting: 1, ...this.#store.current(topic) });
-    else known.waiting++;
+  add(topic: RetainedTopic): void {
+    const known = this.#topics.get(topic.name) ?? this.#store.current(topic);
+    if (known.waiting++ === 0) this.#topics.set(topic.name, known);
   }
 
   /** Call once for each {@link add}, when the change is delivered. */
-  delivered(change: Publication): void {
-    this.overtakenBy(change);
-    const known = this.#topics.get(change.topic.name);
-    if (known !== undefined && --known.waiting === 0) this.#topics.delete(change.topic.name);
+  delivered(topic: RetainedTopic, change: HeldMessage | null): void {
+    const known = this.#topics.get(topic.name) as NumberedMessage;
+    known.number = this.#store.renumber(topic);
+    // A deleted entry can stay reachable from a discarded table of the map, and must not keep its message alive.
+    known.message = --known.waiting === 0 ? null : change;
+    if (known.waiting === 0) this.#topics.delete(topic.name);
   }
 
   /** Call for a change that is delivered without waiting. */
-  overtakenBy(change: Publication): void {
-    const known = this.lastDelivered(change.topic.name);
+  overtakenBy(topic: RetainedTopic, change: Publication): void {
+    const known = this.lastDelivered(topic.name);
     if (known === undefined) return;
-    known.message = change.isEmpty ? null : change.keep();
-    known.number = this.#store.renumber(change.topic.name);
+    known.message = this.#store.hold(change);
+    known.number = this.#store.renumber(topic);
   }
 
   /** Returns undefined if all changes of the topic are delivered. */

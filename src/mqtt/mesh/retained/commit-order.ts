@@ -1,5 +1,12 @@
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
-import type { CommittedChange, Publication, RetainedListener, RetainedStore } from "../../../storage/store/mod.ts";
+import type {
+  CommittedChange,
+  HeldMessage,
+  Publication,
+  RetainedListener,
+  RetainedStore,
+  RetainedTopic,
+} from "../../../storage/store/mod.ts";
 import { shardsMax } from "../mesh-clock.ts";
 
 /** Dependencies of {@link CommitOrder}. */
@@ -14,7 +21,7 @@ interface Preview {
   /** Mesh clock timestamp of the change, which also identifies the shard that made it. */
   timestamp: number;
   /** The latest committed message, which returns if the change is never committed. */
-  committed: Publication | null;
+  committed: HeldMessage | null;
   /** The tick at which the preview is withdrawn. */
   deadline: number;
 }
@@ -51,9 +58,9 @@ export class CommitOrder implements RetainedListener {
   }
 
   /** Notes a local change, which has already replaced `previous` in memory. */
-  changed(topic: TopicName, timestamp: number, previous: Publication | null): void {
+  changed(topic: TopicName, timestamp: number, previous: HeldMessage | null): void {
     // A local change is either committed, or ends with this shard.
-    this.#show(topic, { timestamp, committed: previous, deadline: Infinity });
+    this.#show(topic, timestamp, previous, Infinity);
   }
 
   /** True while an uncommitted change is shown. */
@@ -62,35 +69,41 @@ export class CommitOrder implements RetainedListener {
   }
 
   /** Shows another shard's change, unless it is already committed or a later change is shown. */
-  preview(change: Publication, timestamp: number): void {
+  preview(topic: RetainedTopic, change: Publication, timestamp: number): void {
     const { retained } = this.#dependencies;
-    const topic = change.topic.name;
     if (timestamp <= (this.#committedUpTo.get(timestamp % shardsMax) ?? 0)) return;
-    if (timestamp <= (this.#previews.get(topic)?.timestamp ?? 0)) return;
-    this.#show(topic, { timestamp, committed: retained.get(topic), deadline: this.#ticks + previewTicks });
-    if (change.isEmpty) retained.delete(topic);
-    else retained.adoptCopy(change);
+    if (this.#show(topic.name, timestamp, retained.held(topic), this.#ticks + previewTicks))
+      retained.adoptHeld(topic, retained.hold(change), "live");
   }
 
-  #show(topic: TopicName, preview: Preview): void {
+  /** Returns false if a later change is shown. */
+  #show(topic: TopicName, timestamp: number, previous: HeldMessage | null, deadline: number): boolean {
     const shown = this.#previews.get(topic);
-    if (shown !== undefined) preview.committed = shown.committed;
-    this.#previews.set(topic, preview);
+    if (shown === undefined) {
+      this.#previews.set(topic, { timestamp, committed: previous, deadline });
+      return true;
+    }
+    if (timestamp <= shown.timestamp) return false;
+    shown.timestamp = timestamp;
+    shown.deadline = deadline;
+    return true;
   }
 
-  committed({ topic, preview: timestamp, read }: CommittedChange): void {
-    if (!this.#dependencies.isDurable(topic)) return;
+  committed(change: CommittedChange): void {
+    const { topic, preview: timestamp } = change;
+    const shown = this.#previews.get(topic);
+    if (shown === undefined && !this.#dependencies.isDurable(topic)) return;
     if (timestamp > 0) this.#committedUpTo.set(timestamp % shardsMax, timestamp);
     this.#reported?.add(topic);
-    const shown = this.#previews.get(topic);
-    if (shown !== undefined && timestamp < shown.timestamp) {
-      shown.committed = read();
-      return;
+    if (shown !== undefined) {
+      // A deleted preview can stay reachable from a discarded table of the map, and must not keep a message alive.
+      const message = timestamp < shown.timestamp ? change.read() : null;
+      shown.committed = message === null ? null : this.#dependencies.retained.hold(message);
+      // A preview that is dropped here returns with its commit.
+      if (timestamp >= shown.timestamp) this.#previews.delete(topic);
+      if (timestamp <= shown.timestamp) return;
     }
-    // A preview that is dropped here returns with its commit.
-    this.#previews.delete(topic);
-    if (timestamp === shown?.timestamp) return;
-    const message = read();
+    const message = change.read()?.keep() ?? null;
     if (message !== null && timestamp > 0) this.#unpreviewed.set(message, timestamp);
     this.#put(topic, message);
   }
@@ -151,9 +164,7 @@ export class CommitOrder implements RetainedListener {
     }
   }
 
-  #put(topic: TopicName, message: Publication | null): void {
-    const { retained } = this.#dependencies;
-    if (message === null) retained.delete(topic);
-    else retained.adopt(message, false);
+  #put(name: TopicName, message: HeldMessage | null): void {
+    this.#dependencies.retained.adoptHeld({ name, retainedLevel: null }, message, "replayed");
   }
 }

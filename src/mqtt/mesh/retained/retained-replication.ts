@@ -1,7 +1,8 @@
 import type { Clock } from "../../../foundation/base/mod.ts";
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
+import type { Topic } from "../../router/mod.ts";
 import type { DueWill } from "../../session/mod.ts";
-import { Publication } from "../../../storage/store/mod.ts";
+import { type HeldMessage, Publication } from "../../../storage/store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 import type { Link } from "../link/link.ts";
@@ -57,7 +58,7 @@ export class RetainedReplication {
    * @param will null unless the change is a will
    * @returns the timestamp or version for {@link writeOrder}
    */
-  changed(change: Publication, previous: Publication | null, will: DueWill | null): number {
+  changed(change: Publication, previous: HeldMessage | null, will: DueWill | null): number {
     const { sharedJournal: journal, meshClock } = this.#mesh;
     if (journal === null || !change.durable) return this.#byClock.changed(change);
     const timestamp = meshClock.tick();
@@ -74,13 +75,14 @@ export class RetainedReplication {
   }
 
   /** Applies another shard's change. The reader is at the fields from {@link writeOrder}. */
-  receive(change: Publication, reader: BatchReader): void {
+  receive(change: Publication, topic: Topic, reader: BatchReader): void {
     const isStored = reader.byte() === 1;
     const timestamp = reader.number();
     if (!isStored) this.#byClock.apply(change, timestamp, "live");
     // A node that is configured not to store the topic never sees the commit.
-    else if (!this.#isDurable(change.topic.name)) this.#byClock.apply(change, this.#byClock.latest + 1, "live");
-    else if (this.#isFollowing) this.#byCommit.preview(change, timestamp);
+    else if (this.#mesh.sharedJournal === null || !this.#mesh.dispatcher.levels.isDurable(topic))
+      this.#byClock.apply(change, this.#byClock.latest + 1, "live");
+    else if (this.#isFollowing) this.#byCommit.preview(topic, change, timestamp);
   }
 
   /** Returns the publisher of the topic's message if its shard has not been heard from since; otherwise null. */

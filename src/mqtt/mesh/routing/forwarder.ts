@@ -1,6 +1,6 @@
-import type { CrossShardGroup, RemoteRoute, Route } from "../../router/mod.ts";
+import type { CrossShardGroup, RemoteRoute, Route, Topic } from "../../router/mod.ts";
 import type { AckTracker, GroupProgress, RemoteShards } from "../../session/mod.ts";
-import type { Publication } from "../../../storage/store/mod.ts";
+import type { HeldMessage, Publication } from "../../../storage/store/mod.ts";
 import { FanOut } from "../link/fan-out.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
@@ -85,15 +85,15 @@ export class Forwarder implements RemoteShards {
     sender.sendIfLarge(link);
   }
 
-  retained(publication: Publication, previous: Publication | null): void {
+  retained(publication: Publication, topic: Topic, previous: HeldMessage | null): void {
     const { forwarding, links, backPressure, replication, loop, sender, sessions, wills, retained } = this.#mesh;
     const will = sessions.wills.willOf(publication);
     const timestamp = replication.changed(publication, previous, will);
     if (will === null && publication.durable) wills.fence(publication.publisherId);
-    retained.undelivered.overtakenBy(publication);
+    retained.undelivered.overtakenBy(topic, publication);
     const { router } = this.#mesh;
     const isStored = forwarding?.takesNew(publication) === true;
-    const remote = isStored ? router.route(router.topics.findName(publication.topic.name)).remote : null;
+    const remote = isStored ? router.route(topic).remote : null;
     const persistent = (this.#needsInbox(publication) ? remote?.shards : remote?.persistent) ?? [];
     // The publisher waits for a commit, and every batch leaves before that commit.
     const mayWait = isStored && will === null;

@@ -35,7 +35,7 @@ export class MeshReceiver {
     else if (record === Record.handOn) target = { group: reader.word(), progress: readGroupProgress(reader) };
     const topic = messages.read(reader, loop.now());
     if (record === Record.forward && wills.isOutdatedMessage(from, messages.publication)) return;
-    if (this.#mustWait(from, after)) this.#deliverLater(from, after, target, "message");
+    if (this.#mustWait(from, after)) this.#deliverLater(from, after, target, null);
     else this.#deliver(from, messages.publication, topic, target);
   }
 
@@ -52,10 +52,10 @@ export class MeshReceiver {
     const topic = messages.read(reader, loop.now());
     const target = isInInbox || wills.isOutdatedMessage(from, publication) ? "none" : "subscribers";
     const mustWait = this.#mustWait(from, after);
-    if (mustWait) retained.undelivered.add(topic.name);
-    else retained.undelivered.overtakenBy(publication);
-    replication.receive(publication, reader);
-    if (mustWait) this.#deliverLater(from, after, target, "change");
+    if (mustWait) retained.undelivered.add(topic);
+    else retained.undelivered.overtakenBy(topic, publication);
+    replication.receive(publication, topic, reader);
+    if (mustWait) this.#deliverLater(from, after, target, topic);
     else this.#deliver(from, publication, topic, target);
   }
 
@@ -64,20 +64,23 @@ export class MeshReceiver {
     return (buffers.of(from) as ReorderBuffer).mustWait(after, messages.publication.publisherId);
   }
 
-  #deliverLater(from: number, after: number, target: Target, kind: "message" | "change"): void {
+  /** @param changed the topic whose retained message the record has changed, if any */
+  #deliverLater(from: number, after: number, target: Target, changed: Topic | null): void {
     const { buffers, messages, source, router, retained } = this.#mesh;
     const { position } = buffers.of(from) as ReorderBuffer;
-    const kept = messages.publication.keep();
+    const { publication } = messages;
+    const kept = target === "none" ? null : publication.keep();
+    const change = changed === null ? null : retained.hold(publication);
     const run = (): void => {
-      if (kind === "change") retained.undelivered.delivered(kept);
-      if (target === "none") return;
+      if (changed !== null) retained.undelivered.delivered(changed, change);
+      if (kept === null) return;
       const topic = router.topics.findName(kept.topic.name);
       if (kept.retain) topic.wasRetained = true;
       source.position = position;
       this.#deliver(from, kept, topic, target);
       source.position = null;
     };
-    buffers.add(from, { after, publisherId: kept.publisherId, bytes: kept.keptBytes, run });
+    buffers.add(from, { after, publisherId: publication.publisherId, bytes: publication.keptBytes, run });
   }
 
   #deliver(from: number, publication: Publication, topic: Topic, target: Target): void {

@@ -368,7 +368,7 @@ export class Dispatcher {
   #retain(publication: Publication, topic: Topic): boolean {
     topic.wasRetained = true;
     const otherShards = this.#otherShards;
-    const previous = otherShards === null ? null : this.#retained.get(publication.topic.name);
+    const previous = otherShards === null ? null : this.#retained.held(topic);
     // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
     if (publication.isEmpty) {
       // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced. Another
@@ -381,7 +381,7 @@ export class Dispatcher {
     } else if (publication.durable) {
       this.#journal.log?.retained(publication);
     }
-    otherShards?.retained(publication, previous);
+    otherShards?.retained(publication, topic, previous);
     return true;
   }
 

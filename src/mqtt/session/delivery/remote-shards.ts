@@ -1,5 +1,5 @@
-import type { RemoteRoute, Route, CrossShardGroup } from "../../router/mod.ts";
-import type { Publication } from "../../../storage/store/mod.ts";
+import type { RemoteRoute, Route, CrossShardGroup, Topic } from "../../router/mod.ts";
+import type { HeldMessage, Publication } from "../../../storage/store/mod.ts";
 
 /** The routing state of a shared subscription message that is forwarded between shards. */
 export interface GroupProgress {
@@ -40,5 +40,5 @@ export interface RemoteShards {
    * receive it as a live message, and later subscribers as a retained message.
    * @param previous the retained message that the publication has replaced
    */
-  retained(publication: Publication, previous: Publication | null): void;
+  retained(publication: Publication, topic: Topic, previous: HeldMessage | null): void;
 }

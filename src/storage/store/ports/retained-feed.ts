@@ -69,13 +69,16 @@ export class RetainedFeed {
 
   /** Collects the changes in a segment that is about to be written. Uses views, because a change can become void. */
   note(events: Buffer): void {
+    // Neighboring changes share a view.
+    let start = 0;
     for (let at = 0, end = 0; at < events.length; at = end) {
       end = eventEnd(events, at, events.length);
       const type = events[at];
-      if (type === EventType.retained || type === EventType.cleared || type === EventType.previewed) {
-        this.#batch.push(events.subarray(at, end));
-      }
+      if (type === EventType.retained || type === EventType.cleared || type === EventType.previewed) continue;
+      if (at > start) this.#batch.push(events.subarray(start, at));
+      start = end;
     }
+    if (events.length > start) this.#batch.push(events.subarray(start));
   }
 
   /** Sends the collected changes. Call when they are visible to reads. */
