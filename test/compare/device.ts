@@ -1,7 +1,7 @@
 // An MQTT.js client with default settings, and the habits of real applications.
-import { Socket } from "node:net";
-import { type IClientOptions, type IClientPublishOptions, MqttClient } from "mqtt";
+import { type IClientOptions, type IClientPublishOptions, type IPublishPacket, MqttClient } from "mqtt";
 import { poll, sleep } from "../soak/wait.ts";
+import { DeviceSocket } from "./device-socket.ts";
 
 export type Qos = 0 | 1 | 2;
 
@@ -12,29 +12,56 @@ export interface Message {
   readonly series: string;
   readonly sentAt: number;
   outcome: "pending" | "accepted" | "refused";
+  /** A subscription in this period may get the message either live or retained. */
+  readonly retaining?: { readonly from: number; to: number };
 }
 
 /** Returns a payload in InfluxDB's line protocol, which Telegraf reads by default. */
 export function payloadOf(id: string, bytes = 0): string {
-  return `reading id="${id}",padding="${"x".repeat(bytes)}"`;
+  return `reading id="${id}",padding="${"".padEnd(bytes, id)}"`;
+}
+
+/** Describes all fields of a packet, except those that depend on timing or that each broker chooses freely. */
+function describePacket({ topic, qos, retain, dup, payload, properties = {} }: IPublishPacket): string {
+  const text = payload.toString();
+  const id = /id="([^"]+)"/.exec(text)?.[1] ?? "";
+  const bytes = text.length - payloadOf(id).length;
+  const { topicAlias: _, messageExpiryInterval, ...others } = properties;
+  const fields = { topic, qos, retain, dup, expires: messageExpiryInterval !== undefined, ...others };
+  const sorted = Object.entries(fields)
+    .map(([name, value]) => `${name}=${JSON.stringify(value)}`)
+    .toSorted();
+  return `${sorted.join(" ")} payload=${text === payloadOf(id, bytes) ? bytes : "damaged"}`;
+}
+
+interface Arrival {
+  readonly at: number;
+  readonly position: number;
+  /** Null for a program, which prints only payloads. */
+  readonly packet: string | null;
+  copies: number;
 }
 
 /** The messages that a client or program has received. */
 export class Reader {
   readonly name: string;
   /** The first arrival of each message. */
-  readonly arrivals: Map<string, { readonly at: number; readonly position: number; copies: number }> = new Map();
+  readonly arrivals: Map<string, Arrival> = new Map();
+  /** The period of the last SUBSCRIBE. */
+  readonly subscribing = { from: 0, to: 0 };
+  /** The parts of messages that have crossed a slow link. */
+  parts = 0;
 
   constructor(name: string) {
     this.name = name;
   }
 
   /** Records all payloads in the text. */
-  record(text: string): void {
+  record(text: string, packet: string | null = null): void {
     for (const [, id = ""] of text.matchAll(/id="([^"]+)"/g)) {
       const earlier = this.arrivals.get(id);
       if (earlier === undefined)
-        this.arrivals.set(id, { at: performance.now(), position: this.arrivals.size, copies: 1 });
+        this.arrivals.set(id, { at: performance.now(), position: this.arrivals.size, packet, copies: 1 });
       else earlier.copies++;
     }
   }
@@ -45,16 +72,6 @@ export interface PublishOptions extends IClientPublishOptions {
   readonly bytes?: number;
 }
 
-/**
- * MQTT.js writes each field separately, and a turn of the event loop sends only about 1,000 pieces. All clients share
- * one event loop, so on a busy machine a fast publisher would fall behind its own pings.
- */
-class GatheringSocket extends Socket {
-  override _writev(pieces: { chunk: Buffer | string }[], done: (error?: Error | null) => void): void {
-    this._write(Buffer.concat(pieces.map(({ chunk }) => Buffer.from(chunk))), "buffer" as BufferEncoding, done);
-  }
-}
-
 /** A client with a will. Its identifier and topics have the prefix of its scenario. */
 export class Device extends Reader {
   /** Connections that ended against the client's wish. */
@@ -63,12 +80,15 @@ export class Device extends Reader {
   drops = 0;
   /** The time that the application takes for each message. */
   handlingSeconds = 0;
+  /** The speed of the link towards the client, from its next connection on. */
+  bytesPerSecond: number = Infinity;
   readonly #prefix: string;
   readonly #options: IClientOptions;
   #client: MqttClient;
   #state: "offline" | "online" | "leaving" = "offline";
   #pause: Promise<void> | null = null;
   #published = 0;
+  #connections = 0;
   #busyUntil = 0;
 
   constructor(prefix: string, name: string, options: IClientOptions) {
@@ -85,7 +105,9 @@ export class Device extends Reader {
 
   async subscribe(filter: string, qos: Qos, group?: string): Promise<void> {
     const share = group === undefined ? "" : `$share/${group}/`;
+    this.subscribing.from = performance.now();
     await this.#client.subscribeAsync(`${share}${this.#prefix}/${filter}`, { qos });
+    this.subscribing.to = performance.now();
   }
 
   /** Publishes a burst, without waiting for acknowledgements. */
@@ -93,9 +115,18 @@ export class Device extends Reader {
     const series = `${this.name}:${topic}:${options.qos ?? 0}`;
     return Array.from({ length: count }, () => {
       const id = `${series}:${this.#published++}`;
-      const message: Message = { id, series, sentAt: performance.now(), outcome: "pending" };
+      const retaining = { from: performance.now(), to: Infinity };
+      const message: Message = {
+        id,
+        series,
+        sentAt: retaining.from,
+        outcome: "pending",
+        ...(options.retain === true && { retaining }),
+      };
       this.#client.publish(`${this.#prefix}/${topic}`, payloadOf(id, bytes), options, (error) => {
         message.outcome = error instanceof Error ? "refused" : "accepted";
+        // At QoS 0, the callback does not wait for the broker.
+        retaining.to = performance.now() + ((options.qos ?? 0) === 0 ? 1000 : 0);
       });
       return message;
     });
@@ -182,11 +213,15 @@ export class Device extends Reader {
 
   #open(): MqttClient {
     const { port = 0 } = this.#options;
-    const client = new MqttClient(() => new GatheringSocket().connect(port, "127.0.0.1"), { ...this.#options });
+    const client = new MqttClient(
+      () => new DeviceSocket(this.bytesPerSecond, () => this.parts++).connect(port, "127.0.0.1"),
+      { ...this.#options },
+    );
     // The event `connect` would wait until the broker has acknowledged all resent messages.
     client.on("packetreceive", ({ cmd }) => {
       if (cmd !== "connack") return;
       this.#state = "online";
+      this.#connections++;
       // MQTT.js adds a listener for each message that waits for the socket.
       client.stream.setMaxListeners(0);
     });
@@ -197,8 +232,10 @@ export class Device extends Reader {
     client.on("error", () => {
       // The close or the missing messages are counted.
     });
-    client.handleMessage = ({ payload }, proceed) => {
-      this.record(payload.slice(0, 200).toString());
+    client.handleMessage = (packet, proceed) => {
+      // After a reconnect, DUP depends on what the lost connection had sent.
+      const dup = packet.dup && this.#connections === 1;
+      this.record(packet.payload.slice(0, 200).toString(), describePacket({ ...packet, dup }));
       const busy = this.#pause ?? this.#work();
       if (busy === null) proceed();
       else void busy.then(() => proceed());

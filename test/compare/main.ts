@@ -13,6 +13,7 @@ import { clients } from "./scenarios/clients.ts";
 import { history } from "./scenarios/history.ts";
 import { programs } from "./scenarios/programs.ts";
 import { scripts } from "./scenarios/scripts.ts";
+import { generatedSite } from "./scenarios/sites.ts";
 import { provideVersion, type Version } from "../kit/built-versions.ts";
 
 const usualReferences = `${releases.at(-1)},mosquitto`;
@@ -22,10 +23,10 @@ const usage = `npm run compare -- [options] [pattern...]
 Runs the scenarios whose name or kind matches a pattern. Default: all. A version is here, mosquitto or a commit.
   --candidate VERSION  the version that must not be worse (default: here)
   --against A,B        the references (default: ${usualReferences})
-  --shards N,M         Akasa's shard counts; scripts run only with the first (default: 1,2)
+  --shards N,M         Akasa's shard counts; scripts and sites run only once (default: 1,2)
   --nodes N            runs the scenarios of the kind clients on a cluster
-  --seed S             the seed of the first history (default: 1)
-  --seeds N            the number of histories (default: 3)
+  --seed S             the seed of the first history and the first site (default: 11)
+  --seeds N            the number of histories, and of sites (default: 3)
   --once               reports differences without confirming them in a second run
   --verbose            prints all observations
   --list               prints the scenarios and their kinds
@@ -38,7 +39,8 @@ const { values, positionals } = parseArgs({
     against: { type: "string", default: usualReferences },
     shards: { type: "string", default: "1,2" },
     nodes: { type: "string", default: "1" },
-    seed: { type: "string", default: "1" },
+    // These seeds include a slow fleet in little memory, late acknowledgements, and long queues on three shards.
+    seed: { type: "string", default: "11" },
     seeds: { type: "string", default: "3" },
     once: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
@@ -48,7 +50,7 @@ const { values, positionals } = parseArgs({
 });
 
 /** More scenarios than this run in several rounds, so that many seeds do not overload the machine. */
-const scenariosPerRound = 40;
+const perRound = { sites: 3, others: 40 };
 
 function print(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -64,12 +66,18 @@ function skip(subject: string, reason: string): void {
 }
 
 function selectScenarios(nodes: number): Scenario[] {
-  const histories = Array.from({ length: positiveInteger(values.seeds) }, (_, index) =>
-    history(positiveInteger(values.seed) + index),
+  const seeds = Array.from(
+    { length: positiveInteger(values.seeds) },
+    (_, index) => positiveInteger(values.seed) + index,
   );
-  const all = [...clients, ...programs, ...badDays, ...scripts, ...histories].filter(
-    ({ kind }) => nodes === 1 || kind === "clients",
-  );
+  const all = [
+    ...clients,
+    ...programs,
+    ...badDays,
+    ...scripts,
+    ...seeds.map(history),
+    ...seeds.map(generatedSite),
+  ].filter(({ kind }) => nodes === 1 || kind === "clients");
   if (positionals.length === 0) return all;
   const selected = positionals.flatMap((pattern) => {
     const matches = all.filter(({ name, kind }) => kind === pattern || new RegExp(pattern).test(name));
@@ -79,8 +87,8 @@ function selectScenarios(nodes: number): Scenario[] {
   return [...new Set(selected)];
 }
 
-function provideReferences(): Version[] {
-  const references = values.against.split(",").flatMap((name) => {
+function provideReferences(names: readonly string[]): Version[] {
+  return names.flatMap((name) => {
     try {
       return [provideVersion(name)];
     } catch (error) {
@@ -89,8 +97,32 @@ function provideReferences(): Version[] {
       return [];
     }
   });
-  if (references.length === 0) throw new Error("there is no broker to compare with");
-  return references;
+}
+
+/** Builds all versions, and returns a function that lists those of a scenario, with the candidate first. */
+function provideVersions(scenarios: readonly Scenario[]): (scenario: Scenario) => Version[] {
+  const usual = [provideVersion(values.candidate), ...provideReferences(values.against.split(","))];
+  if (usual.length === 1) throw new Error("there is no broker to compare with");
+  const names = values.against === usualReferences ? scenarios.flatMap(({ alsoAgainst }) => alsoAgainst ?? []) : [];
+  const earlier = provideReferences([...new Set(names)]);
+  return ({ alsoAgainst }) => [...usual, ...earlier.filter(({ name }) => name === alsoAgainst)];
+}
+
+function* roundsOf(scenarios: readonly Scenario[]): Generator<Scenario[]> {
+  for (const [size, members] of Map.groupBy(scenarios, ({ kind }) => perRound[kind === "site" ? "sites" : "others"]))
+    for (let first = 0; first < members.length; first += size) yield members.slice(first, first + size);
+}
+
+function titleOf({ name, details }: Scenario): string {
+  return details === undefined ? name : `${name}: ${details}`;
+}
+
+function replayCommand(scenarios: readonly Scenario[], layout: Layout): string {
+  const { candidate, against, seed, seeds } = values;
+  const options = Object.entries({ candidate, against, ...layout, seed, seeds }).map(
+    ([key, value]) => `--${key} ${value}`,
+  );
+  return `npm run compare -- ${options.join(" ")} '^(${scenarios.map(({ name }) => name).join("|")})$'`;
 }
 
 function printObservations(results: readonly Result[]): void {
@@ -116,19 +148,19 @@ function findingsOf(own: Result | undefined, other: Result): string[] {
 /** Compares the first version with the others, and returns the scenarios that have findings. */
 async function compare(
   scenarios: readonly Scenario[],
-  versions: readonly Version[],
+  versionsOf: (scenario: Scenario) => readonly Version[],
   layout: Layout,
 ): Promise<Scenario[]> {
   const failed: Scenario[] = [];
-  for (let first = 0; first < scenarios.length; first += scenariosPerRound) {
-    const round = await runRound(scenarios.slice(first, first + scenariosPerRound), versions, layout);
+  for (const members of roundsOf(scenarios)) {
+    const round = await runRound(members, versionsOf, layout);
     for (const [scenario, results] of Map.groupBy(round, (result) => result.scenario)) {
-      const own = results.find(({ version }) => version === versions[0]);
+      const own = results.find(({ version }) => version === versionsOf(scenario)[0]);
       const findings = results.flatMap((result) => findingsOf(own, result));
       const seconds = results.flatMap((result) => (result.kind === "observed" ? [result.seconds] : []));
       if (findings.length > 0) {
         failed.push(scenario);
-        print([`✖ ${scenario.name}`, ...findings].join("\n  "));
+        print([`✖ ${titleOf(scenario)}`, ...findings].join("\n  "));
       } else if (own?.kind === "observed" && seconds.length > 1)
         print(`✔ ${scenario.name} (${Math.max(...seconds).toFixed(0)} s)`);
       else print(`- ${scenario.name} was not compared`);
@@ -145,26 +177,23 @@ async function main(): Promise<void> {
   const nodes = positiveInteger(values.nodes);
   const shardCounts = values.shards.split(",").map(positiveInteger);
   const scenarios = selectScenarios(nodes);
-  if (values.list) return print(scenarios.map(({ name, kind }) => `${kind.padEnd(9)}${name}`).join("\n"));
-  const versions = [provideVersion(values.candidate), ...provideReferences()];
+  if (values.list)
+    return print(scenarios.map((scenario) => `${scenario.kind.padEnd(9)}${titleOf(scenario)}`).join("\n"));
+  const versionsOf = provideVersions(scenarios);
   for (const [index, shards] of shardCounts.entries()) {
     print(`=== ${values.candidate} against ${values.against}, shards: ${shards}, nodes: ${nodes}`);
-    let failed = await compare(
-      scenarios.filter(({ kind }) => index === 0 || kind !== "script"),
-      versions,
-      { shards, nodes },
-    );
-    if (failed.length > 0 && !values.once) {
+    const layout = { shards, nodes };
+    const due = scenarios.filter(({ kind }) => index === 0 || (kind !== "script" && kind !== "site"));
+    const suspects = await compare(due, versionsOf, layout);
+    if (suspects.length === 0) continue;
+    if (!values.once)
       print("=== repeating the failed scenarios alone, because a stalled machine can also cause a difference");
-      failed = await compare(failed, versions, { shards, nodes });
-    }
+    const failed = values.once ? suspects : await compare(suspects, versionsOf, layout);
+    const unrepeated = suspects.filter((scenario) => !failed.includes(scenario));
+    if (unrepeated.length > 0) print(`FAILED ONCE, AND PASSED WHEN REPEATED: ${replayCommand(unrepeated, layout)}`);
     if (failed.length === 0) continue;
     process.exitCode = 1;
-    const { candidate, against, seed, seeds } = values;
-    const options = Object.entries({ candidate, against, shards, nodes, seed, seeds }).map(
-      ([key, value]) => `--${key} ${value}`,
-    );
-    print(`FAILED: npm run compare -- ${options.join(" ")} '^(${failed.map(({ name }) => name).join("|")})$'`);
+    print(`FAILED: ${replayCommand(failed, layout)}`);
   }
 }
 

@@ -8,6 +8,8 @@ export type Observation =
   | { readonly kind: "seconds" | "position"; readonly value: number }
   /** A result on which a script relies, such as an exit code. */
   | { readonly kind: "fact"; readonly value: string }
+  /** The description of each packet; null if it is missing or depends on timing. */
+  | { readonly kind: "packets"; readonly value: readonly (string | null)[] }
   /** The fields of a response, which may gain fields. */
   | { readonly kind: "fields"; readonly value: readonly string[] };
 
@@ -42,7 +44,14 @@ function worseValues(here: Observation | undefined, there: Observation): Pick<Di
     const lost = there.value.filter((field) => here?.kind !== "fields" || !here.value.includes(field));
     return lost.length === 0 ? null : { here: "absent", there: lost.join(", ") };
   }
-  if (here === undefined || here.kind === "fields") {
+  if (there.kind === "packets") {
+    for (const [index, packet] of (here?.kind === "packets" ? here.value : []).entries()) {
+      const other = there.value[index] ?? null;
+      if (packet !== null && other !== null && packet !== other) return { here: packet, there: other };
+    }
+    return null;
+  }
+  if (here === undefined || here.kind === "fields" || here.kind === "packets") {
     // A message that never arrives has no delay, and is reported as missing.
     return there.kind in margins ? null : { here: "not observed", there: there.value };
   }
@@ -68,4 +77,13 @@ export function covers(intended: IntendedDifference, { scenario, reference, obse
   if (!intended.scenario.test(scenario) || !intended.reference.test(reference)) return false;
   if (!intended.observation.test(observation)) return false;
   return typeof intended.here === "number" ? Number(here) <= intended.here : intended.here.test(`${here}`);
+}
+
+/** Combines the same observation of two clients. */
+export function together(one: Observation, other: Observation | undefined): Observation {
+  if (one.kind === "count" && other?.kind === "count") return { ...one, value: one.value + other.value };
+  if (one.kind === "seconds" && other?.kind === "seconds") return { ...one, value: Math.max(one.value, other.value) };
+  if (one.kind === "packets" && other?.kind === "packets") return { ...one, value: [...other.value, ...one.value] };
+  if (other !== undefined) throw new Error(`observations of the kind ${one.kind} cannot be combined`);
+  return one;
 }

@@ -68,7 +68,7 @@ class Round implements AsyncDisposable {
       await script;
       return shell.observations;
     }
-    if (scenario.kind === "bad-day") {
+    if (scenario.kind !== "clients") {
       await using broker = await this.#inTurn(() => BrokerProcess.start(version, shards, scenario.setup));
       using scene = new Scene(broker, "site");
       await withTimeout(scenario.name, scenario.run(scene, broker));
@@ -91,12 +91,14 @@ class Round implements AsyncDisposable {
 /** Runs each scenario on each version that can run it. */
 export async function runRound(
   scenarios: readonly Scenario[],
-  versions: readonly Version[],
+  versionsOf: (scenario: Scenario) => readonly Version[],
   layout: Layout,
 ): Promise<Result[]> {
   await using round = new Round(layout);
   const runs = scenarios.flatMap((scenario) =>
-    versions.filter((version) => runsOn(scenario, version)).map((version) => round.run(scenario, version)),
+    versionsOf(scenario)
+      .filter((version) => runsOn(scenario, version))
+      .map((version) => round.run(scenario, version)),
   );
   return await Promise.all(runs);
 }

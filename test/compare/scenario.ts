@@ -7,11 +7,19 @@ export type Scenario = {
   readonly name: string;
   /** The first commit that has the scenario's settings. */
   readonly since?: string;
+  /** An earlier release that is a reference too, because the last release is worse in this scenario. */
+  readonly alsoAgainst?: string;
+  /** The choices of a seed. */
+  readonly details?: string;
 } & (
   | /** Shares a broker or cluster that has default settings. */
     { readonly kind: "clients"; run(scene: Scene): Promise<void> }
-  /** Has a single broker to itself. */
-  | { readonly kind: "bad-day"; readonly setup: Setup; run(scene: Scene, broker: BrokerProcess): Promise<void> }
+  /** Has a single broker to itself. A site also sets its own shard count. */
+  | {
+      readonly kind: "bad-day" | "site";
+      readonly setup: Setup;
+      run(scene: Scene, broker: BrokerProcess): Promise<void>;
+    }
   /** Uses Akasa's commands and routes, so it does not run on mosquitto. */
   | { readonly kind: "script"; run(shell: Shell): Promise<void> }
 );

@@ -3,7 +3,7 @@ import type { IClientOptions } from "mqtt";
 import { poll, sleep } from "../soak/wait.ts";
 import type { Broker } from "./brokers.ts";
 import { Device, type Message, type Qos, type Reader } from "./device.ts";
-import type { Observations } from "./observations.ts";
+import { type Observations, together } from "./observations.ts";
 
 /** A message is missing when its reader has received nothing for this long. Telegraf writes every ten seconds. */
 const silenceSeconds = 12;
@@ -77,7 +77,7 @@ export class Scene implements Disposable {
     this.observations.set(name, { kind: "count", value });
   }
 
-  /** Waits for messages that each reader wants, and records their loss, order and delay. */
+  /** Waits for messages that each reader wants, and records their loss, order, delay and packets. */
   async expect(readers: readonly Reader[], subject: string, messages: readonly Message[]): Promise<void> {
     if (messages.length === 0) throw new Error(`no messages were accepted for "${subject}"`);
     await Promise.all(readers.map((reader) => this.#expect(reader, subject, messages)));
@@ -93,6 +93,16 @@ export class Scene implements Disposable {
   position({ name, arrivals }: Reader, subject: string, messages: readonly Message[], since = 0): void {
     const value = Math.max(since, ...messages.map(({ id }) => arrivals.get(id)?.position ?? arrivals.size)) - since;
     this.observations.set(`${name}: ${subject}: messages ahead`, { kind: "position", value });
+  }
+
+  /** Treats the clients `NAME0`, `NAME1` and so on as one client, because a broker may serve them in any order. */
+  combine(name: string): void {
+    for (const [label, observation] of [...this.observations].toSorted(([a], [b]) => a.localeCompare(b))) {
+      const combined = label.replace(new RegExp(`^${name}\\d+:`), `${name}s:`);
+      if (combined === label) continue;
+      this.observations.delete(label);
+      this.observations.set(combined, together(observation, this.observations.get(combined)));
+    }
   }
 
   /** Runs the story, and records the closed connections and the wills that their clients did not cause. */
@@ -123,10 +133,11 @@ export class Scene implements Disposable {
     for (const device of this.#devices) device.die();
   }
 
-  async #expect({ name, arrivals }: Reader, subject: string, messages: readonly Message[]): Promise<void> {
+  async #expect(reader: Reader, subject: string, messages: readonly Message[]): Promise<void> {
+    const { name, arrivals, subscribing } = reader;
     let missing = messages;
     const isComplete = (): boolean => (missing = missing.filter(({ id }) => !arrivals.has(id))).length === 0;
-    await settle(isComplete, () => arrivals.size);
+    await settle(isComplete, () => arrivals.size + reader.parts);
     const label = `${name}: ${subject}`;
     const positions = new Map<string, number>();
     let [reordered, delay] = [0, 0];
@@ -141,5 +152,10 @@ export class Scene implements Disposable {
     if (isComplete()) this.observations.set(`${label}: seconds`, { kind: "seconds", value: Math.round(delay / 1000) });
     this.count(`${label}: missing`, missing.length);
     this.count(`${label}: out of order`, reordered);
+    const packets = messages.map(({ id, retaining }) => {
+      const isRace = retaining !== undefined && retaining.from < subscribing.to && subscribing.from < retaining.to;
+      return isRace ? null : (arrivals.get(id)?.packet ?? null);
+    });
+    this.observations.set(`${label}: packets`, { kind: "packets", value: packets });
   }
 }
