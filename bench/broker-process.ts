@@ -96,6 +96,11 @@ export async function startBroker(peer: Peer, options: StartOptions = {}): Promi
     env: brokerEnvironment,
     stdio: ["ignore", "ignore", "pipe", ...(options.withMessages === true ? (["ipc"] as const) : [])],
   });
+  const writerWords = ["-c", cores, process.execPath, "bench/peers/durable-writes.ts", join(directory, "writes")];
+  const writer =
+    peer.isBesideWrites === true
+      ? spawn("taskset", writerWords, { cwd: root, stdio: ["pipe", "ignore", "inherit"] })
+      : null;
   let complaint = "";
   child.stderr?.on("data", (chunk: Buffer) => (complaint = (complaint + chunk.toString()).slice(-2000)));
   // Do not leave a broker running if the benchmark is interrupted.
@@ -103,6 +108,7 @@ export async function startBroker(peer: Peer, options: StartOptions = {}): Promi
   process.once("exit", abandon);
   const stop = async (): Promise<void> => {
     await stopChild(child);
+    if (writer !== null) await stopChild(writer);
     process.off("exit", abandon);
     rmSync(directory, { recursive: true, force: true });
   };

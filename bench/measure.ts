@@ -6,6 +6,11 @@ import type { Workload } from "./workload.ts";
 /** As in generator/carrier.h. */
 const carrierNumbers = { tls: 1, ws: 2 } as const;
 
+/** The generator's option for the listener of a workload. */
+export function carrierOf({ carrier }: Workload): number {
+  return carrier === undefined ? 0 : carrierNumbers[carrier];
+}
+
 /** Warm-up lets the JIT compiler optimize the code before the measurement. */
 export const warmupSeconds = 2;
 /** A broker without a JIT compiler only has to grow its buffers. */
@@ -18,8 +23,7 @@ export async function loadBroker(
   options: Readonly<Record<string, number>>,
   onSpawn: GeneratorRun["onSpawn"] = () => {},
 ): Promise<Measurement> {
-  const carrier = workload.carrier === undefined ? 0 : carrierNumbers[workload.carrier];
-  const all = { ...options, port, broker: pid, version: workload.protocol, carrier };
+  const all = { ...options, port, broker: pid, version: workload.protocol, carrier: carrierOf(workload) };
   return derive(await runGenerator({ workload: workload.generator, options: all, onSpawn }), workload.unit);
 }
 

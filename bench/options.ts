@@ -31,6 +31,7 @@ const usage = `npm run bench -- [options]
   --built           run the build of Akasa (npm run build) instead of its sources, unless the sources are newer
   --fsync-milliseconds N  add this time to each fsync, like a slower disk; implies --no-record
   --all-cores       let the brokers also use the core of the load generator; implies --no-record
+  --control         add mosquitto beside a process that makes 200 durable writes a second; implies --no-record
   --no-record       do not append to bench/results.ndjson
   --list            list the workloads and exit
 `;
@@ -65,6 +66,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
       "fsync-milliseconds": { type: "string" },
       record: { type: "boolean", default: true },
       "all-cores": { type: "boolean", default: false },
+      control: { type: "boolean", default: false },
       built: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
@@ -79,6 +81,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
   const chosen = [
     ...values.peers.split(",").map((name) => (values.built ? asBuilt(selectPeer(name)) : selectPeer(name))),
     ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
+    ...(values.control ? [{ ...selectPeer("mosquitto"), name: "control", isBesideWrites: true }] : []),
     ...values.peer.map(namedPeer),
   ].map((peer) => (values["all-cores"] ? { ...peer, onAllCores: true } : peer));
   const fsync = values["fsync-milliseconds"];
@@ -88,6 +91,6 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
     peers: fsync === undefined ? chosen : chosen.map((peer) => onSlowDisk(peer, positive(fsync, "fsync-milliseconds"))),
     repeat: Math.ceil(positive(values.repeat, "repeat")),
     seconds: positive(values.seconds, "seconds"),
-    record: values.record && fsync === undefined && warmup === null && !values["all-cores"],
+    record: values.record && fsync === undefined && warmup === null && !values["all-cores"] && !values.control,
   };
 }

@@ -25,6 +25,8 @@ export interface Peer {
   readonly withThreads?: (config: string, count: number) => string;
   /** The broker is compiled ahead of time, so a short warm-up is enough. */
   readonly compiled?: boolean;
+  /** Another process makes durable writes on the broker's core; see peers/durable-writes.ts. */
+  readonly isBesideWrites?: boolean;
 }
 
 /** Debian installs servers outside a regular user's PATH. */

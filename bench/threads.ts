@@ -1,9 +1,11 @@
 import { parseArgs } from "node:util";
 import { startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
+import { carrierOf } from "./measure.ts";
 import { isFaulty, medianOf } from "./median.ts";
 import { positive, selectPeer } from "./options.ts";
 import { asBuilt, type Peer, peerFor, preloading } from "./peers.ts";
+import { memoryOf } from "./process-memory.ts";
 import { markdownTable } from "./readme-table.ts";
 import { shortNumber } from "./report.ts";
 import { selectWorkloads } from "./select-workloads.ts";
@@ -22,20 +24,20 @@ const usage = `node bench/threads.ts [options]
   V8Worker          garbage collection and JIT compilation
 
   --shards LIST     numbers of shards (default 1,2,4,8)
-  --workloads LIST  message workloads of npm run bench over TCP (default persistent-30ms)
+  --workloads LIST  message workloads of npm run bench (default persistent-30ms,retained-30ms)
   --peer NAME       a variant or another checkout, such as akasa@FOLDER (default akasa)
   --repeat N        runs per case; the median is reported (default 3)
   --seconds N       measured time of one run (default 2)
   --warmup N        seconds before the measured time (default: 2, plus 1 per shard, since each shard compiles its code)
 `;
 
-async function measureThreads(peer: Peer, load: Workload["options"]): Promise<Measurement> {
+async function measureThreads(peer: Peer, workload: Workload, load: Workload["options"]): Promise<Measurement> {
   const broker = await startBroker(preloading(asBuilt(peer), "thread-names.ts"), { onAllCores: true });
   try {
     const marks: Map<string, ThreadTime>[] = [];
     const measured = await runGenerator({
-      workload: "flow",
-      options: { ...load, port: broker.port, broker: broker.pid },
+      workload: workload.generator,
+      options: { ...load, port: broker.port, broker: broker.pid, carrier: carrierOf(workload) },
       onMark: () => void marks.push(threadTimes(broker.pid)),
     });
     const { delivered = 0, seconds = 1, broker_cpu_us: total = 0 } = measured;
@@ -47,7 +49,7 @@ async function measureThreads(peer: Peer, load: Workload["options"]): Promise<Me
       if (cost > 0) costs[name] = (costs[name] ?? 0) + cost;
       if (name === "shard") costs["busiest shard"] = Math.max(costs["busiest shard"] ?? 0, cost);
     }
-    return costs;
+    return { ...costs, "RSS, MB": (memoryOf(broker.pid)["rss_bytes"] ?? 0) / 1e6 };
   } finally {
     await broker.stop();
   }
@@ -56,7 +58,7 @@ async function measureThreads(peer: Peer, load: Workload["options"]): Promise<Me
 const { values } = parseArgs({
   options: {
     shards: { type: "string", default: "1,2,4,8" },
-    workloads: { type: "string", default: "persistent-30ms" },
+    workloads: { type: "string", default: "persistent-30ms,retained-30ms" },
     peer: { type: "string", default: "akasa" },
     repeat: { type: "string", default: "3" },
     seconds: { type: "string", default: "2" },
@@ -71,11 +73,11 @@ async function run(workload: Workload): Promise<void> {
   for (let round = 0; round < positive(values.repeat, "repeat"); round++) {
     for (const [threads, measured] of runs) {
       const peer = peerFor(selectPeer(values.peer), { ...workload, threads });
-      if (peer === undefined || workload.generator !== "flow" || workload.carrier !== undefined)
-        throw new Error(`${workload.name} is not a message workload over TCP that ${values.peer} supports`);
+      if (peer === undefined || workload.unit !== "message")
+        throw new Error(`${workload.name} is not a message workload that ${values.peer} supports`);
       const warmup = (values.warmup === undefined ? 2 + threads : positive(values.warmup, "warmup")) * 1000;
       const load = { ...workload.options, version: workload.protocol, milliseconds, warmup };
-      measured.push(await measureThreads(peer, load));
+      measured.push(await measureThreads(peer, workload, load));
     }
   }
   const medians = [...runs.values()].map(medianOf);
