@@ -37,13 +37,8 @@ export const summaryWorkloads: readonly SummaryWorkload[] = (
 /** The workloads that the READMEs show, including Akasa's worst. The performance page has the others. */
 export const headlineWorkloads: ReadonlySet<string> = new Set([
   "persistent",
-  "persistent-30ms",
   "retained-5000",
-  "retained-500",
-  "persistent-qos2",
   "offline-pipelined",
-  "mixed-fleet",
-  "offered-1k-qos0",
   "window-qos1",
   "fan-out-qos0",
 ]);
