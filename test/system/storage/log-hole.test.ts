@@ -72,6 +72,18 @@ scenario("a broker starts after each of 19 power cuts, with everything before th
   }
 });
 
+scenario("a broker starts with everything before a torn sector, and reports the loss", async () => {
+  for (const byte of [0, 0xff]) {
+    const folder = copyOf(original);
+    const log = readFileSync(logOf(folder));
+    const at = log.indexOf(textOf(90));
+    writeFileSync(logOf(folder), log.fill(byte, at, at + 200));
+    await using running = await start(folder);
+    assert.equal(await fetchReadings(running), 90);
+    assert.equal((await readRepairReports(folder)).length, 1);
+  }
+});
+
 scenario("the log file is kept, and the loss is reported across restarts until it is acknowledged", async () => {
   const folder = withHoles(90);
   const damaged = readFileSync(logOf(folder));

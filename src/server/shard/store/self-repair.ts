@@ -77,7 +77,10 @@ export class SelfRepair implements DamagePolicy {
       await writeRepairReport(folder, found);
     }).catch((error: unknown) => {
       if (!isDamage(error)) throw error;
-      throw damagedStore(this.#path, `its log has a hole at byte ${hole.offset}; not repaired: ${error.message}`);
+      throw damagedStore(
+        this.#path,
+        `its log record at byte ${hole.offset} is corrupt; not repaired: ${error.message}`,
+      );
     });
   }
 

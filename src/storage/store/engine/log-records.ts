@@ -18,9 +18,6 @@ import type { LogFiles } from "./disk.ts";
 /** Bytes of a record before its batch. */
 export const recordHead = 18;
 
-/** The smallest unit that a disk writes. */
-const sectorBytes = 512;
-
 const layout = { length: 4, synced: 8, checksum: 14 } as const;
 const markLayout = { file: 4, offset: 10, end: 16 } as const;
 
@@ -39,7 +36,7 @@ export interface InterruptedWrite {
   readonly lostBytes?: number;
 }
 
-/** Sectors in the last file that the disk has not written, although it had confirmed them. */
+/** Sectors in the last file that the disk has not written, or only in part, although it had confirmed them. */
 export interface LogHole extends RecordPosition {
   /** The size of the records from the hole on. */
   readonly lostBytes: number;
@@ -129,8 +126,7 @@ export async function readLog(
     interrupted = { file: path, bytes: bytes.length - size };
     // A running broker may have overwritten the zeros during the read, and has then completed the record by now.
     if (!wasSynced(bytes, end) || readRecords(await readFile(files, file), end, () => {}) > size) continue;
-    if (acceptHole === undefined || file < last || !hasHole(bytes, size, nextHeader(bytes, end)))
-      throw damagedStore(path, `the record at byte ${size} is corrupt`);
+    if (acceptHole === undefined || file < last) throw damagedStore(path, `the record at byte ${size} is corrupt`);
     const lostBytes = bytes.findLastIndex((byte) => byte !== 0) + 1 - size;
     await acceptHole({ ...end, lostBytes, logBytes: [...sizes.values()].reduce((sum, each) => sum + each, lostBytes) });
     interrupted = { ...interrupted, lostBytes };
@@ -151,17 +147,6 @@ function readFile(files: LogFiles, file: number): Promise<Buffer> {
 /** Returns true if a file has only zeros from an offset on. */
 export function isZeroFrom(bytes: Buffer, offset: number): boolean {
   return bytes.subarray(offset).every((byte) => byte === 0);
-}
-
-/**
- * True if part of `bytes[from..to)` was never written: zeros fill a sector, or the rest of the first one. A file system
- * can leave such a hole after a power failure, because it writes unsynced pages in any order.
- */
-export function hasHole(bytes: Buffer, from: number, to: number): boolean {
-  for (let start = from, end = 0; (end = start - (start % sectorBytes) + sectorBytes) <= to; start = end) {
-    if (bytes.subarray(start, end).every((byte) => byte === 0)) return true;
-  }
-  return false;
 }
 
 /** Passes the batches of consecutive valid records to `apply`. Returns the offset after the last of these records. */

@@ -1,4 +1,3 @@
-import { hasHole } from "../engine/log-records.ts";
 import { maskedCrc32c } from "./crc32c.ts";
 import { mayFollowUnsynced } from "./unsynced-tail.ts";
 
@@ -106,4 +105,18 @@ class LogBytes {
   #hasValidChecksum(at: number, end: number): boolean {
     return maskedCrc32c(this.#bytes, at + 6, end) === this.#bytes.readUInt32LE(at);
   }
+}
+
+/** The smallest unit that a disk writes. */
+const sectorBytes = 512;
+
+/**
+ * True if part of `bytes[from..to)` was never written: zeros fill a sector, or the rest of the first one. A file system
+ * can leave such a hole after a power failure, because it writes unsynced pages in any order.
+ */
+function hasHole(bytes: Buffer, from: number, to: number): boolean {
+  for (let start = from, end = 0; (end = start - (start % sectorBytes) + sectorBytes) <= to; start = end) {
+    if (bytes.subarray(start, end).every((byte) => byte === 0)) return true;
+  }
+  return false;
 }
