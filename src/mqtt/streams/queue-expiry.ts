@@ -113,8 +113,9 @@ export class QueueExpiry {
     const times = new Map<number, number>();
     const offsets: number[] = [];
     for (const { offset, failedAt } of page?.messages ?? []) {
-      if (failedAt + age <= access.now()) offsets.push(offset);
-      else times.set(offset, failedAt + age);
+      const expiresAt = access.log.time.corrected(failedAt) + age;
+      if (expiresAt <= access.now()) offsets.push(offset);
+      else times.set(offset, expiresAt);
     }
     if (offsets.length > 0) access.record({ kind: "discard", id: this.#queue.destination.id, offsets });
     await access.written();

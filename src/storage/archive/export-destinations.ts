@@ -30,7 +30,7 @@ export async function* destinationLines(
   const { steps, shift: today } = journal.log.time;
   const timeOf: Source["timeOf"] = (stored, stream) => {
     const timestamp = timestampAt(steps, stored, stream);
-    return { timestamp, shift: Math.max(0, stored - today) - timestamp };
+    return { timestamp, shift: Math.max(0, journal.log.time.corrected(stored) - today) - timestamp };
   };
   const reading = { monotonicOf: (stored: number) => stored, topics: new LastTopic() };
   const messageOf = ({ buffer, byteOffset, length }: Uint8Array): MessageLine =>

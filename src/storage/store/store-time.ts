@@ -110,13 +110,31 @@ export class StoreTime {
 
   /** Converts store time to this process's monotonic clock. */
   monotonicOf(stored: number): number {
-    let index = this.gaps.length - 1;
-    while (index >= 0 && (this.gaps[index] as TimeGap).at > stored) index--;
-    const corrections = index < 0 ? undefined : (this.gaps[index] as TimeGap).corrections;
-    if (corrections === undefined) return stored - this.#epoch;
+    return this.corrected(stored) - this.#epoch;
+  }
+
+  /** Adds the downtime that a time lacks if it was stored between a boot and the correction of the clock. */
+  corrected(stored: number): number {
+    const corrections = this.#gapBefore(stored)?.corrections;
+    if (corrections === undefined) return stored;
     let corrected = stored;
     for (const { until, milliseconds } of corrections) if (corrected < until) corrected += milliseconds;
-    return corrected - this.#epoch;
+    return corrected;
+  }
+
+  /** Returns the earliest stored time that is not before `time` once it is {@link corrected}. */
+  earliestStored(time: number): number {
+    const { at = 0, corrections = [] } = this.#gapBefore(time) ?? {};
+    let stored = time;
+    for (const { until, milliseconds } of corrections.toReversed())
+      if (stored < until + milliseconds) stored = Math.max(at, stored - milliseconds);
+    return stored;
+  }
+
+  #gapBefore(stored: number): TimeGap | undefined {
+    let index = this.gaps.length - 1;
+    while (index >= 0 && (this.gaps[index] as TimeGap).at > stored) index--;
+    return index < 0 ? undefined : this.gaps[index];
   }
 
   /**

@@ -23,7 +23,10 @@ function openSite(shards: number, flow = { isPaused: true }): Promise<Site> {
     since: "cb751d19",
     settings: {
       hooks: [{ module: "akasa:delayed-publish", options: { secondsMax: seconds } }],
-      streams: { history: { filter: "data", max_age_seconds: seconds } },
+      streams: {
+        history: { filter: "data", max_age_seconds: seconds },
+        recent: { filter: "commands", max_age_seconds: 3600 },
+      },
       queues: { jobs: { filter: "data" } },
     },
     flowFiles: ({ webhook }) => ({
@@ -159,5 +162,7 @@ for (const [shards, signal] of [
     await newcomer.subscribe("commands", { qos: 1 });
     await publish(site, "commands", ["live"]);
     assert.deepEqual(textsOf(await receive(newcomer, 1)), ["live"]);
+    await newcomer.subscribe("$stream/recent@earliest", { qos: 1 });
+    assert.deepEqual(textsOf(await receive(newcomer, 1)), ["since the boot"]);
   });
 }

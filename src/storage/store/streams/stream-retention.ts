@@ -79,14 +79,14 @@ export class StreamRetention {
     now: number,
     limits: StreamLimits = this.limits,
   ): RecordPlace {
-    const { ageSecondsMax } = limits;
+    const oldest = this.#dependencies.time.earliestStored(now - (limits.ageSecondsMax ?? Infinity) * 1000);
     // The index of a compacted stream applies these two limits.
     const { messagesMax = null, bytesMax = null } = this.#blocks.tail.erasure.isCompacted ? {} : limits;
     const { removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.#blocks.tail.counters;
     return {
       offset: Math.max(removedTo.offset, next - (messagesMax ?? Infinity)),
       position: Math.max(removedTo.position, position - (bytesMax ?? Infinity)),
-      timestamp: Math.max(removedTo.timestamp, now - (ageSecondsMax ?? Infinity) * 1000),
+      timestamp: Math.max(removedTo.timestamp, oldest),
     };
   }
 
