@@ -52,6 +52,15 @@ scenario("akasa sub -C 1 takes only the job that it prints from the backlog of a
   for (const payload of payloads.toSpliced(1, 1)) assert.equal((await back.receive()).topic, `jobs/${payload}`);
 });
 
+for (const words of [["$share/pool/jobs/#"], ["$queue/jobs", "-q", "0", "-C", "1"]]) {
+  scenario(`akasa sub -t ${words.join(" ")} refuses -T, which would consume the hidden jobs`, async () => {
+    await using broker = await startQueue();
+    const { exitCode, errors } = await akasa("sub", "-p", `${broker.port}`, "-T", "jobs/0", "-t", ...words).finished;
+    assert.equal(exitCode, 64);
+    assert.match(errors, /would be lost to other workers/);
+  });
+}
+
 scenario("akasa sub deletes no job if its output cannot be written", async () => {
   await using broker = await startQueue();
   const toFullDisk = ["-c", 'exec "$@" >/dev/full', "sh", process.execPath, akasaMain];

@@ -104,6 +104,10 @@ async function subscribe(options: SubscribeOptions): Promise<void> {
   if (invalid !== undefined) {
     throw new CommandError(ExitCode.usage, `"${invalid}" is not a topic filter: + and # must occupy a whole level`);
   }
+  if (hidesJobs(options) && (options.qos === 0 || (joinsGroup(options) && options.count === undefined))) {
+    const remedy = "narrow the -t filter instead, or use -C with QoS 1";
+    throw new CommandError(ExitCode.usage, `the jobs that -T or -R hides would be lost to other workers: ${remedy}`);
+  }
   if (options.removeRetained === true && topics.some((filter) => /[#+]/.test(filter))) {
     await confirmOnTerminal(options, () => `this deletes the retained messages matching ${topics.join(", ")}`);
   }
@@ -165,6 +169,12 @@ function readsQueue(options: SubscribeOptions): boolean {
 
 function joinsGroup(options: SubscribeOptions): boolean {
   return filtersOf(options).some((filter) => filter.startsWith("$share/"));
+}
+
+/** A job has RETAIN only with --retain-as-published. */
+function hidesJobs(options: SubscribeOptions): boolean {
+  const hides = options.filterOut !== undefined || (options.freshOnly === true && options.retainAsPublished === true);
+  return hides && (readsQueue(options) || joinsGroup(options));
 }
 
 /** Another worker needs a hidden job. But a member of a group that runs indefinitely would stop at a full window. */
