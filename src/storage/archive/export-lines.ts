@@ -1,8 +1,9 @@
 import { AkasaError } from "../../foundation/base/mod.ts";
+import { stateTopicOf, type TopicName } from "../../foundation/protocol/mod.ts";
 import {
   isFlowSession,
   lostConnection,
-  type Publication,
+  Publication,
   type QueuedMessage,
   recordOfFilter,
   type StateRecord,
@@ -22,6 +23,8 @@ import { type FolderReports, readView, viewFolder } from "./open-folder.ts";
 export interface ExportReports extends FolderReports {
   /** Called with the number of messages that are missing or corrupt and therefore not exported. */
   readonly onLost?: (messages: number, missing: MissingMessages) => void;
+  /** Returns the suspensions that are recorded outside the store, which may have lost its copies. */
+  readonly suspendedTenants?: () => Iterable<string>;
 }
 
 /** The first line of every export. */
@@ -47,11 +50,16 @@ export async function* exportLines(source: string | StoreView, reports: ExportRe
   }
   yield headLine;
   const found = new LineCollector(wallTimeOf, view);
+  const lostStates = new Set(Array.from(reports.suspendedTenants?.() ?? [], stateTopicOf));
   for await (const _ of reader.contents(found)) {
     const lines = found.take();
-    for (const line of lines) yield textOf(line);
+    for (const line of lines) {
+      if (line.kind === "retained") lostStates.delete(line.message.topic);
+      yield textOf(line);
+    }
     onProgress(lines.length);
   }
+  for (const topic of lostStates) yield textOf(suspensionLine(topic as TopicName));
   let lost = 0;
   const countLost = (messages: number): void => void (lost += messages);
   for await (const page of reader.queuedMessages({ onLost: countLost })) {
@@ -71,6 +79,13 @@ export async function* exportLines(source: string | StoreView, reports: ExportRe
   if (unknown > 0) missing.push({ from: "unknown", messages: unknown });
   for (const entry of missing) onLost(entry.messages, entry);
   yield textOf(missing.length === 0 ? { kind: "end" } : { kind: "end", missing });
+}
+
+function suspensionLine(name: TopicName): ArchiveLine {
+  const content = { topic: { name, bytes: Buffer.from(name) }, payload: Buffer.from("suspended") };
+  const head = { qos: 1, retain: true, messageExpiryInterval: -1, receivedAt: 0, publisherId: "" } as const;
+  const message = new Publication({ ...content, ...head, properties: Buffer.alloc(0) });
+  return { kind: "retained", message: messageToLine(message) };
 }
 
 function textOf(value: ArchiveLine): string {

@@ -38,13 +38,20 @@ export interface ImportedCounts extends DestinationCounts {
   missing?: readonly MissingMessages[];
 }
 
+/** Settings of {@link importLines}. */
+export interface ImportSettings {
+  /** The shard that owns all sessions. A cluster needs one; a standalone broker chooses at startup. */
+  readonly shardIndex?: number | null;
+  /** Called after the last line. A rejection deletes the result. */
+  readonly approve?: (counts: ImportedCounts) => Promise<void>;
+}
+
 /** Bytes of events per commit. */
 const commitBytes = 2 * 1024 * 1024;
 
 /**
  * Creates a data directory from the lines of an export. An invalid line or a truncated export aborts the import and
  * deletes the result, so that a broker cannot start with partial data.
- * @param shardIndex the shard that owns all sessions. A cluster needs one; a standalone broker chooses at startup.
  * @throws AkasaError `usage` if the directory is not empty; `file_malformed` with the number of the invalid line;
  * `file_unwritable`, including for a full disk
  */
@@ -52,14 +59,16 @@ export async function importLines(
   path: string,
   lines: AsyncIterable<string>,
   onProgress: OnProgress = () => {},
-  shardIndex: number | null = null,
+  { shardIndex = null, approve }: ImportSettings = {},
 ): Promise<ImportedCounts> {
   const existed = existsSync(path);
   const journal = await makeFolder(path);
   journal.log.shardIndex = shardIndex;
   let counts: ImportedCounts | null = null;
   try {
-    counts = await importInto(journal, lines, { path, onProgress });
+    const imported = await importInto(journal, lines, { path, onProgress });
+    await approve?.(imported);
+    counts = imported;
     return counts;
   } finally {
     await journal.close();

@@ -1,8 +1,9 @@
 // Commands that read a data directory with corrupt stream data, in the current format and in format 3.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, linkSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, linkSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { withSuspended } from "../../../src/mqtt/admission/mod.ts";
 import { convertToLevelDb } from "../../fixtures/store/leveldb-folder.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../../kit/mod.ts";
@@ -132,4 +133,28 @@ scenario("an incomplete backup fails, lists the loss, and keeps the live file an
   const imported = await importing.finished;
   assert.equal(imported.exitCode, 0);
   assert.match(imported.errors, loss);
+});
+
+async function importExitCode(text: string, ...words: string[]): Promise<number | null> {
+  const importing = akasa("import", ...words);
+  importing.endInput(text);
+  return (await importing.finished).exitCode;
+}
+
+scenario("an export that may have lost a suspension is imported only with --yes", async () => {
+  const text = '{"kind":"akasa-export","version":2}\n{"kind":"end","missing":[{"from":"unknown","messages":1}]}\n';
+  const target = join(temporaryFolder("import"), "data");
+  assert.deepEqual([await importExitCode(text, target), existsSync(target)], [1, false]);
+  assert.equal(await importExitCode(text, target, "--yes"), 0);
+});
+
+scenario("an export includes a suspension that the store has lost", async () => {
+  const [source, data_dir] = [temporaryFolder("export"), temporaryFolder("import")];
+  await (await startRunningBroker({ durability: "local", data_dir: source }))[Symbol.asyncDispose]();
+  const record = withSuspended("", ["acme"]);
+  mkdirSync(join(source, "managed"), { recursive: true });
+  writeFileSync(join(source, "managed", "suspended-tenants"), record);
+  assert.equal(await importExitCode((await akasa("export", source).finished).output, data_dir), 0);
+  await using _running = await startRunningBroker({ durability: "local", data_dir });
+  assert.equal(readFileSync(join(data_dir, "managed", "suspended-tenants"), "utf8"), record);
 });

@@ -106,7 +106,8 @@ export function addCluster(program: Command): void {
     .description("Create a new cluster from existing data. Run it on one storage node, before any node starts.")
     .argument("<source>", "a backup, an export, or the data directory of a stopped broker; it is not modified")
     .requiredOption("-c, --config <file>", "the configuration file of this machine's node")
-    .action(async (source: string, options: { readonly config: string }) => {
+    .option("--yes", "accept an incomplete source that may lack the suspension of a tenant")
+    .action(async (source: string, options: { readonly config: string; readonly yes?: boolean }) => {
       const { restoreFrom } = await import("./restore-cluster.ts");
       await restoreFrom(source, options);
     });

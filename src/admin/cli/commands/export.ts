@@ -1,8 +1,11 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
 import { type ExportReports, exportLines, type MissingMessages, viewFolder } from "../../../storage/archive/mod.ts";
-import { AkasaError } from "../../../foundation/base/mod.ts";
+import { AkasaError, readTextFile } from "../../../foundation/base/mod.ts";
+import { createConfig, suspensionsFileOf } from "../../../foundation/config/mod.ts";
+import { banFileBytesMax, suspendedIn } from "../../../mqtt/admission/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { Progress } from "../output/progress.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";
@@ -64,17 +67,17 @@ export async function* linesOf(
   temporaryFolder?: string,
 ): AsyncGenerator<string> {
   await using view = await viewFolder(folder, reports, temporaryFolder);
+  const file = suspensionsFileOf({ data_dir: folder });
+  const suspendedTenants = (): Iterable<string> =>
+    existsSync(file) ? suspendedIn(readTextFile(file, { bytesMax: banFileBytesMax })) : [];
   try {
-    yield* exportLines(view, reports);
+    yield* exportLines(view, { ...reports, suspendedTenants });
     return;
   } catch (error) {
     // That error is thrown before the first line.
     if (!(error instanceof AkasaError) || error.code !== "usage") throw error;
   }
-  const [{ settleStore }, { createConfig }] = await Promise.all([
-    import("../../../server/broker/mod.ts"),
-    import("../../../foundation/config/mod.ts"),
-  ]);
+  const { settleStore } = await import("../../../server/broker/mod.ts");
   await settleStore(view, createConfig({ ...noLimits, data_dir: folder, durability: "local", shards: 1 }));
-  yield* exportLines(view, reports);
+  yield* exportLines(view, { ...reports, suspendedTenants });
 }

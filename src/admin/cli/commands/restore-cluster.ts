@@ -4,6 +4,7 @@ import { dirname, resolve } from "node:path";
 import { exportText, importLines, isDataFolder } from "../../../storage/archive/mod.ts";
 import { systemClock, systemReason, AkasaError } from "../../../foundation/base/mod.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
+import type { ConfirmOptions } from "../confirm.ts";
 import { ExitCode } from "../exit-code.ts";
 import { checkRestorable } from "../join/check-restorable.ts";
 import { loadConfigFile } from "../load-config-file.ts";
@@ -13,10 +14,14 @@ import { reportMissing } from "../output/report-missing.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { linesOf } from "./export.ts";
-import { describeCounts } from "./import.ts";
+import { confirmLoss, describeCounts } from "./import.ts";
 
 /** `akasa cluster restore`: creates a new cluster from a backup, an export or a data directory. */
-export async function restoreFrom(source: string, { config: file }: { readonly config: string }): Promise<void> {
+export async function restoreFrom(
+  source: string,
+  options: ConfirmOptions & { readonly config: string },
+): Promise<void> {
+  const file = options.config;
   const { config } = loadConfigFile(file);
   const { cluster, node_id: nodeId } = config;
   if (cluster === null) throw new CommandError(ExitCode.config, `${file}: has no cluster section`);
@@ -27,7 +32,10 @@ export async function restoreFrom(source: string, { config: file }: { readonly c
   const fill = async (folder: string, scratch: string): ReturnType<typeof importLines> => {
     using progress = new Progress("lines imported");
     const lines = isFolder ? linesOfFolder(source, scratch) : exportText(createReadStream(source));
-    return await importLines(folder, lines, progress.add, 0);
+    return await importLines(folder, lines, progress.add, {
+      shardIndex: 0,
+      approve: (counts) => confirmLoss(counts, options),
+    });
   };
   const { node, result } = await restoreCluster({ ...config, cluster }, { clock: systemClock, logger, fill });
   process.stdout.write(

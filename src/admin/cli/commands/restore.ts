@@ -176,7 +176,8 @@ async function restoreStore(
   if (cluster === null) return await importLines(stagedStore, reader.store(), progress.add);
   const { restoreCluster } = await import("../../../server/cluster/mod.ts");
   const logger = createLineLogger({ level: "warn", format: "text", nodeId });
-  const fillStore = (folder: string): Promise<ImportedCounts> => importLines(folder, reader.store(), progress.add, 0);
+  const fillStore = (folder: string): Promise<ImportedCounts> =>
+    importLines(folder, reader.store(), progress.add, { shardIndex: 0 });
   const node = { ...config, cluster, data_dir: stagedStore };
   return (await restoreCluster(node, { clock: systemClock, logger, fill: fillStore, bans })).result;
 }

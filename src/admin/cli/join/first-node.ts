@@ -150,7 +150,7 @@ async function stageStore(directory: string, { cluster, ...config }: Config): Pr
   rmSync(staged, { recursive: true, force: true });
   const fill = async (folder: string, scratch: string): ReturnType<typeof importLines> => {
     using progress = new Progress("lines imported");
-    return await importLines(folder, linesOfFolder(directory, scratch), progress.add, 0);
+    return await importLines(folder, linesOfFolder(directory, scratch), progress.add, { shardIndex: 0 });
   };
   // A ban in a file could later be lifted on only one node at a time.
   const bansFile = join(directory, managedBans);
