@@ -60,11 +60,23 @@ const persistent = { cleanStart: false, properties: [[prop.sessionExpiryInterval
 
 const clientIds = Array.from({ length: Number(values.devices) }, (_, number) => `device-${number}`);
 
+let refusals = 0;
+
+/** Like a real client, tries again if the broker is short of memory. */
+async function connect(clientId: string): Promise<RawClient> {
+  for (let attempt = 0; attempt < 20; attempt++, refusals++) {
+    const client = await RawClient.open(target, 5);
+    if ((await client.tryConnect({ clientId, ...persistent })) === 0) return client;
+    await pause(1000);
+  }
+  return assert.fail(`${clientId} cannot connect`);
+}
+
 /** Connects the devices, 50 at a time. */
 async function connectAll(use: (device: RawClient) => Promise<void> | void): Promise<void> {
   const names = clientIds.values();
   const connectSome = async (): Promise<void> => {
-    for (const clientId of names) await use(await RawClient.connected(target, 5, { clientId, ...persistent }));
+    for (const clientId of names) await use(await connect(clientId));
   };
   await Promise.all(Array.from({ length: 50 }, connectSome));
 }
@@ -89,7 +101,7 @@ async function bystanderSeconds(): Promise<Record<"bystanderSeconds" | "alarmSec
   // The slow devices take all the memory that they can get.
   if (values["bytes-per-second"] !== undefined) await pause(10_000);
   const returnedAt = performance.now();
-  const bystander = await RawClient.connected(target, 5, { clientId: "bystander", ...persistent });
+  const bystander = await connect("bystander");
   publisher.publish("command", "alarm");
   const seconds = { bystanderSeconds: 0, alarmSeconds: 0 };
   for (let count = 0; count <= Number(values["bystander-messages"]); count++) {
@@ -147,4 +159,4 @@ for (let sample = 0; (await Promise.race([done, pause(20, null)])) === null; sam
   if (sample % 10 === 0) result.peakBudget = Math.max(result.peakBudget, await budgetRatio());
 }
 result.seconds = secondsSince(startedAt);
-process.stdout.write(`${JSON.stringify({ ...result, cpuSeconds: (cpuTicks() - cpuBefore) / 100 })}\n`);
+process.stdout.write(`${JSON.stringify({ ...result, refusals, cpuSeconds: (cpuTicks() - cpuBefore) / 100 })}\n`);

@@ -28,7 +28,7 @@ export interface ReadRequest extends KeyRange {
 
 /** Consecutive entries at one point in time. The caller owns the bytes, and may change them. */
 export interface Page {
-  /** Encoded entries in key order. */
+  /** Encoded entries in key order. The caller owns their buffer. */
   readonly bytes: Buffer;
   readonly count: number;
   /** The key at which to continue; null if the range has no further entries. */

@@ -88,8 +88,11 @@ export class EntryList {
   length = 0;
   #bytes: Buffer<ArrayBuffer>;
   #copier: ValueCopier | null = null;
+  readonly #onOutgrown: ((bytes: Buffer) => void) | undefined;
 
-  constructor(capacity: number = initialBytes) {
+  /** @param onOutgrown receives each buffer that a larger buffer has replaced */
+  constructor(capacity: number = initialBytes, onOutgrown?: (bytes: Buffer) => void) {
+    this.#onOutgrown = onOutgrown;
     this.#bytes = Buffer.allocUnsafeSlow(capacity);
   }
 
@@ -160,6 +163,7 @@ export class EntryList {
     if (this.length + more <= this.#bytes.length) return;
     const grown = Buffer.allocUnsafeSlow(Math.max(this.length + more, this.#bytes.length * 2));
     this.#bytes.copy(grown, 0, 0, this.length);
+    this.#onOutgrown?.(this.#bytes);
     this.#bytes = grown;
   }
 }

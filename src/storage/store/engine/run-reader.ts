@@ -179,7 +179,7 @@ export class RunReader {
 
   read(request: ReadRequest): Page {
     const { gte, lt, limit, bytesMax, keysOnly = false } = request;
-    const page = new EntryList(keysOnly ? 4096 : Math.min(bytesMax + 1024, runBytesMax));
+    const page = new EntryList(keysOnly ? 4096 : Math.min(bytesMax + 1024, runBytesMax), freeRun);
     const pageTo = (next: Buffer | null): Page => ({ bytes: page.bytes, count: page.count, next });
     for (const run of this.runsFrom(gte)) {
       const isLast = run.last.compare(lt) >= 0;
@@ -199,7 +199,7 @@ export class RunReader {
 
   /** Returns an entry with an empty key for each of the encoded keys. It is a deletion if the key does not exist. */
   getMany(keys: Buffer): Buffer<ArrayBuffer> {
-    const values = new EntryList();
+    const values = new EntryList(undefined, freeRun);
     const runs = new Set<Buffer>();
     this.findMany(keys, (entries, at) => {
       if (entries.length >= freedBytesMin) runs.add(entries);

@@ -1,3 +1,4 @@
+import { freeBuffer } from "../../../foundation/base/mod.ts";
 import { EventType, queuedLayout } from "../events/event-type.ts";
 import { lostEntry } from "../events/queue-entry.ts";
 import { KeySpace, numberKey, queuedKey } from "../events/store-keys.ts";
@@ -12,6 +13,9 @@ type Allocate = (size: number) => Buffer<ArrayBuffer>;
 
 /** Overhead per entry, in bytes. */
 const entryOverhead = 32;
+
+/** Larger entries create too few objects per byte to trigger a garbage collection in time. */
+const freedEntryBytes = 4096;
 
 /**
  * Reads the next committed entries of a session's queue in order, each preceded by its body. An entry without a body,
@@ -31,7 +35,9 @@ export async function readQueue(database: Database, request: QueueRequest, alloc
     if (page.next === null) break;
     next = { ...range, gte: page.next, limit: next.limit - page.count, bytesMax: next.bytesMax - page.bytes.length };
   }
-  return packInline(pages, allocate) ?? packValues(await valuesOf(database, pages, request), allocate);
+  const values = packInline(pages, allocate) ?? packValues(await valuesOf(database, pages, request), allocate);
+  for (const { bytes, count } of pages) if (bytes.length > count * freedEntryBytes) freeBuffer(bytes.buffer as ArrayBuffer);
+  return values;
 }
 
 /** Packs entries without an object for each. Returns null unless all are intact and contain their bodies. */
