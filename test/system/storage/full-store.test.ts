@@ -84,6 +84,32 @@ for (const shards of [1, 2]) {
     await late.expectNothing();
   });
 
+  scenario(`a small retained value can grow in a full store (shards: ${shards})`, async () => {
+    await using running = await start();
+    const lamp = await RawClient.connected(running, 5);
+    await lamp.publishAcked("lamp", "ON", { retain: true });
+    await fill(lamp, (number) => `kept/${number}`, true);
+    // Together, these changes exceed the bound for growth.
+    for (let count = 0; count < 200; count++)
+      for (const value of ["x".repeat(2000), "ON"]) lamp.publish("lamp", value, { retain: true });
+    lamp.publish("lamp", "OFF", { retain: true });
+    await lamp.subscribe("lamp");
+    assert.equal(String((await lamp.receive()).payload), "OFF");
+  });
+
+  scenario(`the growth of retained values in a full store is bounded (shards: ${shards})`, async () => {
+    await using running = await start();
+    const client = await RawClient.connected(running, 5);
+    for (let number = 0; number < 200; number++) client.publish(`state/${number}`, "ON", { retain: true });
+    await fill(client, (number) => `kept/${number}`, true);
+    const grows = async (number: number, bytes: number): Promise<boolean> =>
+      (await client.publishAcked(`state/${number}`, "x".repeat(bytes), { retain: true })).reasonCode < 0x80;
+    let grown = 0;
+    while (await grows(grown, 3000)) grown++;
+    assert.ok(grown > 0 && grown * 3000 <= 256 * 1024, `${grown} values have grown`);
+    assert.ok(await grows(199, 3));
+  });
+
   scenario(`a full store recovers when the messages for an offline client expire (shards: ${shards})`, async () => {
     await using running = await start();
     await goOffline(running, "away");

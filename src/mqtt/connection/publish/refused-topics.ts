@@ -19,15 +19,17 @@ export type RefusalCheck = (outline: Publication, topic: Topic) => boolean | Pro
 /** The first refused message of a topic. */
 interface Refused {
   readonly outline: Publication;
-  readonly refusal: PublishRefusal;
   readonly persists: RefusalCheck;
 }
 
-/** The topics on which the resend of a 3.x client would still be refused. */
+/** The topics on which a 3.x client has to resend messages. */
 export class RefusedTopics {
   readonly #connection: Connection;
   /** The reason for the close. */
   readonly #refusal: PublishRefusal;
+  /** A topic stays refused until the close, because a later message would overtake the resend. */
+  readonly #refusals = new Map<TopicName, PublishRefusal>();
+  /** The topics that had no room when they were last checked. */
   readonly #byTopic = new Map<TopicName, Refused>();
   #heapBytes = 0;
 
@@ -40,8 +42,9 @@ export class RefusedTopics {
 
   add(publication: Publication, refusal: PublishRefusal, persists: RefusalCheck): void {
     const { name } = publication.topic;
-    if (!this.#byTopic.has(name)) this.#charge(heapBytesOf(name));
-    this.#byTopic.set(name, { outline: outlineOf(publication), refusal, persists });
+    if (!this.#refusals.has(name)) this.#charge(heapBytesOf(name));
+    this.#refusals.set(name, refusal);
+    this.#byTopic.set(name, { outline: outlineOf(publication), persists });
   }
 
   /** Returns why a QoS 1 or 2 message has to be resent after the refused messages, or null. */
@@ -51,20 +54,19 @@ export class RefusedTopics {
       pausePublisher(this.#connection, this.#refusal);
       return this.#refusal;
     }
-    const own = this.#byTopic.get(name);
-    if (own !== undefined) return this.#persists(own) === false ? null : own.refusal;
+    const own = this.#refusals.get(name);
+    if (own !== undefined) return own;
     const { memory } = this.#connection.context.statistics;
     const bytesMax = memory.hasRoom(MemoryUse.state) ? heapBytesMax : memory.allowanceBytes;
     return this.#heapBytes > bytesMax ? this.#refusal : null;
   }
 
-  /** Forgets the topics that have room, up to the first topic that has none. */
+  /** Stops checking the topics that have room, up to the first topic that has none. */
   #anyPersists(): ReturnType<RefusalCheck> {
     for (const [name, refused] of this.#byTopic) {
       const persists = this.#persists(refused);
       if (persists !== false) return persists;
       this.#byTopic.delete(name);
-      this.#charge(-heapBytesOf(name));
     }
     return false;
   }

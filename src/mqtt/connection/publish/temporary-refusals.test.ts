@@ -219,7 +219,7 @@ describe("a 3.1.1 PUBLISH that cannot be accepted for now", () => {
     });
   }
 
-  it("keeps its connection while another queue is still full, and reaches the client that is back", async () => {
+  it("keeps its connection while another queue is still full, and no later message of its topic passes it", async () => {
     await using broker = new MemoryBroker(oneMessage);
     const client = await refusedClient(broker, 1);
     const gone = await connect(broker, "gone", persistent);
@@ -231,7 +231,7 @@ describe("a 3.1.1 PUBLISH that cannot be accepted for now", () => {
     await passSeconds(broker, 3);
     client.publish("full", "later", { qos: 1 });
     await broker.settled();
-    assert.deepEqual([client.closed, back.words().at(-1)], [false, "later qos1 #2"]);
+    assert.deepEqual([client.closed, back.words().at(-1)], [false, "first qos1 #1"]);
   });
 
   it("does not keep its client from emptying the queue that is full", async () => {

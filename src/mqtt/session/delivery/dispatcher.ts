@@ -369,6 +369,7 @@ export class Dispatcher {
     topic.wasRetained = true;
     const otherShards = this.#otherShards;
     const previous = otherShards === null ? null : this.#retained.held(topic);
+    if (publication.durable && !publication.isEmpty) this.storeAdmission.countGrowth(publication);
     // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
     if (publication.isEmpty) {
       // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced. Another

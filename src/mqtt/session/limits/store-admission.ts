@@ -30,6 +30,12 @@ const broadcastReceivers = 2048;
 /** Half the size of a queue entry in the commit log, because the journal allows for two copies of a message. */
 const entryAdmissionBytes = 32;
 
+/** In a full store, retained messages up to `messageBytes` may grow by `totalBytes` together. */
+const growthMax = { messageBytes: 4096, totalBytes: 256 * 1024 } as const;
+
+/** One change takes at most this part of the remaining growth, so that large changes leave room for small changes. */
+const growthPartMax = 1 / 64;
+
 /** Asks the other shards whether their stored subscribers can take a message without the store. */
 export interface UnstoredPeers {
   /** Resolves when {@link refuses} knows the result. Returns null if it already does. */
@@ -47,6 +53,8 @@ export class StoreAdmission {
   readonly #levels: DurabilityLevels;
   /** Null with a single shard. */
   #peers: UnstoredPeers | null = null;
+  /** The net growth of retained messages since the store has become full. */
+  #grownBytes = 0;
 
   constructor(
     { journal, router, retained, levels }: DispatcherDependencies,
@@ -160,10 +168,24 @@ export class StoreAdmission {
     return otherShards || route.shared.some(mayRecord) || route.direct.some(recorded);
   }
 
-  /** Returns true if a retained message does not make a full store larger, and its log record fits on the disk. */
+  /** Returns true if a retained message hardly makes a full store larger, and its log record fits on the disk. */
   #fitsFullStore(publication: Publication): boolean {
     if (this.#journal.admit("replace", admissionBytes(publication)) !== "admitted") return false;
-    const { topic, keptBytes, isEmpty } = publication;
-    return isEmpty || keptBytes <= (this.#retained.get(topic.name)?.storedBytes ?? 0);
+    if (publication.isEmpty) return true;
+    const isSmall = publication.keptBytes <= growthMax.messageBytes;
+    const allowedBytes = isSmall ? Math.max(0, growthMax.totalBytes - this.#grownBytes) * growthPartMax : 0;
+    return (this.#growthOf(publication) ?? Infinity) <= allowedBytes;
+  }
+
+  /** Call before a durable message replaces the retained message of its topic. */
+  countGrowth(publication: Publication): void {
+    const isFull = this.#journal.admit("add") !== "admitted";
+    this.#grownBytes = isFull ? this.#grownBytes + (this.#growthOf(publication) ?? 0) : 0;
+  }
+
+  /** Returns null for a new topic. */
+  #growthOf({ topic, keptBytes }: Publication): number | null {
+    const old = this.#retained.get(topic.name);
+    return old === null ? null : keptBytes - old.storedBytes;
   }
 }
