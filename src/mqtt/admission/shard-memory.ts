@@ -19,6 +19,9 @@ const connectionsPart = 0.02;
 /** The subscriptions and the will that count as part of a connection. */
 const ordinaryClient = { subscriptions: 16, filterBytes: 4096, willBytes: 4096 } as const;
 
+/** The subscriptions of a clean session that stored data cannot displace. */
+const backend = { subscriptions: 1024, filterBytes: 256 * 1024 } as const;
+
 /** The memory budget of one shard. */
 export class ShardMemory {
   readonly ledger: MemoryLedger;
@@ -91,7 +94,9 @@ export class ShardMemory {
   /** @param filterBytes the size of the session's filters, including the new filter */
   admitsSubscription({ outlivesConnection, subscriptions }: Session, filterBytes: number): boolean {
     const isOrdinary = subscriptions.size < ordinaryClient.subscriptions && filterBytes <= ordinaryClient.filterBytes;
-    return isOrdinary && !outlivesConnection ? this.admitsClient() : this.ledger.admits(MemoryUse.state);
+    const isBackend = subscriptions.size < backend.subscriptions && filterBytes <= backend.filterBytes;
+    if (outlivesConnection || !isBackend) return this.ledger.admits(MemoryUse.state);
+    return isOrdinary ? this.admitsClient() : this.ledger.admits(MemoryUse.window);
   }
 
   /** Returns true if there is room for a will that replaces the will of `old`. */

@@ -29,6 +29,7 @@ import type { RuleLookahead } from "./publish/rule-lookahead.ts";
 import { HookBudget } from "./limits/hook-budget.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { OfflinePendingRetained } from "./subscribe/pending-retained-offline.ts";
+import { BurstPacing } from "./publish/burst-pacing.ts";
 import { OutputReserve } from "./output/output-reserve.ts";
 import { PublishWriter } from "./output/publish-writer.ts";
 import { PendingConnections } from "./handshake/pending-connections.ts";
@@ -119,6 +120,7 @@ export class ConnectionContext {
   readonly pendingConnections: PendingConnections;
   readonly offlinePendingRetained: OfflinePendingRetained;
   readonly reserve: OutputReserve;
+  readonly bursts: BurstPacing = new BurstPacing();
   /** Logs and reports denied requests. */
   readonly denials: Denials;
   readonly refusedClients: RefusedClients;

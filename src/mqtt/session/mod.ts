@@ -66,3 +66,4 @@ export { AckTracker } from "./queue/ack-tracker.ts";
 export type { UnstoredPeers } from "./limits/store-admission.ts";
 export type { UnstoredDelivery } from "./delivery/unstored-delivery.ts";
 export type { ShardServices } from "./session-context.ts";
+export { exceededLimit } from "./limits/queue-admission.ts";

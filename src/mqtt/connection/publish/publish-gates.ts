@@ -4,6 +4,7 @@ import type { Topic } from "../../router/mod.ts";
 import { dropUnhandled, PublishFlag } from "../../session/mod.ts";
 import { publishAndAcknowledge, countForTenant } from "./acknowledge-publish.ts";
 import type { Connection } from "../connection.ts";
+import { burstGate } from "./burst-pacing.ts";
 import { hooksGate, publishHooked } from "./hooked-publish.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "../input/packet-steps.ts";
 import { applyDecision, decidePublish } from "../access/access-chain.ts";
@@ -57,9 +58,13 @@ const links: Gate = (connection, { qos, publication, topic, message, delay }) =>
 };
 
 /** In order. A set of gates has one bit for each index. */
-const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe, hooksGate, links];
+const gates: readonly Gate[] = [earlierEvents, broadcast, authorization, probe, hooksGate, burstGate, links];
 
 const hooksBit = 1 << gates.indexOf(hooksGate);
+
+/** The gate that each large QoS 1 or 2 message arms. */
+export const burstBit: number = 1 << gates.indexOf(burstGate);
+
 const hookedGates = hooksBit | (1 << gates.indexOf(authorization));
 
 /** The set that a connection arms at first, and when its permissions change or it starts a broadcast. */
