@@ -28,6 +28,7 @@ import type { RateLimiter } from "./limits/rate-limiter.ts";
 import type { LiveMessages } from "./subscribe/live-messages.ts";
 import { type PendingAck, PendingAcks, PlainAck } from "./publish/pending-acks.ts";
 import { PublisherPace } from "./publish/publisher-pace.ts";
+import { WebSocketHeartbeat } from "./output/websocket-heartbeat.ts";
 import { pump } from "./output/pump.ts";
 import type { PendingRetained } from "./subscribe/pending-retained.ts";
 import { Hold, type Phase } from "./state.ts";
@@ -90,6 +91,7 @@ export class Connection implements ChannelOwner, ClientWriter {
   enhanced: EnhancedAuthentication | null = null;
   /** Null if the client's credentials do not expire. */
   #credentialExpiry: CredentialExpiry | null = null;
+  #heartbeat: WebSocketHeartbeat | null = null;
   /** True for a 3.1 or 3.1.1 client that set the bridge bit. */
   isBridge = false;
   /** False if the client wants no Reason Strings and User Properties [MQTT-3.1.2-29]. */
@@ -150,6 +152,7 @@ export class Connection implements ChannelOwner, ClientWriter {
     this.#session = session;
     this.clientId = session.clientId;
     this.channel.markAdmitted();
+    this.#heartbeat = WebSocketHeartbeat.start(this);
     this.channel.upgrade = null;
     this.#watchExpiry();
     this.input.expireIn(this.keepAliveTimeoutMilliseconds);
@@ -268,6 +271,7 @@ export class Connection implements ChannelOwner, ClientWriter {
     const { meter, context } = this;
     context.departed.remove(this);
     this.#credentialExpiry?.cancel();
+    this.#heartbeat?.cancel();
     const isCounting = this.input.end();
     if (meter === null) return false;
     this.meter = null;
@@ -384,9 +388,11 @@ export class Connection implements ChannelOwner, ClientWriter {
   }
 
   holdLive(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    return (
-      this.live !== null && this.#session !== null && this.live.add(this.#session, publication, subscription, retain)
-    );
+    const { live } = this;
+    if (live === null || this.#session === null || !live.add(this.#session, publication, subscription, retain))
+      return false;
+    if (live.replayPace === "slow" || this.pendingRetained === null) this.pumpLater();
+    return true;
   }
 
   sendPubrel(packetId: number): void {

@@ -68,6 +68,10 @@ export class FramedChannel extends Channel implements ChannelOwner {
     this.#dependencies.carrier.widenSendBuffer();
   }
 
+  override sendHeartbeat(): void {
+    if (this.waitingBytes === 0) this.#writeControl(Opcode.pong, Buffer.alloc(0));
+  }
+
   pause(): void {
     this.#paused = true;
     this.#dependencies.carrier.pause();

@@ -77,6 +77,10 @@ export class WebSocketChannel extends Channel {
     this.#pending = null;
   }
 
+  override sendHeartbeat(): void {
+    if (this.waitingBytes === 0) this.#webSocket.pong();
+  }
+
   pause(): void {
     this.#webSocket.pause();
   }

@@ -46,6 +46,12 @@ export abstract class Channel {
   /** Lets the kernel take as many unsent bytes as it allows, because the alternative is to drop messages. */
   widenSendBuffer(): void {}
 
+  /**
+   * Sends an unsolicited Pong on an idle WebSocket (RFC 6455 section 5.5.3). Unlike a Ping, it needs no response, which
+   * some clients send without the required mask.
+   */
+  sendHeartbeat(): void {}
+
   /** Describes the peer from the stream itself. Called at most once, possibly after the stream has closed. */
   protected abstract describePeer(): Peer;
 

@@ -58,6 +58,8 @@ export interface RetainedCursor {
   next(steps: number): Publication | null;
   /** True if the last message was published after the walk began: the new subscriber has already received it live. */
   readonly isNewer: boolean;
+  /** Returns a walk over one topic, which counts as having begun with this walk. */
+  only(topic: TopicName): RetainedCursor;
 }
 
 /** A page of retained messages. */
@@ -592,6 +594,7 @@ function expires(message: HeldMessage | null): number {
 }
 
 class LevelCursor implements RetainedCursor {
+  readonly #root: Level;
   readonly #parts: readonly string[];
   readonly #all: boolean;
   readonly #stack: Frame[] = [];
@@ -608,6 +611,7 @@ class LevelCursor implements RetainedCursor {
 
   /** @param parts the levels of the filter; null matches all topics, including those that begin with `$` */
   constructor(root: Level, parts: readonly string[] | null, lastNumber: number, slab: MessageSlab) {
+    this.#root = root;
     this.#lastNumber = lastNumber;
     this.#parts = parts ?? ["#"];
     this.#all = parts === null;
@@ -627,6 +631,12 @@ class LevelCursor implements RetainedCursor {
     if (delivered === undefined) return message;
     this.isNewer = delivered.number > this.#lastNumber;
     return delivered.message === null ? null : unpacked(delivered.message, this.#slab);
+  }
+
+  only(topic: TopicName): RetainedCursor {
+    const cursor = new LevelCursor(this.#root, topic.split("/"), this.#lastNumber, this.#slab);
+    cursor.undelivered = this.undelivered;
+    return cursor;
   }
 
   /** Like {@link next}, without the cost of unpacking. */

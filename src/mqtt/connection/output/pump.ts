@@ -4,6 +4,9 @@ import type { Connection } from "../connection.ts";
 import type { LiveMessages } from "../subscribe/live-messages.ts";
 import { sendPendingRetained } from "../subscribe/pending-retained.ts";
 
+/** A replay is slow if its client takes fewer messages in this time. Tools that list retained messages are faster. */
+const promptReplay = { messages: 256, milliseconds: 1000 } as const;
+
 /** Sends a client's pending output: the session's queue, then retained messages, then buffered live messages. */
 export function pump(connection: Connection): void {
   const { session, live, phase } = connection;
@@ -32,16 +35,30 @@ export function pump(connection: Connection): void {
 function releaseLive(connection: Connection, session: Session, live: LiveMessages): boolean {
   const { settings, reserve } = connection.context;
   const ready = (): boolean => !connection.congested;
+  const isReleased = connection.pendingRetained === null || live.replayPace === "slow";
   // If the buffer is full, live messages alternate with retained messages.
-  if (connection.pendingRetained === null || live.isFull) live.release(session, settings.retainedBatch, ready);
+  if (isReleased || live.isFull) live.release(session, settings.retainedBatch, ready);
   // Sending may have closed the connection.
   if (connection.session === null) return false;
-  if (connection.pendingRetained === null && live.isEmpty) {
+  if (!live.hasQueued(session) && connection.pendingRetained === null && live.isEmpty) {
     connection.live = null;
     reserve.forget(live);
     return false;
   }
-  const more = connection.pendingRetained === null && ready();
+  if (live.replayPace === "unknown" && session.queued > 0) measureReplay(connection, live);
+  const more = isReleased && !live.isEmpty && ready();
   live.state = "holding";
   return more;
+}
+
+function measureReplay(connection: Connection, live: LiveMessages): void {
+  const { loop } = connection.context.dependencies;
+  const { messagesOut } = connection;
+  live.replayPace = "measuring";
+  loop.after(promptReplay.milliseconds, () => {
+    if (connection.live !== live || connection.isOver) return;
+    loop.wake();
+    live.replayPace = connection.messagesOut - messagesOut < promptReplay.messages ? "slow" : "unknown";
+    connection.pumpLater();
+  });
 }

@@ -14,7 +14,7 @@ test("a message that has left takes no memory, though others still wait", () => 
   assert.ok(subscription !== undefined);
   const settings = { outputBytesMax: 100_000_000, outputBurstBytesMax: 0 };
   const reserve = new OutputReserve({ settings, now: () => 0 });
-  const live = new LiveMessages(reserve);
+  const live = new LiveMessages(reserve, { pendingRetained: null });
   const before = heldBytes();
   for (let count = 0; count < 10; count++) {
     assert.ok(live.add(session, publicationOf("a", "x".repeat(1_000_000), 0), subscription, false));

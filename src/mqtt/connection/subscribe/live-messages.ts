@@ -1,3 +1,4 @@
+import type { TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
 import { type Arrival, DropReason, type Session } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
@@ -9,6 +10,13 @@ const acknowledgedMax = 10_000;
 interface BufferedMessage extends Arrival {
   next: BufferedMessage | null;
   nextOfTopic: BufferedMessage | null;
+}
+
+/** The connection whose replays the messages wait for. */
+interface ReplayOwner {
+  readonly pendingRetained:
+    | readonly { sendAhead(session: Session, topic: TopicName, live: LiveMessages): void }[]
+    | null;
 }
 
 /** The buffered messages of one topic. */
@@ -38,8 +46,14 @@ export class LiveMessages {
   state: "holding" | "passing" | "over" = "holding";
   /** True once the buffer has overflowed. Live messages are then sent before the replay is complete. */
   isFull = false;
+  /** Live messages pass a replay that is `slow`, because it waits for the client's acknowledgements. */
+  replayPace: "unknown" | "measuring" | "slow" = "unknown";
+  readonly #owner: ReplayOwner;
+  /** By topic, the sequence number of a queued retained message or of its last follower, in ascending order. */
+  #queuedTo: Map<TopicName, number> | null = null;
 
-  constructor(reserve: OutputReserve) {
+  constructor(reserve: OutputReserve, owner: ReplayOwner) {
+    this.#owner = owner;
     this.#reserve = reserve;
   }
 
@@ -79,7 +93,7 @@ export class LiveMessages {
     if (this.state !== "holding") return;
     this.state = "passing";
     this.release(session, Infinity, () => true);
-    if (next !== null) session.deliverAdmitted(next.publication, next.subscription, next.retain);
+    if (next !== null) this.#deliver(session, next);
     this.state = "holding";
   }
 
@@ -117,9 +131,37 @@ export class LiveMessages {
       // [MQTT-3.3.2-5]
       if (publication.secondsLeft(session.context.now()) === 0) session.drop(DropReason.expired, publication);
       else if (!acknowledged && this.state === "over") session.drop(DropReason.slowConsumer, publication);
-      else session.deliverAdmitted(publication, subscription, retain);
+      else this.#deliver(session, { publication, subscription, retain });
     }
     if (this.isEmpty) this.isFull = false;
+  }
+
+  /** Delivers a live message after the retained message of its topic. */
+  #deliver(session: Session, { publication, subscription, retain }: Arrival): void {
+    const topic = publication.accessTopic;
+    if (!publication.retain)
+      for (const replay of this.#owner.pendingRetained ?? []) replay.sendAhead(session, topic, this);
+    const isQos0 = publication.qos === 0 || subscription.qos === 0;
+    // Outside the queue, QoS 0 would pass a retained message that waits for the client's window.
+    if (!isQos0 || !this.hasQueued(session) || this.#queuedTo?.has(topic) !== true)
+      session.deliverAdmitted(publication, subscription, retain);
+    else if (session.queue.putWill(publication, subscription, retain)) this.noteQueued(session, topic);
+    else session.drop(DropReason.slowConsumer, publication);
+  }
+
+  /** Makes the topic's QoS 0 messages follow the message that the session has queued last. */
+  noteQueued(session: Session, topic: TopicName): void {
+    this.#queuedTo?.delete(topic);
+    (this.#queuedTo ??= new Map()).set(topic, session.queue.backlog.last);
+  }
+
+  /** Returns true while a message from {@link noteQueued} is unsent, and forgets the other messages. */
+  hasQueued(session: Session): boolean {
+    for (const [topic, sequence] of this.#queuedTo ?? []) {
+      if (sequence >= session.queue.backlog.first) return true;
+      this.#queuedTo?.delete(topic);
+    }
+    return false;
   }
 
   /** Flushes the buffer to the session after the client has disconnected. */

@@ -374,3 +374,51 @@ test("a dropped QoS 0 message does not make a replay repeat a QoS 2 message", as
   await manyTurns(broker);
   assert.equal(broker.shard.sessions.get("slow")?.load, 5);
 });
+
+/** Acknowledges everything, and returns the payloads of one topic. */
+async function valuesOf(broker: MemoryBroker, client: MemoryClient, topic: string): Promise<string[]> {
+  const values: string[] = [];
+  for (let turn = 0; turn < 50; turn++) {
+    await broker.settled();
+    for (const packet of client.take()) {
+      if (packet.type !== "publish") continue;
+      if (packet.qos > 0) client.answer("puback", packet.packetId);
+      if (packet.topic === topic) values.push(Buffer.from(packet.payload).toString());
+    }
+  }
+  return values;
+}
+
+test("live QoS 0 messages pass a replay that waits for late acknowledgements", async () => {
+  const { broker, client, publisher } = await prepared(900, 1);
+  await using _ = broker;
+  client.subscribe("t/#");
+  await manyTurns(broker);
+  client.take();
+  publisher.publish("t/live", "first");
+  await broker.advance(1);
+  await broker.settled();
+  publisher.publish("t/800", "second", { retain: true });
+  await manyTurns(broker);
+  assert.deepEqual(client.words(), ["first qos0", "second qos0"]);
+});
+
+for (const [place, count, index] of [
+  ["waits for the window", 5, 1],
+  ["is the last to wait", 2, 1],
+  ["has not been reached", 5, 4],
+] as const) {
+  for (const qos of [0, 1] as const) {
+    test(`a retained value that ${place} precedes the live QoS ${qos} messages of its topic`, async () => {
+      const { broker, publisher } = await prepared(count, 1);
+      await using _ = broker;
+      const client = await connected(broker, "slow", { receiveMaximum: 1 });
+      client.subscribe("t/#");
+      await manyTurns(broker);
+      await broker.advance(1);
+      for (const value of ["a", "b"]) publisher.publish(`t/${index}`, value, { qos });
+      await manyTurns(broker);
+      assert.deepEqual(await valuesOf(broker, client, `t/${index}`), [`m${index}`, "a", "b"]);
+    });
+  }
+}

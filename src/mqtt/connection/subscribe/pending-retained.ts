@@ -1,3 +1,4 @@
+import { topicMatches, type TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
 import { DropReason, type Session, type Statistics } from "../../session/mod.ts";
 import type { Publication, RetainedCursor } from "../../../storage/store/mod.ts";
@@ -11,6 +12,9 @@ const stepsPerMessage = 16;
 /** Pending replays per connection above which a new replay replaces older ones for the same subscription. */
 const pendingRetainedMax = 256;
 
+/** A replay remembers this many QoS 1 topics. Repeating a later topic is allowed, and costs less than its memory. */
+const rememberedMax = 1024;
+
 /**
  * The replay of retained messages for a new subscription (MQTT 5.0 section 3.3.1.3). A large replay is spread over many
  * turns at the client's pace, so it neither fills the queue nor blocks other clients.
@@ -21,6 +25,8 @@ export class PendingRetained {
   readonly #statistics: Statistics;
   readonly #droppedBefore: number;
   readonly #sources: RetainedSourceCheck | null;
+  /** The topics that {@link sendAhead} has handled, and sent topics that it must not repeat. */
+  #finished: Set<TopicName> | null = null;
 
   constructor(
     subscription: Subscription,
@@ -48,21 +54,39 @@ export class PendingRetained {
     let left = count;
     for (; left > 0 && !this.#cursor.done && ready(); left--) {
       const newest = this.#cursor.next(stepsPerMessage);
-      if (newest === null) continue;
+      if (newest === null || this.#finished?.has(newest.topic.name) === true) continue;
       const first = live?.oldestOfChanged(newest.topic.name) ?? null;
       const message = first ?? newest;
-      // [MQTT-3.3.2-5]
-      if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) continue;
       if (
         first === null
           ? this.#cursor.isNewer && this.#isLive(message)
           : !first.retain || first.isEmpty || this.#wouldDuplicateQos2(first)
       )
         continue;
-      // [MQTT-3.3.1-8 of 3.1.1] RETAIN is 1 for all messages sent because of a new subscription.
-      session.deliver(message, this.subscription, true);
+      this.#send(session, message, now, live);
     }
     return left;
+  }
+
+  /** Delivers a topic's retained message now, because a newer message without RETAIN is about to pass the replay. */
+  sendAhead(session: Session, topic: TopicName, live: LiveMessages): void {
+    if (this.#finished?.has(topic) === true || !topicMatches(this.subscription.node.filter, topic)) return;
+    const cursor = this.#cursor.only(topic);
+    const message = cursor.next(0);
+    if (message === null) return;
+    (this.#finished ??= new Set()).add(topic);
+    if (!cursor.isNewer) this.#send(session, message, session.context.now(), live);
+  }
+
+  #send(session: Session, message: Publication, now: number, live: LiveMessages | null): void {
+    // [MQTT-3.3.2-5]
+    if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) return;
+    const qos = Math.min(message.qos, this.subscription.qos);
+    if (qos === 2 || (qos === 1 && (this.#finished?.size ?? 0) < rememberedMax)) (this.#finished ??= new Set()).add(message.topic.name);
+    const { queued } = session;
+    // [MQTT-3.3.1-8 of 3.1.1] RETAIN is 1 for all messages sent because of a new subscription.
+    session.deliver(message, this.subscription, true);
+    if (session.queued > queued) live?.noteQueued(session, message.accessTopic);
   }
 
   /** Section 4.3.3: a QoS 2 message that is delivered live must not also be delivered as a retained message. */
@@ -105,10 +129,10 @@ export function addPendingRetained(connection: Connection, pending: PendingRetai
   if (connection.pendingRetained !== null && connection.pendingRetained.length >= pendingRetainedMax) {
     cancelPendingRetained(connection, pending.subscription);
   }
-  (connection.pendingRetained ??= []).push(pending);
   // The buffered messages are older than the retained messages of this subscription.
   if (connection.session !== null) connection.live?.flush(connection.session);
-  connection.live ??= new LiveMessages(connection.context.reserve);
+  (connection.pendingRetained ??= []).push(pending);
+  connection.live ??= new LiveMessages(connection.context.reserve, connection);
 }
 
 /** Cancels the retained message replays for a subscription. */
