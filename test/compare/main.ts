@@ -11,6 +11,7 @@ import type { Scenario } from "./scenario.ts";
 import { badDays } from "./scenarios/bad-days.ts";
 import { clients } from "./scenarios/clients.ts";
 import { history } from "./scenarios/history.ts";
+import { lastValues } from "./scenarios/last-values.ts";
 import { programs } from "./scenarios/programs.ts";
 import { scripts } from "./scenarios/scripts.ts";
 import { generatedSite } from "./scenarios/sites.ts";
@@ -74,6 +75,7 @@ function selectScenarios(nodes: number): Scenario[] {
     ...clients,
     ...programs,
     ...badDays,
+    ...lastValues,
     ...scripts,
     ...seeds.map(history),
     ...seeds.map(generatedSite),

@@ -1,7 +1,7 @@
 // Limits and outages. mosquitto gets the nearest setting. Where it has none, it shows what clients get on a good day.
 import { sleep } from "../../soak/wait.ts";
 import type { BrokerProcess, Setup } from "../brokers.ts";
-import type { Message, Reader } from "../device.ts";
+import type { Device, Message, Reader } from "../device.ts";
 import type { Scenario } from "../scenario.ts";
 import { persistent5, type Scene, untilSubscribed } from "../scene.ts";
 import { Telegraf } from "../telegraf.ts";
@@ -11,8 +11,19 @@ function accepted(messages: readonly Message[]): Message[] {
 }
 
 /** Leaves the outage out of the delay of the messages. */
-function fromNow(messages: readonly Message[]): Message[] {
+export function fromNow(messages: readonly Message[]): Message[] {
   return messages.map((message) => ({ ...message, sentAt: performance.now() }));
+}
+
+/** Publishes on `images`, for which a client must be absent, until the store is full. */
+export async function fillStore(scene: Scene, backend: Device): Promise<Message[]> {
+  const images: Message[] = [];
+  const isFull = (): boolean => scene.broker.version.main === null || images.at(-1)?.outcome === "refused";
+  while (images.length < 60 || !isFull()) {
+    if (images.length >= 500) throw new Error("the store does not become full");
+    images.push(...(await backend.publishAcked("images", 2, { bytes: 100_000 })));
+  }
+  return images;
 }
 
 /** The queue of an absent client fills the store, and then a 3.1.1 gateway changes a retained value. */
@@ -23,14 +34,9 @@ async function fullStore(scene: Scene, collector: Reader): Promise<void> {
   await untilSubscribed(gateway, collector);
   await gateway.publishAcked("mode", 1, { retain: true });
   const backend = await scene.device("backend", { protocolVersion: 5 });
-  const images: Message[] = [];
-  const isFull = (): boolean => scene.broker.version.main === null || images.at(-1)?.outcome === "refused";
-  while (images.length < 60 || !isFull()) {
-    if (images.length >= 500) throw new Error("the store does not become full");
-    images.push(...(await backend.publishAcked("images", 2, { bytes: 100_000 })));
-  }
+  const images = await fillStore(scene, backend);
 
-  const mode = gateway.publish("mode", 1, { qos: 1, retain: true, bytes: 100 });
+  const mode = gateway.publish("mode", 1, { qos: 1, retain: true, bytes: 5000 });
   const rate = { perSecond: 5, seconds: 15 };
   const [readings, commands] = await Promise.all([
     gateway.stream("plant/readings", rate),
@@ -150,7 +156,7 @@ function smallQueues(policy: Setup["akasa"]): Setup {
   return { akasa, mosquitto: ["max_queued_messages 100"] };
 }
 
-const smallStore = { akasa: { max_store_bytes: 2 ** 21 } };
+export const smallStore: Setup = { akasa: { max_store_bytes: 2 ** 21 } };
 const refusedCommands = smallQueues({ when_queue_full_by_topic: [{ filter: "site/commands/#", policy: "refuse" }] });
 const accessRules: Setup = {
   akasa: { acl: { file: "akasa.acl" } },

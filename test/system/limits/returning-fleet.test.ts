@@ -14,7 +14,10 @@ scenario(
     const fleet = ["--devices=1200", "--messages=2", "--bytes=100000", "--ack-milliseconds=800", "--distinct"];
     const { exitCode, output, errors } = await run(process.execPath, [program, ...fleet], slowly).finished;
     assert.equal(exitCode, 0, errors);
-    const { peakMiB, peakBudget, refusals } = JSON.parse(output) as Record<"peakMiB" | "peakBudget" | "refusals", number>;
+    const { peakMiB, peakBudget, refusals } = JSON.parse(output) as Record<
+      "peakMiB" | "peakBudget" | "refusals",
+      number
+    >;
     assert.ok(peakMiB < 256 && peakBudget > 0.3 && refusals === 0, output);
   },
   slowly,

@@ -82,7 +82,8 @@ export class PendingRetained {
     // [MQTT-3.3.2-5]
     if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) return;
     const qos = Math.min(message.qos, this.subscription.qos);
-    if (qos === 2 || (qos === 1 && (this.#finished?.size ?? 0) < rememberedMax)) (this.#finished ??= new Set()).add(message.topic.name);
+    if (qos === 2 || (qos === 1 && (this.#finished?.size ?? 0) < rememberedMax))
+      (this.#finished ??= new Set()).add(message.topic.name);
     const { queued } = session;
     // [MQTT-3.3.1-8 of 3.1.1] RETAIN is 1 for all messages sent because of a new subscription.
     session.deliver(message, this.subscription, true);

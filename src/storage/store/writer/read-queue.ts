@@ -36,7 +36,8 @@ export async function readQueue(database: Database, request: QueueRequest, alloc
     next = { ...range, gte: page.next, limit: next.limit - page.count, bytesMax: next.bytesMax - page.bytes.length };
   }
   const values = packInline(pages, allocate) ?? packValues(await valuesOf(database, pages, request), allocate);
-  for (const { bytes, count } of pages) if (bytes.length > count * freedEntryBytes) freeBuffer(bytes.buffer as ArrayBuffer);
+  for (const { bytes, count } of pages)
+    if (bytes.length > count * freedEntryBytes) freeBuffer(bytes.buffer as ArrayBuffer);
   return values;
 }
 
