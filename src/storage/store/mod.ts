@@ -64,6 +64,7 @@ export {
   type ForwardedMessage,
 } from "./stored-message.ts";
 export { type LateDowntime, StoreTime } from "./store-time.ts";
+export type { HeldMessage } from "./held-message.ts";
 export { StoredPage } from "./stored-page.ts";
 export {
   type KeptMessage,
@@ -73,7 +74,6 @@ export {
   type PublicationTopic,
 } from "./publication.ts";
 export {
-  type HeldMessage,
   type RetainedCursor,
   type RetainedTopic,
   type RetainedLimits,

@@ -1,6 +1,7 @@
 import { hasWildcard, type TopicFilter, topicMatches, type TopicName } from "../../foundation/protocol/mod.ts";
 import type { Publication } from "./publication.ts";
-import type { HeldMessage, RetainedTopic } from "./retained.ts";
+import type { HeldMessage } from "./held-message.ts";
+import type { RetainedTopic } from "./retained.ts";
 
 /** A topic's retained message, and its sequence number in the retained store. */
 export interface NumberedMessage {
