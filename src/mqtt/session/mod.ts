@@ -67,3 +67,4 @@ export type { UnstoredPeers } from "./limits/store-admission.ts";
 export type { UnstoredDelivery } from "./delivery/unstored-delivery.ts";
 export type { ShardServices } from "./session-context.ts";
 export { exceededLimit } from "./limits/queue-admission.ts";
+export { putInOrder } from "./wills/will-queueing.ts";

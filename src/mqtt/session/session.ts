@@ -20,6 +20,7 @@ import { SessionTimer } from "./lifecycle/session-timer.ts";
 import { type ArmedWill, bytesOf, heapBytesOf } from "./wills/will.ts";
 import { windowOf } from "./queue/window-sizes.ts";
 import { Mailbox } from "./queue/mailbox.ts";
+import { followsWill, putInOrder } from "./wills/will-queueing.ts";
 
 /** A dormant queue is read whole for each sweep, so a longer queue keeps its indexes while there is memory. */
 const restingMessagesMax = { always: 64, withoutCache: 1024 } as const;
@@ -255,10 +256,10 @@ export class Session extends Mailbox implements Receiver {
     // A will that has to wait joins the queue, where it passes nothing and outlives the connection.
     const joinsQueue = this.context.sessions.wills.mayBeWill(publication)
       ? writer.congested || this.waitingBytes > 0 || mayHaveQueued(this, publication.publisherId)
-      : this.queue.followsWill(publication);
+      : followsWill(this.queue, publication);
     if (joinsQueue && writer.holdLive?.(publication, subscription, retain) === true) return true;
     // Without room there, it passes the queue, because order is never paid for with loss.
-    if (joinsQueue && this.queue.putWill(publication, subscription, retain)) return true;
+    if (joinsQueue && putInOrder(this.queue, publication, subscription, retain)) return true;
     return this.queue.postpones(writer, publication, subscription, retain);
   }
 

@@ -1,6 +1,6 @@
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
-import { type Arrival, DropReason, type Session } from "../../session/mod.ts";
+import { type Arrival, DropReason, putInOrder, type Session } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { OutputReserve } from "../output/output-reserve.ts";
 
@@ -145,7 +145,7 @@ export class LiveMessages {
     // Outside the queue, QoS 0 would pass a retained message that waits for the client's window.
     if (!isQos0 || !this.hasQueued(session) || this.#queuedTo?.has(topic) !== true)
       session.deliverAdmitted(publication, subscription, retain);
-    else if (session.queue.putWill(publication, subscription, retain)) this.noteQueued(session, topic);
+    else if (putInOrder(session.queue, publication, subscription, retain)) this.noteQueued(session, topic);
     else session.drop(DropReason.slowConsumer, publication);
   }
 

@@ -10,6 +10,7 @@ import type { SessionContext } from "../session-context.ts";
 import { Session } from "../session.ts";
 import { neverExpires, type QueueLimits } from "../settings.ts";
 import { DropReason } from "../statistics.ts";
+import { followsWill, putInOrder } from "../wills/will-queueing.ts";
 
 /**
  * The kinds of queues, in the order in which members drain them.
@@ -93,7 +94,7 @@ export class BacklogQueue extends Session {
   shift(): void {
     const { first, context } = this;
     // The member has to recognize a will that has settled while it waited here.
-    if (first !== null && this.queue.followsWill(first)) context.sessions.wills.postponed.add(first);
+    if (first !== null && followsWill(this.queue, first)) context.sessions.wills.postponed.add(first);
     this.#floor = this.#arrival;
     this.queue.shift();
   }
@@ -131,7 +132,7 @@ export class BacklogQueue extends Session {
   /** Appends a message, subject to the limits. */
   push(publication: Publication): void {
     const isWill = publication.qos === 0 && !this.queuesQos0;
-    if (isWill && this.queue.putWill(publication, this.subscription as Subscription, publication.retain)) return;
+    if (isWill && putInOrder(this.queue, publication, this.subscription as Subscription, publication.retain)) return;
     if (publication.qos === 0 && this.persistent && this.context.journal.admit("add") !== "admitted")
       this.drop(DropReason.storeRefused, publication);
     else this.queue.enqueue(publication, this.subscription as Subscription, publication.retain);

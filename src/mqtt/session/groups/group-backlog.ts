@@ -12,6 +12,7 @@ import { BacklogQueue, type QueueKind, queueKinds } from "./backlog-queue.ts";
 import type { Backlogs } from "./backlogs.ts";
 import { isMixed } from "./reservation.ts";
 import type { Mailbox } from "../queue/mailbox.ts";
+import { followsWill } from "../wills/will-queueing.ts";
 
 /** Beyond this number of queues, messages for different sets of members share a `skipped` queue. */
 const queuesMax = 32;
@@ -108,7 +109,7 @@ export class GroupBacklog {
 
   /** See `SendQueue.followsWill`. */
   followsWill(publication: Publication): boolean {
-    for (const { queue } of this.queues) if (queue.followsWill(publication)) return true;
+    for (const { queue } of this.queues) if (followsWill(queue, publication)) return true;
     return false;
   }
 

@@ -78,6 +78,19 @@ export class QueueAccount {
     this.#tenantBytes = queuedBytes;
   }
 
+  /** Like {@link update}, for a session that has a send queue. */
+  updateQueue(policies: Readonly<Record<"memoryBytes" | "objectBytes", number>> | null): void {
+    const mailbox = this.#mailbox;
+    const { outbox } = mailbox;
+    const otherBytes = (policies?.memoryBytes ?? 0) + (mailbox.durable?.tailBytes ?? 0);
+    // The cost of a connection includes these objects. A session that has ended would never release a charge.
+    const isFree = mailbox.online || (mailbox.heapBytes === 0 && mailbox.queued === 0);
+    const ownBytes = isFree ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
+    const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
+    this.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
+    if (!mailbox.isInProcess) this.updateSent(outbox?.sentBytes ?? 0);
+  }
+
   /** Updates the totals with the bytes of the session's unacknowledged messages. */
   updateSent(sentBytes: number): void {
     const { memory } = this.#mailbox.context.statistics;

@@ -1,21 +1,21 @@
 // The outgoing messages of one session, from their arrival until they are sent.
-import { assert, heapCost } from "../../../foundation/base/mod.ts";
+import { assert } from "../../../foundation/base/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../../router/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import { Backlog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "../delivery/client-writer.ts";
-import { dropDamaged } from "../delivery/drop-message.ts";
-import type { DurableQueue, LoadedMessage } from "../stored/durable-queue.ts";
+import { adopt } from "../stored/loaded-messages.ts";
 import { JobTurns } from "../groups/job-turns.ts";
 import { type Arrival, newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, type Outbox, OutState } from "./outbox.ts";
 import { admitOrDrop, exceededLimit, heapForMessage } from "../limits/queue-admission.ts";
-import { mayBeStatus, mayHaveQueued, willKey } from "../wills/queued-wills.ts";
+import { followsWill, noteWill } from "../wills/will-queueing.ts";
+import { mayHaveQueued } from "../wills/queued-wills.ts";
 import { QueuePolicies } from "../limits/queue-policies.ts";
 import type { SessionContext } from "../session-context.ts";
 import type { Mailbox } from "./mailbox.ts";
 import { DropReason } from "../statistics.ts";
-import { deliveryOptionsOf, StoredBacklog } from "../stored/stored-backlog.ts";
+import { StoredBacklog } from "../stored/stored-backlog.ts";
 import { WaitingQos0 } from "./waiting-qos0.ts";
 import { pumpedMax } from "./window-sizes.ts";
 
@@ -38,13 +38,13 @@ export class SendQueue {
   /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
   #isInherited: boolean;
   /** The messages up to this sequence number may be wills that no index knows; -1 if there are none. */
-  readonly #unknownTo: number;
+  readonly unknownTo: number;
 
   constructor(mailbox: Mailbox, content: "known" | "inherited") {
     this.mailbox = mailbox;
     this.#context = mailbox.context;
     this.#isInherited = content === "inherited";
-    this.#unknownTo = this.#isInherited ? (mailbox.durable?.lastSequence ?? -1) : -1;
+    this.unknownTo = this.#isInherited ? (mailbox.durable?.lastSequence ?? -1) : -1;
   }
 
   get turns(): JobTurns {
@@ -60,6 +60,11 @@ export class SendQueue {
     const { mailbox } = this;
     const { durable } = mailbox;
     return (this.#backlog ??= durable === null ? new Backlog(mailbox) : new StoredBacklog(mailbox, durable));
+  }
+
+  /** Null until a message has needed {@link policies}. */
+  get activePolicies(): QueuePolicies | null {
+    return this.#policies;
   }
 
   get policies(): QueuePolicies {
@@ -142,29 +147,6 @@ export class SendQueue {
     return isConnected() && waiting.sendFirst(writer) && isConnected();
   }
 
-  /** Queues a QoS 0 will or its follower. Returns false if wills have doubled the limit, or a byte limit is reached. */
-  putWill(publication: Publication, subscription: Subscription, retain: boolean): boolean {
-    const { mailbox } = this;
-    const hasBytes = exceededLimit(mailbox, -Infinity, publication.keptBytes) === null;
-    if (!hasBytes || 2 * mailbox.queuedWills >= mailbox.queuedMessagesMax) return false;
-    if (mailbox.persistent && this.#context.journal.admit("buffer") !== "admitted") return false;
-    mailbox.queuedWills++;
-    this.put(publication, subscription, retain);
-    mailbox.writer?.pumpLater();
-    return true;
-  }
-
-  /** Returns true if a will of the message's publisher on the same topic may still be queued. */
-  followsWill(publication: Publication): boolean {
-    const { first } = this.backlog;
-    const known = this.mailbox.willIndex?.precede(publication, first) ?? null;
-    return known ?? (first <= this.#unknownTo && mayBeStatus(publication, this.#context.sessions));
-  }
-
-  #noteWill(publication: Publication, kind: "will" | "follower", sequence: number): void {
-    this.mailbox.openWillIndex().add(willKey(publication), kind, sequence, this.backlog.first);
-  }
-
   canSendNow({ group }: Subscription): boolean {
     const { writer, unloaded, outbox } = this.mailbox;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
@@ -216,8 +198,8 @@ export class SendQueue {
     mailbox.usage.noteTopic(publication.topic.name);
     if (subscription.group !== null) this.turns.appendedJob(this.backlog.last);
     const isWill = !mailbox.isInProcess && this.#context.sessions.wills.mayBeWill(publication);
-    if (isWill || (Math.min(publication.qos, subscription.qos) === 0 && this.followsWill(publication)))
-      this.#noteWill(publication, isWill ? "will" : "follower", this.backlog.last);
+    if (isWill || (Math.min(publication.qos, subscription.qos) === 0 && followsWill(this, publication)))
+      noteWill(this, publication, isWill ? "will" : "follower", this.backlog.last);
     return this.account();
   }
 
@@ -377,55 +359,6 @@ export class SendQueue {
     return this.mailbox.maySend(writer, publication, 0) === null ? "pending" : "blocked";
   }
 
-  /** Takes the result of `DurableQueue.load`: empty if the messages are uncommitted or lost. */
-  loaded(durable: DurableQueue, messages: readonly LoadedMessage[]): void {
-    const { mailbox } = this;
-    let lost = 0;
-    for (const read of messages) {
-      const message = durable.current(read);
-      if (message === "outdated") break;
-      if (message === "removed") continue;
-      if (message.isLost) lost++;
-      this.#take(durable, message);
-    }
-    dropDamaged(this.#context, mailbox.clientId, lost);
-    this.account();
-    if (messages.length !== 0) return mailbox.writer?.pumpLater();
-    this.#dropLost(durable).catch((error) => this.#context.onUnreadable(mailbox, error));
-    return this.#context.pumpWhenCommitted(mailbox);
-  }
-
-  async #dropLost(durable: DurableQueue): Promise<void> {
-    const lost = await durable.forgetLost();
-    if (lost === 0 || durable !== this.mailbox.durable) return;
-    dropDamaged(this.#context, this.mailbox.clientId, lost);
-    this.account();
-    this.mailbox.writer?.pumpLater();
-  }
-
-  /** Puts a message that was read from the store at the end of the outbox. */
-  #take(durable: DurableQueue, message: LoadedMessage): void {
-    const outbox = this.mailbox.openOutbox();
-    const { publication, qos, retain } = message;
-    const state = durable.take(message, outbox);
-    if (state !== "unsent") this.#policies?.forget(message.sequence);
-    if (state === "spent") this.mailbox.drop(DropReason.slowConsumer, publication);
-    if (state === "spent" || state === "lost") return;
-    const options = deliveryOptionsOf(this.mailbox, message);
-    if (state === "sent" || publication === null) return outbox.resume(publication, options, qos, retain);
-    outbox.enqueue(publication, options, qos, retain);
-    outbox.arrived(message.body);
-    return this.#adopt(outbox, outbox.last);
-  }
-
-  /** Learns what a message from the store or from a handoff means for the order. */
-  #adopt(outbox: Outbox, position: number): void {
-    const sequence = outbox.sequence(position);
-    if (outbox.subscription(position).group !== null) this.turns.appendedJob(sequence);
-    // A stored will looks like any other message, but by default no other message is queued at QoS 0.
-    if (outbox.qos(position) === 0) this.#noteWill(outbox.publication(position) as Publication, "follower", sequence);
-  }
-
   /** Sends or drops a queued message. */
   #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): Attempt {
     const { mailbox } = this;
@@ -522,15 +455,7 @@ export class SendQueue {
   /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
   account(): void {
     const { mailbox } = this;
-    const { outbox } = mailbox;
-    const policies = this.#policies;
-    const otherBytes = (policies?.memoryBytes ?? 0) + (mailbox.durable?.tailBytes ?? 0);
-    // The cost of a connection includes these objects. A session that has ended would never release a charge.
-    const isFree = mailbox.online || (mailbox.heapBytes === 0 && mailbox.queued === 0);
-    const ownBytes = isFree ? 0 : heapCost.queue + (outbox === null ? 0 : heapCost.outbox);
-    const heapBytes = otherBytes + ownBytes + (policies?.objectBytes ?? 0);
-    mailbox.usage.update((outbox?.memoryBytes ?? 0) + otherBytes, heapBytes, outbox?.queued ?? 0);
-    if (!mailbox.isInProcess) mailbox.usage.updateSent(outbox?.sentBytes ?? 0);
+    mailbox.usage.updateQueue(this.#policies);
     if (mailbox.queued === 0) mailbox.forgetWills();
     mailbox.queuedWills = Math.min(mailbox.queuedWills, mailbox.queued);
     if (this.#isInherited && mailbox.queued === 0) this.#isInherited = false;
@@ -558,7 +483,7 @@ export class SendQueue {
     this.#turns = null;
     this.mailbox.forgetWills();
     const { outbox } = this.mailbox;
-    outbox?.forEach((position) => this.#adopt(outbox, position));
+    outbox?.forEach((position) => adopt(this, outbox, position));
     this.restored();
   }
 }

@@ -17,6 +17,7 @@ import type { StoredPart } from "../session-state.ts";
 import { QueueReader } from "./queue-reader.ts";
 import type { SendQueue } from "../queue/send-queue.ts";
 import { onlineMessagesMax, scannedBytes } from "../queue/window-sizes.ts";
+import { takeLoaded } from "./loaded-messages.ts";
 
 /** Maximum number of messages per read from the store. */
 const pageMessages = 256;
@@ -306,13 +307,13 @@ export class DurableQueue {
     this.sent = messages > 0 ? { messages, bytes: Math.max(0, (this.sent?.bytes ?? 0) + moreBytes) } : null;
   }
 
-  /** Passes the next messages to `SendQueue.loaded`, immediately or after reading them. */
+  /** Passes the next messages to `takeLoaded`, immediately or after reading them. */
   load(target: SendQueue): void {
     const tail = this.#tail;
     if (tail !== null && tail.after <= this.loadedTo && !this.loading) {
       this.stopReading();
       const rest = tail.messages.filter(({ sequence }) => sequence > this.loadedTo);
-      if (rest.length === this.messages) return target.loaded(this, rest);
+      if (rest.length === this.messages) return takeLoaded(target, this, rest);
     }
     if (this.messages <= onlineMessagesMax) this.#tail ??= { after: this.lastSequence, messages: [], bytes: 0 };
     return (this.#reader ??= new QueueReader(this, target)).load(target);

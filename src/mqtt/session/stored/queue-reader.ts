@@ -5,6 +5,7 @@ import { noUsage, type Reader, type ReaderUsage } from "./read-ahead.ts";
 import type { Bodies } from "./shared-bodies.ts";
 import { type Outbox, OutState } from "../queue/outbox.ts";
 import type { SendQueue } from "../queue/send-queue.ts";
+import { takeLoaded } from "./loaded-messages.ts";
 
 const noBodies: Bodies = new Map();
 
@@ -164,7 +165,7 @@ export class QueueReader implements Reader {
     this.#page = page;
     this.lastBatchSize = messages.length;
     const { durable, online } = this.#target.mailbox;
-    if (durable === this.#queue && online) this.#target.loaded(durable, messages);
+    if (durable === this.#queue && online) takeLoaded(this.#target, durable, messages);
     // The messages are ignored if the client has disconnected.
     const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
     if (isExhausted && this.#page === page) this.#releasePage();
