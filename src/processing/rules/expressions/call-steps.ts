@@ -29,7 +29,8 @@ const exceptions: readonly (readonly [names: RegExp, steps: CallSteps])[] = [
   [/^(?:contains|indexOf|lastIndexOf)$/, search],
   [/^(?:split|replace)$/, (values) => search(values) + 3 * linear(values)],
   [/^(?:lowerAscii|upperAscii|trim)$/, (values) => 4 * linear(values)],
-  [/^(?:join|sum|min|max)$/, aggregate],
+  [/^(?:join|sum|min|max|mean)$/, aggregate],
+  [/^median$/, (values) => 2 * aggregate(values)],
   [/^(?:json|time|timestamp|duration)$/, parse],
   // A decompression that exceeds its limit has no result to pay for.
   [/^decode$/, (values) => parse(values) + (values[1] === "gzip" ? 10_000 : 0)],

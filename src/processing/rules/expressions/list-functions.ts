@@ -1,10 +1,12 @@
 // Arithmetic on nested lists of numbers, in floating point. These are functions, because `+` concatenates lists, and
 // because a guard such as `payload.level * 2 != 0` must keep failing if a client sends a list.
+import { calculate } from "./arithmetic.ts";
+import { compare } from "./comparisons.ts";
 import { evaluationError } from "./evaluation-error.ts";
 import type { Functions } from "./function-table.ts";
 import { doubleOf, isNumeric } from "./numbers.ts";
 import { presentValue } from "./plain-value.ts";
-import type { StepBudget } from "./step-budget.ts";
+import { type StepBudget, stepsToScan } from "./step-budget.ts";
 import { kindOf } from "./value-kinds.ts";
 
 const stepsPerElement = 4;
@@ -43,21 +45,75 @@ function elementWise(name: string, operate: (left: number, right: number) => num
   };
 }
 
+function sum(list: readonly unknown[]): unknown {
+  const wrong = list.find((element) => !isNumeric(element));
+  if (wrong !== undefined)
+    throw evaluationError(
+      "invalid_list_element_type",
+      `sum(): the list must contain only numbers, got ${kindOf(wrong)}`,
+    );
+  return list.length === 0 ? 0 : list.reduce((total, element) => calculate(total, "+", element));
+}
+
+/** Returns `min` or `max`, which accept all types that have an order. */
+function extreme(name: "min" | "max"): (list: readonly unknown[]) => unknown {
+  const direction = name === "min" ? -1 : 1;
+  return (list) => {
+    if (list.length === 0) throw evaluationError("empty_list", `${name}(): the list is empty`);
+    return list.reduce(
+      (best, element) => (Number.isNaN(element) || compare(element, "<", best) * direction > 0 ? element : best),
+      list[0],
+    );
+  };
+}
+
+/** The index of the first largest element, such as the class that a model finds most likely. */
+function argmax(list: readonly unknown[]): bigint {
+  const index = list.length === 0 ? -1 : list.indexOf(extreme("max")(list));
+  if (index < 0) throw evaluationError("empty_list", "argmax(): the list is empty or contains NaN");
+  return BigInt(index);
+}
+
+function mean(list: readonly unknown[]): number {
+  if (list.length === 0) throw evaluationError("empty_list", "mean(): the list is empty");
+  return list.reduce<number>((total, element) => total + numberOf(element, "mean"), 0) / list.length;
+}
+
+function median(list: readonly unknown[]): number {
+  if (list.length === 0) throw evaluationError("empty_list", "median(): the list is empty");
+  const sorted = Float64Array.from(list, (element) => numberOf(element, "median")).toSorted();
+  // NaN is sorted last.
+  if (Number.isNaN(sorted.at(-1))) return Number.NaN;
+  return (sorted[(sorted.length - 1) >> 1] as number) / 2 + (sorted[sorted.length >> 1] as number) / 2;
+}
+
 /** The functions pay for each element, because a list can reference one large list many times. */
 export function listFunctions(budget: StepBudget): Functions {
-  const flatten = (list: readonly unknown[], flat: unknown[] = []): unknown[] => {
+  const flatten = (list: readonly unknown[], depth = Infinity, flat: unknown[] = []): unknown[] => {
     budget.spend(list.length * stepsPerElement);
     for (const element of list) {
-      if (Array.isArray(element)) flatten(element, flat);
+      if (depth > 0 && Array.isArray(element)) flatten(element, depth - 1, flat);
       else flat.push(element);
     }
     return flat;
   };
-  const mean = (list: readonly unknown[]): number => {
-    const flat = flatten(list);
-    if (flat.length === 0) throw evaluationError("empty_list", "mean(): the list is empty");
-    return flat.reduce<number>((total, element) => total + numberOf(element, "mean"), 0) / flat.length;
+  const flattenTo = (list: readonly unknown[], depth: bigint): unknown[] => {
+    if (depth < 0n) throw evaluationError("negative_depth", "flatten(): the depth must not be negative");
+    return flatten(list, Number(depth));
   };
+  /** The call has paid only for the elements of the first level. */
+  const elementsOf = (list: readonly unknown[]): readonly unknown[] => {
+    if (!list.some(Array.isArray)) return list;
+    const flat = flatten(list);
+    for (const element of flat) budget.spend(stepsToScan(element));
+    return flat;
+  };
+  const aggregates = Object.entries({ sum, min: extreme("min"), max: extreme("max"), mean, median }).flatMap(
+    ([name, aggregate]) =>
+      [`${name}(list): dyn`, `list.${name}(): dyn`].map(
+        (signature) => [signature, (list: readonly unknown[]) => aggregate(elementsOf(list))] as const,
+      ),
+  );
   return {
     "add(dyn, dyn): dyn": elementWise("add", (left, right) => left + right, budget),
     "sub(dyn, dyn): dyn": elementWise("sub", (left, right) => left - right, budget),
@@ -66,7 +122,10 @@ export function listFunctions(budget: StepBudget): Functions {
     "pow(dyn, dyn): dyn": elementWise("pow", Math.pow, budget),
     "flatten(list): list": flatten,
     "list.flatten(): list": flatten,
-    "mean(list): dyn": mean,
-    "list.mean(): dyn": mean,
+    "flatten(list, int): list": flattenTo,
+    "list.flatten(int): list": flattenTo,
+    "argmax(list): int": argmax,
+    "list.argmax(): int": argmax,
+    ...Object.fromEntries(aggregates),
   };
 }
