@@ -17,7 +17,7 @@ import {
   specText,
   type TensorSpec,
 } from "./signature.ts";
-import { inputTensorOf, type ModelInput } from "./tensors.ts";
+import { elementsOf, inputTensorOf, type ModelInput } from "./tensors.ts";
 
 /** The variables that a model defines: its first output, and all outputs by name. */
 export const outputVariables: readonly string[] = ["output", "outputs"];
@@ -41,6 +41,32 @@ export function modelInputOf(input: InputExpressions, names: MessageNames, signa
   return signature.inputs.map((spec) =>
     inputTensorOf(presentValue(expressionFor(spec, input)?.evaluate(names)), spec, signature),
   );
+}
+
+/**
+ * Returns why the inputs that read a sample window do not fit the model, or null. Numbers count as zero, because
+ * scaling may turn the equal readings of a sample into NaN.
+ */
+export function inputErrorOf(expressions: ModelExpressions, names: MessageNames, signature: Signature): Error | null {
+  for (const spec of signature.inputs) {
+    const expression = expressionFor(spec, expressions.input);
+    if (expression?.variables.includes("window") !== true) continue;
+    try {
+      const value = zeroed(expression.evaluate(names));
+      const flat = [value].flat(spec.shape.length + 2);
+      // Only a window of a fixed length has a known shape, unless the expression filters it.
+      if (expressions.windowLength === undefined || flat.length === 0) elementsOf(flat, spec);
+      else inputTensorOf(value, spec, signature);
+    } catch (error) {
+      if (error instanceof TypeError) return error;
+    }
+  }
+  return null;
+}
+
+function zeroed(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(zeroed);
+  return typeof value === "number" ? 0 : presentValue(value);
 }
 
 /** The value of the variable `outputs`. */

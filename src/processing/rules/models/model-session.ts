@@ -110,7 +110,11 @@ function signatureOf({ inputMetadata, outputMetadata }: InferenceSession, graph:
   const isSupported = ({ type }: TensorSpec): boolean => elementTypes.includes(type);
   const [declared, all] = [inputMetadata.map(specOf), outputMetadata.map(specOf)];
   const { shapelessInputs, handlesMissing } = graph;
-  const inputs = declared.map((spec) => ({ ...spec, hasAnyRank: shapelessInputs.includes(spec.name), handlesMissing }));
+  const inputs = declared.map((spec) => ({
+    ...spec,
+    hasAnyRank: shapelessInputs.includes(spec.name),
+    handlesMissing: handlesMissing.get(spec.name) ?? [],
+  }));
   const outputs = all.filter(isSupported);
   const unsupported = outputs.length === 0 ? all[0] : inputs.find((input) => !isSupported(input));
   if (unsupported !== undefined) {

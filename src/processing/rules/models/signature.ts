@@ -14,8 +14,8 @@ export interface TensorSpec {
   readonly shape: Shape;
   /** True for an input that declares no shape. `shape` is then empty, as for a scalar. */
   readonly hasAnyRank?: boolean;
-  /** True for the inputs of a model that tests for NaN, such as a pipeline with an imputer. */
-  readonly handlesMissing?: boolean;
+  /** For each index of the last dimension, whether the model handles NaN there. A single entry applies to all. */
+  readonly handlesMissing?: readonly boolean[];
 }
 
 /** What a model takes and returns. */

@@ -53,7 +53,7 @@ it("bytes are little-endian values of the input's type, at any offset", () => {
 });
 
 it("a missing value is NaN for a model with an imputer", () => {
-  const spec = { name: "x", type: "float32", shape: [null, 1], handlesMissing: true };
+  const spec = { name: "x", type: "float32", shape: [null, 1], handlesMissing: [true] };
   for (const value of [[null], Buffer.from(Float32Array.of(Number.NaN).buffer)]) {
     assert.deepEqual(inputTensorOf(value, spec, { inputs: [spec], outputs: [spec], unreadable: [] }).values, [
       Number.NaN,

@@ -107,18 +107,20 @@ function numbersIn(bytes: Uint8Array, spec: TensorSpec): readonly unknown[] {
   return Array.from(new array(new Uint8Array(bytes).buffer as never) as NumberArray);
 }
 
-function elementsOf(values: readonly unknown[], spec: TensorSpec): readonly Element[] {
+/** @throws TypeError if the input cannot take one of the values */
+export function elementsOf(values: readonly unknown[], spec: TensorSpec): readonly Element[] {
   if (spec.type === "float32" && areFloats(values)) return values;
   return values.map((given, index) => {
     const value = presentValue(given);
     const element = elementOf(value, spec.type);
     if (element !== null) return element;
     const isMissing = (value === null || Number.isNaN(value)) && spec.type.startsWith("float");
-    if (isMissing && spec.handlesMissing === true) return Number.NaN;
+    const { handlesMissing: columns = [] } = spec;
+    if (isMissing && columns[index % columns.length] === true) return Number.NaN;
     const kind = isNumeric(value) ? `a number that is not a valid ${spec.type}` : kindOf(value);
     throw mismatch(
       spec,
-      `${kind} at index ${index}${isMissing ? "; a missing value needs a model with an imputer" : ""}`,
+      `${kind} at index ${index}${isMissing ? "; a missing value needs a model with an imputer for its column" : ""}`,
     );
   });
 }
