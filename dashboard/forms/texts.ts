@@ -69,6 +69,8 @@ const chinese: KeyLabels = {
   window: "窗口",
   length: "长度",
   stride: "步长",
+  seconds: "时长（秒）",
+  grace_seconds: "宽限时间（秒）",
   model: "模型",
   input: "输入",
   time: "时间",

@@ -155,6 +155,14 @@ groups:
         annotations:
           summary: A flow's dead-letter queue is full, so rejected messages are dropped.
           description: Inspect the dead letters with `akasa flows dead-letters`, then retry or delete them.
+      - alert: AkasaFlowWindowsFull
+        expr: akasa_problems{problem="flowWindowsFull"} > 0
+        labels:
+          severity: critical
+          problem: flowWindowsFull
+        annotations:
+          summary: A flow evicts windows, so results are missing or incomplete.
+          description: Raise `max_bytes` of the flow's window step, or keep less in its `value`.
       - alert: AkasaLosesMessages
         expr: akasa_problems{problem="messagesDropped"} > 0
         labels:
@@ -452,6 +460,14 @@ groups:
         annotations:
           summary: A flow has dead letters.
           description: List them with `akasa flows failures`. Correct the flow and run `akasa flows retry`, or delete them.
+      - alert: AkasaFlowReadingsLate
+        expr: akasa_problems{problem="flowReadingsLate"} > 0
+        labels:
+          severity: warning
+          problem: flowReadingsLate
+        annotations:
+          summary: A flow skips readings that are too late for their windows.
+          description: The log names a topic. Check that device's clock, or raise `grace_seconds` of the window.
       - alert: AkasaFlowSlow
         expr: akasa_problems{problem="flowSlow"} > 0
         for: 5m

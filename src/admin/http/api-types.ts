@@ -224,6 +224,8 @@ export interface ApiSchemas {
     readonly node?: string;
     readonly orphanedMessages: number;
     readonly streamLag?: number;
+    readonly late?: number;
+    readonly neededWindowBytes?: number;
     readonly written: number;
     readonly filtered: number;
     readonly unparsable: number;
@@ -924,7 +926,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "storeRepaired" | "queueFull" | "addressUnassigned" | "noLeader" | "nodePartitioned" | "nodeDown" | "singleCopy" | "logFull" | "logFilling" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "deviceOutsideTenant" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "shardMissing" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "singlePointOfFailure" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeKeysPending" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "memoryBudgetLow" | "clientsAwaitMemory" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "storeRepaired" | "queueFull" | "addressUnassigned" | "noLeader" | "nodePartitioned" | "nodeDown" | "singleCopy" | "logFull" | "logFilling" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "deviceOutsideTenant" | "flowQueueFull" | "flowDeadLettersFull" | "flowWindowsFull" | "messagesDropped" | "shardMissing" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "singlePointOfFailure" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeKeysPending" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowReadingsLate" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "memoryBudgetLow" | "clientsAwaitMemory" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;

@@ -1,5 +1,5 @@
 import type { FlowStatus } from "../../server/broker/mod.ts";
-import type { ProblemDefinition, ProblemRows } from "./definition.ts";
+import { type ProblemDefinition, type ProblemRows, when } from "./definition.ts";
 
 /** /health warns of a retrying flow once its oldest message is older than this. */
 const retrySecondsMax = 60;
@@ -28,6 +28,8 @@ type Name =
   | "flowRetrying"
   | "flowFailing"
   | "flowDeadLetters"
+  | "flowWindowsFull"
+  | "flowReadingsLate"
   | "flowSlow"
   | "flowStreamUnreadable"
   | "flowInvalid"
@@ -93,6 +95,24 @@ export const flowProblems: ProblemRows<Name> = {
       ({ state, deadLetters, deadLettersFull }) => state === "running" && deadLetters > 0 && !deadLettersFull,
       () => "has dead letters",
     ),
+  },
+  flowWindowsFull: {
+    severity: "critical",
+    summary: "A flow evicts windows, so results are missing or incomplete.",
+    remedy: "Raise `max_bytes` of the flow's window step, or keep less in its `value`.",
+    find: ({ flows }) =>
+      flows.flatMap(({ name, neededWindowBytes: bytes }) =>
+        when(bytes !== undefined, {
+          subject: `${name} needs max_bytes: ${bytes}`,
+          warning: `flow ${name}: its windows need max_bytes: ${bytes}`,
+        }),
+      ),
+  },
+  flowReadingsLate: {
+    severity: "warning",
+    summary: "A flow skips readings that are too late for their windows.",
+    remedy: "The log names a topic. Check that device's clock, or raise `grace_seconds` of the window.",
+    find: ({ flows }) => flows.flatMap(({ name, late = 0 }) => when(late > 0, { subject: name, total: late })),
   },
   flowSlow: {
     severity: "warning",

@@ -18,14 +18,21 @@ const windowsPiece = /.{1,60000}/g;
 export interface RetryPoint {
   /** The id that the message had when it was rejected. */
   readonly id: number | bigint;
-  /** How many module steps the message has passed. A retry starts after the last of them. */
+  /** How many modules and time windows the message has passed. A retry starts after the last of them. */
   readonly modules: number;
+  /** Present for a time window that has just closed. */
+  readonly isFirstAttempt?: true;
   /** The result of a `time` step before the last module, in RFC 3339 format. */
   readonly time?: string;
   /** The `for_each` parts that were rejected. Absent: the whole message. */
   readonly parts?: readonly PartAddress[];
   /** The windows that the message has completed, in JSON, by step and part. A retry uses them instead of entering. */
   readonly windows?: Readonly<Record<string, string>> | undefined;
+}
+
+/** True if newer messages may have overtaken the message with this retry point. */
+export function isRetry(point: RetryPoint | undefined): boolean {
+  return point !== undefined && point.isFirstAttempt !== true;
 }
 
 /** Identifies one `for_each` part of a message. */
@@ -89,10 +96,12 @@ export function unwrap(
   return { publication, retry: { ...retry, windows } };
 }
 
-/** `ID/MODULES`, optionally followed by `@TIME`, and by ` PATH=ID` for each part. */
-function formatRetryPoint({ id, modules, time, parts = [] }: RetryPoint): string {
+/** `ID/MODULES`, optionally followed by `@TIME`, by ` first`, and by ` PATH=ID` for each part. */
+function formatRetryPoint({ id, modules, time, isFirstAttempt, parts = [] }: RetryPoint): string {
   const head = time === undefined ? `${id}/${modules}` : `${id}/${modules}@${time}`;
-  return [head, ...parts.map((part) => `${part.path.join(".")}=${part.id}`)].join(" ");
+  return [isFirstAttempt ? `${head} first` : head, ...parts.map((part) => `${part.path.join(".")}=${part.id}`)].join(
+    " ",
+  );
 }
 
 function parseRetryPoint(text: string): RetryPoint | null {
@@ -105,11 +114,12 @@ function parseRetryPoint(text: string): RetryPoint | null {
     id: parseId(id),
     modules: Number(modules),
     ...(time !== undefined && { time }),
+    ...(rest.startsWith(" first") && { isFirstAttempt: true }),
     ...(parts.length > 0 && { parts }),
   };
 }
 
-function parseId(digits: string): number | bigint {
+export function parseId(digits: string): number | bigint {
   return Number.isSafeInteger(Number(digits)) ? Number(digits) : BigInt(digits);
 }
 

@@ -11,6 +11,7 @@ export { rebirthPayload } from "./decoders/sparkplug-schema.ts";
 export { typeNameOf } from "./decoders/sparkplug-values.ts";
 export { birthTopicOf, certificatesPrefix, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
 export { bytesPerValue, isTooManyValues, TooManyValues, ValueLimit } from "./decoders/value-limit.ts";
+export { isCausedByNull, isWrongType } from "./expressions/evaluation-error.ts";
 export { type Expression, Expressions } from "./expressions/expressions.ts";
 export {
   MessageNames,
@@ -24,11 +25,12 @@ export {
 export type { PayloadMember } from "./expressions/payload-member.ts";
 export { payloadOf, plainValue, presentValue } from "./expressions/plain-value.ts";
 export { aliasOf, variableOf } from "./expressions/selected-names.ts";
+export { childrenOf, nodesOf, variablesOf } from "./expressions/syntax-tree.ts";
 export { type TimeOptions, TimeReader } from "./expressions/time-reader.ts";
 export { ExactTime, parseTime } from "./expressions/time-value.ts";
 export { changeVersion, type ReplaceableFile, type VersionedFiles } from "./file-versions.ts";
 export { LiveModel, modelDefaults, type ModelForce, type ModelOptions } from "./models/live-model.ts";
-export { type ModelExpressions, NaNResult, outputVariables } from "./models/model-expressions.ts";
+export { inputErrorOf, type ModelExpressions, outputVariables } from "./models/model-expressions.ts";
 export { missingRuntime } from "./models/model-version.ts";
 export { type Score, type Scored, StepScorer } from "./models/step-scorer.ts";
 export { resultLine, ShadowComparison, type ShadowStats, shownPayload } from "./shadow-comparison.ts";

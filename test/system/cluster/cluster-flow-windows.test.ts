@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ApiSchemas, makeApiKey } from "../../../src/admin/http/mod.ts";
 import type { ConfigSettings } from "../../../src/foundation/config/mod.ts";
@@ -12,7 +12,7 @@ import { MqttJs } from "../kit/mqttjs-client.ts";
 import { scenario } from "../kit/scenario.ts";
 
 scenario(
-  "a flow from one command keeps its model and its windows when its node is killed",
+  "a flow from one command keeps its updated model and its windows when its node is killed",
   async () => {
     const [folder, ports, { key, line }] = [
       temporaryFolder("cluster-windows"),
@@ -43,14 +43,19 @@ scenario(
     };
     await eventually(async () => assert.deepEqual(await flows(), []));
     const flags =
-      "--from in --window 2 --id payload --model double.onnx --select y=output --connection sink --to path=/scores";
+      "--from in --window 3 --id payload --model three-inputs.onnx --select y=output --connection sink --to path=/scores";
     await akasa(["flows", "create", "scores", ...flags.split(" "), "--url", url], { AKASA_API_KEY: key });
     const publish = async (machine: number, ...payloads: readonly string[]): Promise<void> => {
       await using device = await eventually(() => MqttJs.connected(machines.endpointOf(machine), 5, { keepalive: 0 }));
       for (const payload of payloads) await eventually(() => device.client.publishAsync("in", payload, { qos: 1 }));
     };
     await eventually(async () => assert.equal((await flows())[0]?.state, "running"));
-    await publish(0, "1", "2");
+    await publish(0, "1");
+    await eventually(async () => assert.equal((await flows())[0]?.filtered, 1));
+    const shorter = join(folder, "shorter.yaml");
+    writeFileSync(shorter, readFileSync(pathOf(0, "flows/scores.yaml"), "utf8").replace("length: 3", "length: 2"));
+    await akasa(["flows", "update", "scores", shorter, "--model", "double.onnx", "--url", url], { AKASA_API_KEY: key });
+    await publish(0, "2");
     await eventually(async () => assert.equal((await flows())[0]?.written, 1));
     const [flow] = await flows();
     const owner = machines.site.machines.findIndex(({ node }) => node === flow?.node);

@@ -1,4 +1,4 @@
-// Which dead letters pause a flow that several devices or tenants share.
+// Dead letters do not pause a flow that several devices or tenants share.
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,35 +45,13 @@ const rejected = '{"value":"bad"}';
 
 const from = (topic: string, publisherId: string): Origin => ({ topic, publisherId });
 
-const harmless: readonly (readonly [string, string, number, (index: number) => Origin])[] = [
-  ["a device with several topics", "data/#", 120, (n) => from(`data/plug/${n % 4}`, "plug")],
-  ["a device on the flow's only topic", "data", 120, () => from("data", "plug")],
-  ["a device with random client identifiers", "data/#", 120, (n) => from("data/plug", `random${n}`)],
-  ["a device, and one each of two others", "data/#", 120, (n) => from(`data/${Math.min(n, 2)}`, `c${Math.min(n, 2)}`)],
-  ["the devices of a tenant", "data/#", 120, (n) => ({ ...from(`data/${n}`, `c${n}`), tenant: "acme" })],
-  ["a tenant on the flow's only topic", "data", 120, (n) => ({ ...from("data", `c${n}`), tenant: "acme" })],
-  ["a device that floods a new flow", "data/#", 5100, (n) => from(`data/plug/${n % 4}`, "plug")],
-  ["a tenant that floods a new flow", "data/#", 5100, (n) => ({ ...from(`data/${n}`, `c${n}`), tenant: "acme" })],
-];
-
-const suspicious: typeof harmless = [
-  ["three devices", "data/#", 120, (n) => from(`data/${n % 3}`, `c${n % 3}`)],
-  ["three devices on the flow's only topic", "data", 120, (n) => from("data", `c${n % 3}`)],
-  ["three tenants", "data/#", 120, (n) => ({ ...from("data", "plug"), tenant: `t${n % 3}` })],
-  ["a gateway whose messages were never written", "data/#", 5000, (n) => from(`data/${n % 20}`, "gateway")],
-];
-
 describe("a shared flow", () => {
-  for (const [cases, verb, expected] of [
-    [harmless, "keeps writing", ["running", ["good"]]],
-    [suspicious, "pauses", ["paused", []]],
+  for (const [who, filter, originOf] of [
+    ["three devices", "data/#", (n: number) => from(`data/${n % 3}`, `c${n % 3}`)],
+    ["three tenants on its only topic", "data", (n: number) => ({ ...from("data", "plug"), tenant: `t${n % 3}` })],
   ] as const) {
-    for (const [who, filter, count, originOf] of cases) {
-      it(`${verb} after ${count} bad messages of ${who}`, async () => {
-        // Thousands of rejections by the server would take too many requests.
-        const payload = count > 1000 ? "not JSON" : rejected;
-        assert.deepEqual(await afterBadMessages(filter, count, originOf, payload), expected);
-      });
-    }
+    it(`keeps writing after the bad messages of ${who}`, async () => {
+      assert.deepEqual(await afterBadMessages(filter, 120, originOf, rejected), ["running", ["good"]]);
+    });
   }
 });

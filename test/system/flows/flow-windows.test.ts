@@ -33,6 +33,26 @@ it("each key has its own moving average, at its stride", async () => {
   assert.deepEqual(await broker.burst("mean/1", readings, 4), [{ mean: 2 }, { mean: 20 }, { mean: 4 }, { mean: 40 }]);
 });
 
+it("one command gives each device's figures per period, also for the last period", async () => {
+  await create(
+    "timed",
+    "--time payload[0] --window 1s --grace-seconds 1 --value payload[1] --select all=[min(window),median(window),size(window)]",
+  );
+  const readings = [1, null, 4, 2].map((value) => [1_700_000_000, value]);
+  assert.deepEqual(await broker.burst("timed/1", [...readings, [1_700_000_001, 7]], 2), [
+    { all: [1, 2, 3] },
+    { all: [7, 7, 1] },
+  ]);
+});
+
+it("a missing value enters a window only if the model imputes its column", async () => {
+  await create("gaps", "--window 1 --model sklearn-columns.onnx --select all=window[0]");
+  const usable = [null, 1, 1, 1];
+  assert.deepEqual(await broker.burst("gaps/1", [[1, null, 1, 1], usable], 1), [{ all: usable }]);
+  await create("whole", "--window 2 --model double.onnx --select y=output");
+  assert.deepEqual(await broker.burst("whole/1", [1, null, "x", 2], 1), [{ y: [2, 4] }]);
+});
+
 it("a reading that its device sends twice enters once", async () => {
   await create("twice", "--window 2 --id payload --select all=window");
   assert.deepEqual(await broker.burst("twice/1", [1, 2, 3, 1, 2, 3, 4], 3), [

@@ -213,6 +213,17 @@ const wrongCrl: ProblemCase = async (site, see) => {
   site.write("ca.pem", authority.caPem);
 };
 
+const troubledWindows: ProblemCase = async (site, see) => {
+  const steps = [{ time: { from: "payload", unit: "s" } }, { window: { seconds: 60, max_bytes: 10_000 } }];
+  site.write("flows/copy.yaml", { ...copyFlow, from: ["in/+"], steps });
+  await site.start();
+  for (const payload of ["1", "100", "2"]) await site.broker.publish({ topic: "in/late", payload, qos: 1 });
+  for (let device = 0; device < 30; device++) await site.broker.publish({ topic: `in/${device}`, payload: "1" });
+  await see("flowReadingsLate", "flowWindowsFull");
+  site.write("flows/copy.yaml", copyFlow);
+  site.skipMinutes(2);
+};
+
 const missingStream: ProblemCase = async (site, see) => {
   site.write("flows/copy.yaml", { ...copyFlow, from: ["$stream/history"] });
   await site.start();
@@ -352,6 +363,7 @@ export const problemCases: Readonly<Record<string, ProblemCase>> = {
   "a plugin with a problem": troubledPlugin,
   "a failing rule": failingRule,
   "a CA without a CRL": wrongCrl,
+  "trouble with windows": troubledWindows,
   "a broken flow": brokenFlow,
   "a flow's missing stream": missingStream,
   "an etcd outage": etcdOutage,

@@ -1,22 +1,27 @@
 // `akasa flows create`: builds a flow from flags or reads its file, and uploads its model.
 import { type Command, InvalidArgumentError } from "commander";
 
-import { AkasaError, nameInProxiedPath } from "../../../foundation/base/mod.ts";
+import { AkasaError, nameInProxiedPath, parseQuantity } from "../../../foundation/base/mod.ts";
 import { patchYaml } from "../../../foundation/config/mod.ts";
 import { type ApiOptions, callApi } from "../api-connection.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { readModelBody } from "./rule-create.ts";
 import { expressionsOf, repeated } from "./rule-flags.ts";
 
+type WindowSize = { readonly length: number } | { readonly seconds: number };
+
 /** The flags of `akasa flows create`. */
 export interface FlowFlags
   extends
     ApiOptions,
     Readonly<
-      Partial<Record<"where" | "by" | "value" | "id" | "model" | "dropUnless" | "topic" | "connection", string>>
+      Partial<
+        Record<"where" | "time" | "by" | "value" | "id" | "model" | "dropUnless" | "topic" | "connection", string>
+      >
     >,
     Readonly<Partial<Record<"from" | "input" | "select" | "to", readonly string[]>>> {
-  readonly window?: number;
+  readonly window?: WindowSize;
+  readonly graceSeconds?: number;
   readonly stride?: number;
 }
 
@@ -24,7 +29,9 @@ export interface FlowFlags
 const definingFlags = [
   "from",
   "where",
+  "time",
   "window",
+  "graceSeconds",
   "by",
   "value",
   "stride",
@@ -43,7 +50,17 @@ export function addFlowFlags(create: Command): void {
     .description("Create a flow from a YAML file, or from flags. An existing flow is never replaced.")
     .option("--from <filter>", "a topic filter that selects the messages; repeatable", repeated)
     .option("--where <condition>", "use only these messages")
-    .option("--window <length>", "collect the last readings of each key; expressions read them as window", count)
+    .option("--time <expression>", "the device's time of a reading, which sets at (default: the time of arrival)")
+    .option(
+      "--window <length>",
+      "collect the readings of each key as window: a number, or a duration such as 1m",
+      sizeOf,
+    )
+    .option(
+      "--grace-seconds <number>",
+      "how long a window with a duration waits for delayed readings (default: 5)",
+      secondsOf,
+    )
     .option("--by <expression>", "the key of the window: the device to which a reading belongs (default: topic)")
     .option("--value <expression>", "the reading that enters the window (default: payload)")
     .option("--stride <number>", "readings between two results of a window (default: 1)", count)
@@ -60,6 +77,16 @@ export function addFlowFlags(create: Command): void {
 function count(text: string): number {
   if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError("expected a positive integer");
   return Number(text);
+}
+
+function secondsOf(text: string): number {
+  const seconds = /^\d+$/.test(text) ? Number(text) : parseQuantity(text, "seconds");
+  if (typeof seconds === "number" && Number.isInteger(seconds)) return seconds;
+  throw new InvalidArgumentError("expected an integer, or a duration such as 30s, 1m or 1h");
+}
+
+function sizeOf(text: string): WindowSize {
+  return /^\d+$/.test(text) ? { length: count(text) } : { seconds: secondsOf(text) };
 }
 
 /** Uploads the flow's model, if it has one, and returns the definition. */
@@ -82,21 +109,23 @@ export async function updateWithModel(name: string, text: string, file: string, 
 }
 
 function flowOf(name: string, flags: FlowFlags): Record<string, unknown> {
-  const { from, where, window: length, by: key, value, stride, id, model, dropUnless } = flags;
+  const { from, where, time, window, graceSeconds, by: key, value, stride, id, model, dropUnless } = flags;
   if (from === undefined) throw usage("expected a YAML file, or --from");
   const stray = (["by", "value", "stride", "id"] as const).find((flag) => flags[flag] !== undefined);
-  if (length === undefined && stray !== undefined) throw usage(`--${stray} requires --window`);
+  if (window === undefined && graceSeconds !== undefined) throw usage("--grace-seconds requires --window");
+  if (window === undefined && stray !== undefined) throw usage(`--${stray} requires --window`);
   if (model === undefined && flags.input !== undefined) throw usage("--input requires --model");
-  if (model !== undefined && (flags.input ?? length) === undefined) throw usage("--model requires --input or --window");
+  if (model !== undefined && (flags.input ?? window) === undefined) throw usage("--model requires --input or --window");
   const select = expressionsOf("select", flags.select);
   if (typeof select === "string") throw usage(`--select: expected KEY=EXPRESSION, got ${select}`);
-  const isDerived = (model ?? length) !== undefined;
+  const isDerived = (model ?? window) !== undefined;
   if (isDerived && (select ?? dropUnless ?? flags.to) === undefined) {
     throw usage(`expected the result, such as --select "score=${model === undefined ? "mean(window)" : "output[0]"}"`);
   }
   const steps = [
     where !== undefined && { where },
-    length !== undefined && { window: defined({ length, key, value, stride, id }) },
+    time !== undefined && { time: { from: time } },
+    window !== undefined && { window: defined({ ...window, grace_seconds: graceSeconds, key, value, stride, id }) },
     model !== undefined && { model: `${name}.model`, input: expressionsOf("input", flags.input) ?? "window" },
     select !== undefined && { select },
     dropUnless !== undefined && { where: dropUnless },

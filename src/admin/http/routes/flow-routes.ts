@@ -23,9 +23,19 @@ const Flow = Type.Object(
     streamLag: Type.Optional(
       Type.Integer({ description: "Messages in the flow's streams that it has not read. Absent without a stream." }),
     ),
+    late: Type.Optional(
+      Type.Integer({ description: "Readings that were too late for their window. Absent without a window." }),
+    ),
+    neededWindowBytes: Type.Optional(
+      Type.Integer({
+        description: "The max_bytes that the windows need. Absent unless windows were recently evicted.",
+      }),
+    ),
     written: Type.Integer({ description: "Messages written since startup. The other counters also start at startup." }),
     filtered: Type.Integer(),
-    unparsable: Type.Integer({ description: "Messages that a where step could not evaluate. Not part of filtered." }),
+    unparsable: Type.Integer({
+      description: "Messages that a where or window step could not use. Not part of filtered.",
+    }),
     unparsableSamples: Type.Array(
       Type.Object({
         time: Type.String({ description: "When the message arrived." }),

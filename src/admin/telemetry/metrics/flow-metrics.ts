@@ -17,7 +17,7 @@ export const flowMetrics: readonly ReadMetric[] = [
     name: "akasa_flow_messages_total",
     unit: "messages",
     help:
-      "Messages processed by a flow, by result. unparsable: a where step could not evaluate it. " +
+      "Messages processed by a flow, by result. unparsable: a where or window step could not use it. " +
       "dead: rejected by a step or the sink. " +
       "dropped: the queue or the dead-letter queue was full, or a stream deleted the message before the flow read it.",
     labels: { flow: [], result: results },
@@ -31,6 +31,14 @@ export const flowMetrics: readonly ReadMetric[] = [
     help: "Write attempts that failed and were retried.",
     labels: { flow: [] },
     read: ({ flows }) => flows.map(({ name, errors }) => ({ labels: { flow: name }, value: errors })),
+  },
+  {
+    type: "counter",
+    name: "akasa_flow_late_readings_total",
+    unit: "readings",
+    help: "Readings that a flow skipped, because they were too late for their window.",
+    labels: { flow: [] },
+    read: ({ flows }) => flows.map(({ name, late = 0 }) => ({ labels: { flow: name }, value: late })),
   },
   {
     type: "gauge",

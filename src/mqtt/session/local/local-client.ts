@@ -133,6 +133,13 @@ export class LocalClient implements ClientWriter {
     this.session.replaceRecords(records);
   }
 
+  /** Runs `queue`, whose messages are committed with the acknowledgements of this turn, and start no commit. */
+  recordLazily(queue: () => void): void {
+    const log = this.session.durable?.log;
+    if (log === undefined) queue();
+    else log.lazily(queue);
+  }
+
   #beginChange(): void {
     this.#dependencies.beginTurn();
     this.#dependencies.journal.begin();

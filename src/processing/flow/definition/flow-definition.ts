@@ -16,7 +16,10 @@ export type { ExpressionText };
 
 /** The options of a `window` step. */
 export interface WindowDefinition {
-  readonly length: number;
+  /** Either `length` or `seconds` is set. */
+  readonly length?: number;
+  readonly seconds?: number;
+  readonly grace_seconds?: number;
   readonly key?: ExpressionText;
   readonly value?: ExpressionText;
   readonly stride?: number;
@@ -90,7 +93,7 @@ export interface FlowDefinition {
   readonly dead_letters: {
     /** Null if no rejected message is dropped. */
     readonly messages: number | null;
-    /** Null if the flow pauses only for dead letters that suggest a configuration error. */
+    /** Null if consecutive dead letters never pause the flow. */
     readonly pause_after: number | null;
   };
   /** Absent: the default, which depends on the V8 heap limit. */

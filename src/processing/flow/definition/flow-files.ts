@@ -251,10 +251,21 @@ function stepsProblem(steps: readonly StepDefinition[]): string | null {
     const allowed: readonly string[] = stepKinds[kind as keyof typeof stepKinds];
     const unexpected = keys.find((key) => key !== kind && !allowed.includes(key));
     if (unexpected !== undefined) return `steps.${index}: ${unexpected} cannot be combined with ${kind}`;
-    if (step.window !== undefined && !Object.hasOwn(step.window, "length"))
-      return `steps.${index}.window: requires length`;
+    const problem = step.window === undefined ? null : windowProblem(step.window);
+    if (problem !== null) return `steps.${index}.window: ${problem}`;
   }
   return null;
+}
+
+function windowProblem({
+  length,
+  seconds,
+  stride,
+  grace_seconds,
+}: NonNullable<StepDefinition["window"]>): string | null {
+  if ((length === undefined) === (seconds === undefined)) return "requires length or seconds, but not both";
+  if (length === undefined && stride !== undefined) return "stride requires length";
+  return seconds === undefined && grace_seconds !== undefined ? "grace_seconds requires seconds" : null;
 }
 
 function readTarget(file: string | FileDraft, system: SinkType, given: Settings): Settings {

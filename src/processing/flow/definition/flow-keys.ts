@@ -76,9 +76,16 @@ export const flowSchema: KeySchema = section("A flow.", {
         },
         window: {
           type: "object",
-          description: "Collects the last readings of each key. Later steps read them as window, oldest first.",
+          description: "Collects the readings of each key, by number or by time. Later steps read them as window.",
           properties: {
             length: { ...positiveInteger, maximum: 10_000, description: "Number of readings in a window." },
+            seconds: { ...positiveInteger, maximum: 86_400, description: "Duration of a window, instead of length." },
+            grace_seconds: {
+              ...positiveInteger,
+              minimum: 0,
+              maximum: 86_400,
+              description: "How long a window with seconds waits for delayed readings. Default: 5.",
+            },
             key: { ...expressionKey, description: "The device to which a reading belongs. Default: topic." },
             value: { ...expressionKey, description: "The reading. Default: payload." },
             stride: { ...positiveInteger, description: "Readings between two results. Default: 1." },
@@ -193,7 +200,7 @@ export const flowSchema: KeySchema = section("A flow.", {
       ...positiveInteger,
       type: ["integer", "null"],
       default: null,
-      description: "Consecutive dead letters that pause the flow. null: only those that suggest a configuration error.",
+      description: "Consecutive dead letters that pause the flow. null: no limit.",
     },
   }),
   paused: { type: "boolean", default: false, description: "Queue messages without writing them." },

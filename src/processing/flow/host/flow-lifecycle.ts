@@ -119,6 +119,7 @@ export class FlowLifecycle {
       retained: this.#dependencies.storage,
       hasWindows: this.#dependencies.sessions.has(windowsClientIdOf(name)),
       sendWindows: (records: readonly string[]) => this.#thread.post({ kind: "windows", flow: number, records }),
+      closeWindows: (time: number) => this.#thread.post({ kind: "closeWindows", flow: number, time }),
       hasBirths: this.#dependencies.sessions.has(birthsClientIdOf(name)),
       sendBirths: (records: readonly BirthRecord[]) => this.#thread.post({ kind: "births", flow: number, records }),
     };

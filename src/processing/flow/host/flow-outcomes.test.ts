@@ -93,6 +93,7 @@ describe("a flow with dead letters", () => {
     ["devices that lack the field", '{"state":"ON"}', three, undefined],
     ["devices that do not send JSON", "online", three, undefined],
     ["devices whose optional field the sink requires", '{"state":"ON"}', three, "payload.?temperature"],
+    ["several devices whose values the sink rejects", text, three, undefined],
     ["one device whose values the sink rejects", text, ["broken"], undefined],
   ] as const) {
     it(`keeps running for ${what}`, async () => {
@@ -103,22 +104,27 @@ describe("a flow with dead letters", () => {
     });
   }
 
-  it("pauses if the sink rejects the messages of several devices", async () => {
-    await using setup = new Setup();
-    await setup.publish(1, reading);
-    assert.equal((await setup.publish(300, text, three)).state, "paused");
-  });
-
-  it("pauses if every message of its only topic fails", async () => {
+  it("keeps running if every message of a new flow fails", async () => {
     await using setup = new Setup({ from: ["zigbee2mqtt/lamp"] }, "payload.typo");
-    assert.equal((await setup.publish(300, reading)).state, "paused");
+    const { state, deadLetters } = await setup.publish(300, reading);
+    assert.deepEqual([state, deadLetters], ["running", 300]);
   });
 
-  it("pauses before its dead-letter queue is full if it has never written a message", async () => {
-    await using setup = new Setup({ batch: { ...defaults.batch, messages: 1000 } }, "payload.typo");
-    const { state, dropped } = await setup.publish(5000, reading, three);
-    assert.deepEqual([state, dropped], ["paused", 0]);
-  });
+  for (const [where, mistyped, unrelated] of [
+    ["payload.celsius > 80", ['{"celsius":"95.5"}', '{"celsius":[95]}'], ["online", "5", "{}", '{"celsius":null}']],
+    ["double(payload.celsius) > 80", ['{"celsius":"95,5"}'], ['"online"', '{"celsius":null}']],
+    ["payload > 80", ['"95.5"'], ['"online"', '{"version":"1.2"}', "null"]],
+  ] as const) {
+    it(`keeps the readings of a wrong type for ${where}, but no unrelated payloads`, async () => {
+      await using setup = new Setup({ steps: [{ where }] });
+      for (const payload of [...unrelated, ...mistyped]) await setup.publish(1, payload);
+      const letters = await setup.flow.deadLetters.list(10);
+      assert.deepEqual(
+        letters.map(({ payload }) => String(payload)),
+        mistyped,
+      );
+    });
+  }
 
   it("drops nothing beyond 10,000 dead letters, and pauses when they reach the limit of its queue", async () => {
     const limits = { batch: { ...defaults.batch, messages: 1000 }, queue: { ...defaults.queue, messages: 10_200 } };
@@ -158,13 +164,13 @@ describe("the counters of a flow", () => {
   it("separate unparsable from filtered messages, and keep one sample for each of ten topics", async () => {
     await using setup = new Setup({ steps: [{ where: "payload.temperature > 30" }] });
     await setup.publish(20, "offline", Array.from("abcdefghijklmnopqrst"));
-    await setup.publish(100, text, ["busy"]);
+    await setup.publish(100, '{"temperature":null}', ["busy"]);
     await setup.publish(1, reading);
     const { filtered, unparsable, unparsableSamples: samples } = await setup.publish(1, '{"state":"ON"}');
     assert.deepEqual([filtered, unparsable, samples.length], [2, 120, 10]);
     assert.deepEqual(
       samples.slice(-2).map(({ topic, payload }) => `${topic} ${payload}`),
-      ["zigbee2mqtt/t offline", `zigbee2mqtt/busy ${text}`],
+      ["zigbee2mqtt/t offline", 'zigbee2mqtt/busy {"temperature":null}'],
     );
     assert.equal(samples[0]?.reason, "the payload is not JSON");
   });

@@ -20,7 +20,7 @@ export interface FlowStatus {
   readonly errorDetail?: string;
   readonly written: number;
   readonly filtered: number;
-  /** Messages that a `where` step could not evaluate. They are not included in `filtered`. */
+  /** Messages that a `where` or `window` step could not use. They are not included in `filtered`. */
   readonly unparsable: number;
   /** The latest unparsable message of up to ten topics, oldest first. */
   readonly unparsableSamples: readonly UnparsableSample[];
@@ -51,6 +51,10 @@ export interface FlowStatus {
   readonly orphanedMessages?: number;
   /** Messages in the flow's streams that it has not read yet. Absent if `from` names no stream. */
   readonly streamLag?: number;
+  /** Readings that were too late for their window. Their messages count as filtered. Absent without a window. */
+  readonly late?: number;
+  /** An estimate of the `max_bytes` that the windows need. Absent unless windows have recently been evicted. */
+  readonly neededWindowBytes?: number;
 }
 
 /** Queue usage at which the almost-full alarm is raised, and below which it is cleared. */

@@ -30,10 +30,11 @@ import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable } from "../steps/unparsable.ts";
 import { MessageSkips, type SkipResult } from "./message-skips.ts";
-import { isOutOfRoom, PausePolicy } from "./pause-policy.ts";
+import { hasFailedTooOften, isOutOfRoom } from "./pause-policy.ts";
 import { passFlow } from "../sinks/hops.ts";
 import { overlapOf } from "../sinks/mod.ts";
 import type { WaitingFlow } from "./deadlock.ts";
+import { WindowTimer } from "./window-timer.ts";
 import { withArrival } from "./with-arrival.ts";
 import { type FlowStatus, isAlmostFull } from "./flow-status.ts";
 import { type FlowTap, problemsOf, traceBatch } from "./flow-tap.ts";
@@ -44,6 +45,8 @@ export interface FlowDependencies extends WindowDependencies {
   readonly openClient: (options: LocalClientOptions) => LocalClient;
   /** Transfers a batch to the flow thread. */
   readonly send: (bytes: Uint8Array<ArrayBuffer>) => void;
+  /** Has the flow thread close the time windows that are due. It responds as to a batch. */
+  readonly closeWindows?: (time: number) => void;
   /** Transfers the stored Sparkplug births to the flow thread. */
   readonly sendBirths?: (records: readonly BirthRecord[]) => void;
   /** True if this flow has ever stored Sparkplug births. */
@@ -97,6 +100,8 @@ export class Flow implements WaitingFlow {
   readonly #rejected: RejectedMessages;
   readonly #births: StoredBirths | null;
   readonly #windows: StoredWindows | null;
+  /** Null without a time window. */
+  readonly #windowTimer: WindowTimer | null;
   /** Null if `from` cannot name a stream. */
   readonly #sources: StreamSources | null;
   #isLoadingBirths = false;
@@ -123,7 +128,8 @@ export class Flow implements WaitingFlow {
   #filtered = 0;
   #errors = 0;
   #unparsable = noUnparsable;
-  readonly #pausePolicy: PausePolicy;
+  /** Dead letters since the last written message. */
+  #consecutiveDead = 0;
   /** Called when the flow thread has completed all batches, or cannot write at the moment. */
   #onIdle: () => void = () => {};
 
@@ -131,7 +137,6 @@ export class Flow implements WaitingFlow {
     this.definition = definition;
     this.#dependencies = dependencies;
     this.#isPaused = definition.paused;
-    this.#pausePolicy = new PausePolicy(definition);
     this.skips = new MessageSkips(dependencies.clock, (request) => dependencies.skip?.(request));
     this.held = new HeldTopics({
       batch: definition.batch,
@@ -162,13 +167,15 @@ export class Flow implements WaitingFlow {
       flow: name,
       client: this.#client,
       deadLetters: this.#deadLetters,
-      pausePolicy: this.#pausePolicy,
       clock,
       logger,
     });
     this.#births = this.#openBirths();
     this.#windows = StoredWindows.open(definition, dependencies, () => this.#advance());
     this.#sources = this.#subscribe();
+    this.#windowTimer = definition.steps.some(({ window }) => window?.seconds !== undefined)
+      ? new WindowTimer({ ...dependencies, client: this.#client, sources: this.#sources, onDue: () => this.#advance() })
+      : null;
   }
 
   #subscribe(): StreamSources | null {
@@ -225,6 +232,7 @@ export class Flow implements WaitingFlow {
       written: this.#written,
       filtered: this.#filtered,
       ...this.#unparsable,
+      ...this.#windows?.read(),
       dead: this.#rejected.stored,
       expired,
       dropped: dropped + (this.#sources?.lost ?? 0),
@@ -263,13 +271,13 @@ export class Flow implements WaitingFlow {
     if (result.windows !== undefined) this.#windows?.store(result.windows);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
     // queues.
-    this.#acknowledge(
-      result.held ?? [],
-      written + filtered + unparsable + expired.length + new Set([...dead, ...deferred].map(({ index }) => index)).size,
-    );
-    if (written > 0) this.#pausePolicy.onWritten();
-    else if (result.isPartlyWritten === true) this.#pausePolicy.onPartlyWritten();
-    if (dead.length > 0 && this.#pausePolicy.shouldPause) this.#pauseOnError(deadSummary, dead.at(-1));
+    const rejected = new Set([...dead, ...deferred].map(({ index }) => index)).size;
+    const finished = written + filtered + unparsable + expired.length + rejected;
+    this.#acknowledge(result.held ?? [], finished);
+    if (result.windows !== undefined) this.#windowTimer?.onBatch(finished, result.windows);
+    if (written > 0) this.#consecutiveDead = 0;
+    if (dead.length > 0 && hasFailedTooOften(this.definition, this.#consecutiveDead))
+      this.#pauseOnError(deadSummary, dead.at(-1));
     this.#advance();
     this.#sources?.wake();
     if (this.#sent === 0) this.#onIdle();
@@ -358,7 +366,7 @@ export class Flow implements WaitingFlow {
     this.#isPaused = false;
     this.#pauseReason = "";
     this.#pausedBy = undefined;
-    this.#pausePolicy.reset();
+    this.#consecutiveDead = 0;
     if (this.#update.state !== "running") this.#dependencies.tryNow();
     this.held.retryNow();
     this.#advance();
@@ -472,6 +480,7 @@ export class Flow implements WaitingFlow {
     this.#deadLetters.close();
     this.#births?.close();
     this.#windows?.close();
+    this.#windowTimer?.close();
     this.#sources?.close();
     this.#client.close();
   }
@@ -523,6 +532,13 @@ export class Flow implements WaitingFlow {
       // A suspect is alone in the flow thread, so that a crash cannot be the fault of its neighbors.
       if (this.#sent > 0 && (this.#treatment !== "normal" || (this.#ready[0]?.treatment ?? "normal") !== "normal"))
         return;
+      const time = this.#windowTimer?.take() ?? null;
+      if (time !== null) {
+        this.#sent++;
+        this.#treatment = "normal";
+        void this.#whenCommitted(() => this.#dependencies.closeWindows?.(time));
+        continue;
+      }
       let next = this.#ready.shift();
       if (next === undefined && this.#isDue && this.#sent < this.#writesMax && this.#batch.messages > 0) {
         next = { bytes: this.#batch.take(), treatment: "normal" };
@@ -531,9 +547,10 @@ export class Flow implements WaitingFlow {
       if (next === undefined) return;
       this.#sent++;
       this.#treatment = next.treatment;
+      const { bytes } = next;
       if (next.treatment === "poison") void this.#rejectPoison();
-      else if (this.#sources === null) this.#dependencies.send(next.bytes);
-      else void this.#sendWhenCommitted(this.#sources, next.bytes);
+      else if (this.#sources === null && this.#windowTimer === null) this.#dependencies.send(bytes);
+      else void this.#whenCommitted(() => this.#dependencies.send(bytes));
     }
   }
 
@@ -552,10 +569,10 @@ export class Flow implements WaitingFlow {
     else if (oldest !== null) suspects?.onCompleted(this.definition.name, wallTimeOf(oldest.receivedAt));
   }
 
-  async #sendWhenCommitted(sources: StreamSources, batch: Buffer<ArrayBuffer>): Promise<void> {
-    await sources.committed();
+  async #whenCommitted(send: () => void): Promise<void> {
+    await Promise.all([this.#sources?.committed(), this.#windowTimer?.committed]);
     // The flow may have closed in the meantime.
-    if (this.#sent > 0) this.#dependencies.send(batch);
+    if (this.#sent > 0) send();
   }
 
   #moveToDeadLetters(
@@ -563,6 +580,7 @@ export class Flow implements WaitingFlow {
     summary: string,
     messageAt: (index: number) => QueuedMessage | undefined,
   ): void {
+    this.#consecutiveDead += dead.length;
     const stored = this.#rejected.store(dead, summary, messageAt);
     if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters)) return;
     this.pause("too many dead letters; retry or delete them, and resume the flow");

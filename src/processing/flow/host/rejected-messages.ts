@@ -4,14 +4,12 @@ import { type DeadLetters, syntheticSubscription } from "./dead-letters.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
 import type { QueuedMessage } from "./held-topics.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
-import type { PausePolicy } from "./pause-policy.ts";
 
 /** Dependencies of {@link RejectedMessages}. */
 export interface RejectionDependencies {
   readonly flow: string;
   readonly client: LocalClient;
   readonly deadLetters: DeadLetters;
-  readonly pausePolicy: PausePolicy;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -82,14 +80,13 @@ export class RejectedMessages {
 
   /** Returns false if the dead-letter queue had no room for the message, or for one of its parts. */
   #addDeadLetters(dead: DeadMessage, queued: QueuedMessage | undefined): boolean {
-    const { deadLetters, pausePolicy } = this.#dependencies;
+    const { deadLetters } = this.#dependencies;
     const { reason, parts } = dead;
     if (queued === undefined) return true;
     const { publication, retry } = unwrap(queued.publication) ?? {
       ...queued,
       retry: { id: queued.number, modules: 0 },
     };
-    pausePolicy.onDead(publication, dead);
     for (const part of parts ?? [{ retry, reason }]) {
       if (!deadLetters.hasRoomFor(publication)) {
         deadLetters.drop(publication);

@@ -2,7 +2,8 @@ import type { Clock } from "../../../foundation/base/mod.ts";
 import type { LocalClient, LocalClientOptions } from "../../../mqtt/session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
-import type { WindowChanges } from "../steps/window-table.ts";
+import type { WindowOutcome } from "../windows/window-step.ts";
+import type { FlowStatus } from "./flow-status.ts";
 import { appendRecord, birthsClientIdOf } from "./stored-births.ts";
 
 /** The client identifier of the session that stores the windows of a flow. Earlier releases reserve it too. */
@@ -14,6 +15,9 @@ export function windowsClientIdOf(flow: string): string {
 export function stateClientIdsOf(flow: string): readonly string[] {
   return [birthsClientIdOf(flow), windowsClientIdOf(flow)];
 }
+
+/** Evictions are reported for this long, because the devices of a fleet may send rarely. */
+const shortageMilliseconds = 15 * 60_000;
 
 /** Dependencies of {@link StoredWindows}. */
 export interface WindowDependencies {
@@ -37,6 +41,8 @@ export class StoredWindows {
   #loading: string[] | null;
   /** Obsolete records that the session has not delivered yet. Replaying them is harmless. */
   #obsolete = 0;
+  #late = 0;
+  #shortage = { bytes: 0, until: -Infinity };
 
   private constructor(flow: string, dependencies: WindowDependencies, onLoaded: () => void) {
     this.#dependencies = dependencies;
@@ -71,13 +77,24 @@ export class StoredWindows {
     return this.#loading !== null;
   }
 
+  read(): Pick<FlowStatus, "late" | "neededWindowBytes"> {
+    const { bytes, until } = this.#shortage;
+    return { late: this.#late, ...(this.#dependencies.clock.now() < until && { neededWindowBytes: bytes }) };
+  }
+
   /** The caller must acknowledge the batch that caused the changes in the same turn. */
-  store({ appended, dropped }: WindowChanges): void {
+  store({ appended, dropped, late, bytesNeeded }: WindowOutcome): void {
+    const now = this.#dependencies.clock.now();
+    this.#late += late;
+    if (bytesNeeded > 0) this.#shortage = { bytes: bytesNeeded, until: now + shortageMilliseconds };
     const count = Math.min(this.#obsolete + dropped, this.#client.taken);
     this.#obsolete += dropped - count;
     this.#client.acknowledge(count);
-    for (const record of appended)
-      appendRecord(this.#client.session, record, this.#dependencies.clock.now(), "windows");
+    if (appended.length === 0) return;
+    // If a crash loses the records, it loses the acknowledgements too, and the readings enter again.
+    this.#client.recordLazily(() => {
+      for (const record of appended) appendRecord(this.#client.session, record, now, "windows");
+    });
   }
 
   close(): void {

@@ -116,6 +116,12 @@ export class StreamSources {
     );
   }
 
+  /** Returns a test for whether the messages that are now in the streams have been read. */
+  markEnd(): () => boolean {
+    const ends = this.#readers.map((reader) => ({ reader, end: reader.options.stream.status.next }));
+    return () => ends.every(({ reader, end }) => reader.offset >= end || !this.#readers.includes(reader));
+  }
+
   /** Messages that retention deleted before they were read. */
   get lost(): number {
     return this.#readers.reduce((sum, { lost }) => sum + lost, this.#lostByClosed);

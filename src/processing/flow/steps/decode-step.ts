@@ -235,7 +235,7 @@ export class DecodeStep {
         }
       } catch (error) {
         if (!(error instanceof Error) || attachedSummary(error) === null) throw error;
-        fail({ message, reason: error.message, lacksField: true });
+        fail({ message, reason: error.message });
       }
       if (problems.length > 0) this.#onProblems(queued, problems);
     }
@@ -263,12 +263,12 @@ export class DecodeStep {
     if (retried === undefined) {
       const checkpoint = { modules: 0, id, publication: queued.publication, inputId: id };
       const letter = message.withSource({ ...whole, checkpoint, retried: [{ id, path: [lostMetricsIndex] }] });
-      fail({ message: letter, reason, lacksField: true });
+      fail({ message: letter, reason });
       return [message];
     }
     // If the birth has been forgotten since, the indexes of the rejected parts may now mean other metrics.
     if (!isForLostMetrics && this.#hasBirth(queued)) return [message];
-    fail({ message, reason, lacksField: true });
+    fail({ message, reason });
     return [];
   }
 

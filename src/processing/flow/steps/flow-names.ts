@@ -13,14 +13,14 @@ export function unavailableNames({ hasSource }: { readonly hasSource: boolean })
 /** All variables that the steps of a valid flow define. */
 export function namesDefinedBy(steps: readonly StepDefinition[]): string[] {
   return steps.flatMap(({ select, for_each, as, model, window }) => {
-    if (window !== undefined) return ["window"];
+    if (window !== undefined) return window.seconds === undefined ? ["window"] : ["window", "key"];
     if (for_each !== undefined) return new ElementNames(as).all;
     return model === undefined ? Object.keys(select ?? {}) : outputVariables;
   });
 }
 
-function replacesNames({ decode, select, module, wasm }: StepDefinition): boolean {
-  return decode !== undefined || select !== undefined || module !== undefined || wasm !== undefined;
+function replacesNames({ decode, select, module, wasm, window }: StepDefinition): boolean {
+  return (decode ?? select ?? module ?? wasm ?? window?.seconds) !== undefined;
 }
 
 /** The `select` whose keys are names in the target: the last one, unless a module follows it. */

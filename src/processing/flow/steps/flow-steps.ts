@@ -12,13 +12,13 @@ import {
   Expressions,
   isTooManyValues,
   type MessageNames,
+  nodesOf,
   outputVariables,
   plainValue,
   presentValue,
   type ShadowStats,
   TimeReader,
   UnknownUserName,
-  UnreadablePayload,
   ValueLimit,
 } from "../../rules/mod.ts";
 import type { BatchMessage } from "../batch.ts";
@@ -33,9 +33,9 @@ import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
 import { problemsOf, type StepFailure } from "./module-results.ts";
 import type { ModuleDependencies } from "./step-module.ts";
 import { StepMessage, StepRow } from "./step-message.ts";
-import { isMissingKey, problemIn, type Unparsable } from "./unparsable.ts";
-import { WindowStep } from "./window-step.ts";
-import { type WindowChanges, WindowTable } from "./window-table.ts";
+import { isMissingKey, isMistyped, problemIn, type Unparsable } from "./unparsable.ts";
+import { type WindowOutcome, type WindowRejections, WindowStep, withClosedWindow } from "../windows/window-step.ts";
+import { WindowTable } from "../windows/window-table.ts";
 
 type Fields = readonly (readonly [name: string, value: Expression])[];
 
@@ -48,7 +48,8 @@ type Step = { readonly place: string } & (
   | { readonly kind: "for_each"; readonly list: Expression; readonly names: ElementNames; readonly partsMax: number }
   | { readonly kind: "window"; readonly window: WindowStep }
   | { readonly kind: "model"; readonly model: ModelStep }
-  // `position` counts the modules of the flow, starting at 1.
+  // `position` counts the modules and time windows of the flow, starting at 1.
+  | { readonly kind: "closed_window"; readonly position: number }
   | { readonly kind: "module"; readonly module: ModuleHost; readonly position: number }
 );
 
@@ -58,7 +59,7 @@ interface BatchRun {
   readonly beginWork: BeginWork | undefined;
   /** Number of additional messages that have been derived from each message, by batch index. */
   readonly made: Map<number, number>;
-  /** Retried dead letters, by the number of modules that they have passed. */
+  /** Retried dead letters and closed windows, by the position after which they enter. */
   readonly entering: Map<number, StepMessage[]>;
   /** Messages that wait before a step, or before the expressions of the sink, innermost step last. */
   readonly deferred: { readonly step: number; readonly messages: readonly StepMessage[] }[];
@@ -79,15 +80,13 @@ const absent = Symbol("absent");
 class Failure {
   /** It may quote the payload. */
   readonly reason: string;
-  readonly lacksField: boolean;
 
   constructor(name: string, expression: Expression, error: unknown) {
     this.reason = `${name}: ${expression.text}: ${problemIn(error)}`;
-    this.lacksField = isMissingKey(error) || error instanceof UnreadablePayload || isTooManyValues(error);
   }
 
   of(message: StepMessage): StepFailure {
-    return { message, reason: this.reason, lacksField: this.lacksField };
+    return { message, reason: this.reason };
   }
 }
 
@@ -114,6 +113,8 @@ export interface StepsOptions {
   readonly states: StepStates;
   /** Absent in a dry run. */
   readonly live?: LiveDecoding;
+  /** False for a flow without a queue. Default: true. */
+  readonly hasDeadLetters?: boolean;
   /** The `max_values` of the flow. Absent: the default. */
   readonly valuesMax?: number | undefined;
   /** Called with the output of each step. */
@@ -129,6 +130,7 @@ export class FlowSteps {
   readonly #onStep: StepsOptions["onStep"];
   readonly #limit: ValueLimit;
   readonly #windows: WindowTable;
+  readonly #hasDeadLetters: boolean;
 
   /**
    * @param values the sink's expressions, by name
@@ -145,13 +147,20 @@ export class FlowSteps {
     const unavailable = unavailableNames(origin);
     const limit = new ValueLimit(options?.valuesMax);
     this.#limit = limit;
-    this.#windows = new WindowTable(options?.dependencies.logger ?? silentLogger);
+    this.#hasDeadLetters = options?.hasDeadLetters ?? true;
+    const logger = options?.dependencies.logger ?? silentLogger;
+    this.#windows = new WindowTable(logger);
+    const startedAt = options?.live === undefined ? -Infinity : options.dependencies.clock.wallTime();
     let expressions = new Expressions({ unavailable, limit });
     /** The step whose outputs are variables. */
     let model: ModelStep | null = null;
+    /** The step that has defined the variable `window`. */
+    let windowed: { readonly step: WindowStep; readonly replacesPayload: boolean } | null = null;
     const compile = (place: string, text: ExpressionText, type?: "bool"): Expression => {
       const expression = located(place, () => expressions.compile(String(text), type));
       model?.readers.push([place, expression]);
+      windowed?.step.check.addReader(expression);
+      if (windowed?.replacesPayload === true) located(place, () => checkAfterTimeWindow(expression));
       return expression;
     };
     const compileAll = (place: string, texts: Readonly<Record<string, ExpressionText>>): Fields =>
@@ -164,9 +173,10 @@ export class FlowSteps {
     let kept: readonly string[] = [];
     const define = (...variables: readonly string[]): void => {
       names = [...new Set(variables)];
+      if (!names.includes("window")) windowed = null;
       expressions = new Expressions({ names, unavailable, limit });
     };
-    this.#steps = steps.map((step, index): Step => {
+    this.#steps = steps.flatMap((step, index): Step | Step[] => {
       if (step.where !== undefined) {
         const place = `steps.${index}.where`;
         return { place, kind: "where", condition: compile(place, step.where, "bool") };
@@ -183,10 +193,7 @@ export class FlowSteps {
       }
       if (step.for_each !== undefined) {
         const place = `steps.${index}.for_each`;
-        const list = compile(place, step.for_each);
-        if (!/^(?:dyn|list|map|optional)/.test(list.type)) {
-          throw new TypeError(`${place}: expected an expression that returns a list or a map, got ${list.type}`);
-        }
+        const list = checkedList(place, compile(place, step.for_each));
         const added = located(`steps.${index}.as`, () => new ElementNames(step.as));
         kept = [...kept, ...added.all];
         define(...names, ...added.all);
@@ -204,9 +211,25 @@ export class FlowSteps {
       }
       if (step.window !== undefined) {
         const place = `steps.${index}.window`;
-        const window = new WindowStep(step.window, this.#windows, (key, text) => compile(`${place}.${key}`, text));
-        define(...names, "window");
-        return { place, kind: "window", window };
+        const window = new WindowStep(step.window, {
+          table: this.#windows,
+          logger,
+          startedAt,
+          followsDevice: kept.includes("at"),
+          position: position + 1,
+          compile: (key, text) => compile(`${place}.${key}`, text),
+        });
+        windowed = { step: window, replacesPayload: step.window.seconds !== undefined };
+        if (!windowed.replacesPayload) {
+          define(...names, "window");
+          return { place, kind: "window", window };
+        }
+        [kept, model] = [["at", "key"], null];
+        define(...kept, "window");
+        return [
+          { place, kind: "window", window },
+          { place, kind: "closed_window", position: ++position },
+        ];
       }
       if (step.model !== undefined) {
         const [place, { input = "" }] = [`steps.${index}.input`, step];
@@ -216,6 +239,7 @@ export class FlowSteps {
           { input: compiled, earlier: steps.slice(0, index) },
           dependenciesOf(options, index),
         );
+        windowed?.step.check.models.push(model);
         define(...names, ...outputVariables);
         return { place: `steps.${index}.model`, kind: "model", model };
       }
@@ -232,7 +256,7 @@ export class FlowSteps {
       }
       const place = `steps.${index}.select`;
       const fields = compileAll(place, step.select);
-      model = null;
+      [model, windowed] = [null, null];
       define(...kept, ...fields.map(([name]) => name));
       return { place, kind: "select", fields };
     });
@@ -245,7 +269,7 @@ export class FlowSteps {
    * @throws Error if a module cannot be loaded, for example because its file is missing
    */
   async run(batch: readonly BatchMessage[], beginWork?: BeginWork): Promise<StepsResult> {
-    const modules = this.#modules();
+    const positions = this.#steps.filter((step) => "position" in step).length;
     // Only opening can throw. The caller then repeats the run, so no module may have seen the batch by then.
     for (const step of this.#steps) if (step.kind === "decode") step.decode.open(this.#limit);
     for (const module of this.#withFiles()) await module.open();
@@ -255,7 +279,7 @@ export class FlowSteps {
       .map((message, place) => stepMessageOf(message, place, this.#limit))
       .filter(({ publication }) => publication.publisherId !== birthsPublisher);
     // A retried dead letter enters after the last module that it has passed.
-    const entering = Map.groupBy(messages, ({ source }) => Math.min(source.checkpoint?.modules ?? 0, modules.length));
+    const entering = Map.groupBy(messages, ({ source }) => Math.min(source.checkpoint?.modules ?? 0, positions));
     const first = entering.get(0) ?? [];
     // A message keeps its parsed payload, so nothing may refer to it after its slice.
     entering.delete(0);
@@ -273,13 +297,21 @@ export class FlowSteps {
     let messages = input;
     for (const [index, step] of this.#steps.entries()) {
       if (index < start) continue;
+      if (step.kind === "closed_window") {
+        messages = merged([...messages], entering.get(step.position));
+        entering.delete(step.position);
+      }
       const [given, fail] = [messages, failIn(step.place)];
+      const skip = (message: StepMessage, error: unknown): void =>
+        void unparsable.push({ message, step: step.place, error });
+      const rejections = { fail, skip, hasDeadLetters: this.#hasDeadLetters };
       const mapSlice = (apply: (message: StepMessage) => StepMessage | null): StepMessage[] =>
         Array.from(this.#sliceOf(given, index, run), apply).filter((message) => message !== null);
-      if (step.kind === "where") messages = mapSlice((one) => (isTrue(step, one, unparsable, fail) ? one : null));
+      if (step.kind === "where") messages = mapSlice((one) => (isTrue(step.condition, one, rejections) ? one : null));
       else if (step.kind === "select") messages = mapSlice((one) => selected(step.fields, one, fail));
       else if (step.kind === "time") messages = mapSlice((one) => timed(step, one, fail));
-      else if (step.kind === "window") messages = mapSlice((one) => step.window.run(one, fail));
+      else if (step.kind === "window") messages = mapSlice((one) => step.window.run(one, rejections));
+      else if (step.kind === "closed_window") messages = mapSlice((one) => withClosedWindow(one, fail));
       else if (step.kind === "model") messages = await step.model.run(this.#sliceOf(given, index, run), fail);
       else if (step.kind === "decode") {
         // Births must be applied in order, so the step does not see the messages that an earlier step has deferred.
@@ -368,10 +400,13 @@ export class FlowSteps {
     this.#windows.restore(records);
   }
 
-  /** Call at the end of each batch. Returns null if no window has changed. */
-  takeWindowChanges(): WindowChanges | null {
-    for (const step of this.#steps) if (step.kind === "window") step.window.advanceTo(Infinity);
-    return this.#windows.takeChanges();
+  /**
+   * Call at the end of each batch. Returns null if the flow has no windows.
+   * @param time closes the time windows that are due by then, in milliseconds since 1970
+   */
+  takeWindowChanges(time?: number): WindowOutcome | null {
+    const steps = this.#steps.flatMap((step) => (step.kind === "window" ? [step.window] : []));
+    return steps.length === 0 ? null : WindowStep.endBatch(this.#windows, steps, time);
   }
 
   /** True if there is a module or a similar step, in which case {@link run} may be slow or fail. */
@@ -412,7 +447,7 @@ export class FlowSteps {
 
   /** Null if the step with this index is not a model. */
   modelAt(index: number): ModelStep | null {
-    const step = this.#steps[index];
+    const step = this.#steps.find(({ place }) => place === `steps.${index}.model`);
     return step?.kind === "model" ? step.model : null;
   }
 
@@ -431,6 +466,20 @@ function located<Result>(place: string, run: () => Result): Result {
     return run();
   } catch (error) {
     throw new TypeError(`${place}: ${errorDetail(error)}`, { cause: error });
+  }
+}
+
+/** @throws TypeError if `for_each` cannot split the result of the expression */
+function checkedList(place: string, list: Expression): Expression {
+  if (/^(?:dyn|list|map|optional)/.test(list.type)) return list;
+  throw new TypeError(`${place}: expected an expression that returns a list or a map, got ${list.type}`);
+}
+
+/** @throws TypeError if an expression reads a field of a reading, which would fail for every window */
+function checkAfterTimeWindow({ syntax }: Expression): void {
+  for (const { op, args } of nodesOf(syntax)) {
+    if ((op !== "." && op !== ".?") || args[0].args !== "payload" || ["key", "window"].includes(args[1])) continue;
+    throw new TypeError("a window with seconds replaces the payload; use key, window, at, topic or levels");
   }
 }
 
@@ -494,20 +543,21 @@ function slicesOf(parts: readonly StepMessage[]): (readonly StepMessage[])[] {
 
 /** A missing key counts as false: it is how a condition selects one kind of device. Other errors are recorded. */
 function isTrue(
-  { condition, place }: Extract<Step, { kind: "where" }>,
+  condition: Expression,
   message: StepMessage,
-  failed: Unparsable[],
-  fail: (failure: StepFailure) => void,
+  { fail, skip, hasDeadLetters }: WindowRejections & { readonly hasDeadLetters: boolean },
 ): boolean {
   try {
     const result = condition.evaluate(message.names);
     if (typeof result === "boolean") return result;
     throw withSummary(new TypeError("the condition is neither true nor false"));
   } catch (error) {
+    if (isMissingKey(error)) return false;
     // The condition might accept the message, so it is kept as a dead letter.
     if (error instanceof UnknownUserName) fail({ message, reason: error.message });
-    else if (isTooManyValues(error)) fail(new Failure("where", condition, error).of(message));
-    else if (!isMissingKey(error)) failed.push({ message, step: place, error });
+    else if (isTooManyValues(error) || (hasDeadLetters && isMistyped(condition, message, error)))
+      fail(new Failure("where", condition, error).of(message));
+    else skip(message, error);
     return false;
   }
 }

@@ -24,10 +24,12 @@ import { type BirthRecord, type NamesOrigin, plainValue, unknownUserName } from 
 import { Publication } from "../../../storage/store/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { readFlowFile, thisBroker } from "../definition/flow-files.ts";
+import { hasQueue } from "../definition/has-queue.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
 import { FlowSteps } from "./flow-steps.ts";
 import { propertiesOf, type StepMessage, StepRow } from "./step-message.ts";
 import { problemIn } from "./unparsable.ts";
+import { messageOfWindow } from "../windows/closed-window.ts";
 import { expressionsOf } from "../sinks/mod.ts";
 
 /** An input message for a dry run of a flow. */
@@ -92,8 +94,11 @@ export class FlowTrial {
     this.#steps = new FlowSteps(definition.steps, expressionsOf(definition.connection.system, definition.target), {
       dependencies: { directory, clock: systemClock, logger },
       states: {},
+      hasDeadLetters: hasQueue(definition),
       valuesMax: definition.max_values,
       onStep: (name, messages) => {
+        // A time window that has closed continues after its step.
+        if (this.#stepOutputs.at(-1)?.payloads.length === 0 && messages.length > 0) this.#stepOutputs.pop();
         if (this.#stepOutputs.at(-1)?.payloads.length !== 0)
           this.#stepOutputs.push({ name, payloads: messages.map(payloadText) });
       },
@@ -124,7 +129,11 @@ export class FlowTrial {
     const publication = publicationOf(input);
     const slices = [await this.#steps.run([{ number: ++this.#count, publication }])];
     // The array grows while it is iterated.
-    for (const { next } of slices) if (next !== null) slices.push(await next());
+    for (const { next } of slices) {
+      const closed = next === null ? (this.#steps.takeWindowChanges(input.at)?.closed ?? []) : [];
+      const batch = closed.map((window) => Object.assign(messageOfWindow(window, input.at), { number: ++this.#count }));
+      if (next !== null || batch.length > 0) slices.push(await (next?.() ?? this.#steps.run(batch)));
+    }
     const failures = slices.flatMap((slice) => slice.failures);
     const unparsable = slices.flatMap((slice) => slice.unparsable);
     for (const { step, error } of unparsable.slice(0, shownProblemsMax)) {

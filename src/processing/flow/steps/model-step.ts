@@ -7,16 +7,16 @@ import {
   modelDefaults,
   type ModelExpressions,
   type ModelOptions,
-  NaNResult,
+  inputErrorOf,
+  type MessageNames,
   StepScorer,
-  UnreadablePayload,
 } from "../../rules/mod.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
 import type { StepFailure } from "./module-results.ts";
 import { ShadowModel } from "./shadow-model.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
-import { isMissingKey, problemIn } from "./unparsable.ts";
+import { problemIn } from "./unparsable.ts";
 
 /** A flow step that runs an ONNX model. Unlike a module, it has no state, and it only adds variables to a message. */
 export class ModelStep {
@@ -50,6 +50,16 @@ export class ModelStep {
 
   get completedCalls(): number {
     return this.#completedCalls;
+  }
+
+  /** SHA-256 of the active version; empty before the step is opened. */
+  get digest(): string {
+    return this.#scorer?.model.digest ?? "";
+  }
+
+  /** Returns why the types or the shape of this window do not fit the model, or null. */
+  errorForWindow(names: MessageNames): Error | null {
+    return this.#scorer && inputErrorOf(this.expressions, names, this.#scorer.model.signature);
   }
 
   /** The options of the active model or of its shadow. */
@@ -87,8 +97,7 @@ export class ModelStep {
     this.#shadow?.offer(scored);
     const passed: StepMessage[] = [];
     for (const { message, score } of scored) {
-      if (score instanceof Error)
-        fail({ message, reason: `model: ${problemIn(score)}`, lacksField: lacksField(score) });
+      if (score instanceof Error) fail({ message, reason: `model: ${problemIn(score)}` });
       else passed.push(message.withVariables(score));
     }
     return passed;
@@ -112,8 +121,4 @@ export class ModelStep {
 function formOf({ window, select, for_each, decode, model, module, wasm }: StepDefinition): unknown[] {
   const options = [window?.length, window?.value, select, for_each, decode, model, module, wasm];
   return options.filter((option) => option !== undefined);
-}
-
-function lacksField(error: Error): boolean {
-  return isMissingKey(error) || error instanceof UnreadablePayload || error instanceof NaNResult;
 }

@@ -9,8 +9,6 @@ export interface StepFailure {
   readonly message: StepMessage;
   /** It may quote the payload. */
   readonly reason: string;
-  /** True if the payload lacks a key, or cannot be parsed or decoded. */
-  readonly lacksField?: boolean;
 }
 
 /** The results of one module for one batch. */

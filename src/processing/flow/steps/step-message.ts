@@ -329,9 +329,9 @@ export class StepMessage {
     return new StepMessage(this.source, this.id, withParts(this.#publication, { payload }));
   }
 
-  /** The same message with a selected payload, whose keys become variables. */
-  select(selected: Values): StepMessage {
-    const kept = this.#scope?.kept ?? null;
+  /** The same message with a selected payload, whose keys become variables. `lasting` outlasts a later `select`. */
+  select(selected: Values, lasting?: Values): StepMessage {
+    const kept = lasting === undefined ? (this.#scope?.kept ?? null) : { ...this.#scope?.kept, ...lasting };
     const variables = kept === null ? selected : { ...kept, ...selected };
     const body = { kind: "selected", value: selected } as const;
     return new StepMessage(this.source, this.id, this.#publication, { body, variables, kept });
@@ -415,7 +415,7 @@ export class StepRow implements Row {
 
   /** @param origin the batch message from which the row derives */
   constructor(message: StepMessage, values: Readonly<Record<string, unknown>>, origin?: BatchMessage) {
-    this.isRetry = origin?.retry !== undefined;
+    this.isRetry = origin?.retry !== undefined && origin.retry.isFirstAttempt !== true;
     this.id = message.id;
     this.results = values;
     this.values = driverValues(values);

@@ -19,8 +19,6 @@ export interface DeadMessage {
   readonly reason: string;
   /** If present, these become the dead letters, instead of the message itself. */
   readonly parts?: readonly DeadPart[];
-  /** True if the message only lacks a field or has another format, which is normal for some kinds of device. */
-  readonly lacksField?: boolean;
 }
 
 /** A rejected message or part. */
@@ -30,7 +28,6 @@ export interface Rejection {
   readonly reason: string;
   /** Replaces the reason in the log and for viewers. */
   readonly summary?: string | undefined;
-  readonly lacksField?: boolean | undefined;
 }
 
 /**
@@ -57,7 +54,7 @@ export function deadMessageOf(
   redact: (text: string) => string,
 ): DeadMessage {
   const reason = redact(rejections.at(-1)?.reason ?? "");
-  const dead = { index, reason, ...(rejections.every(({ lacksField }) => lacksField) && { lacksField: true }) };
+  const dead = { index, reason };
   const isWhole = ({ message: { source } }: Rejection): boolean =>
     source.checkpoint === undefined && source.path === undefined && source.windows === undefined;
   if (rejections.every(isWhole)) return dead;

@@ -19,7 +19,7 @@ import { isUnreachable, problemOf } from "../../sink/mod.ts";
 import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
-import type { WindowChanges } from "../steps/window-table.ts";
+import type { WindowOutcome } from "../windows/window-step.ts";
 import type { BeginWork } from "./batch-mark.ts";
 import { BlockingRows, type SkipOutcome, type WritePhase } from "./blocking-rows.ts";
 import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
@@ -45,7 +45,7 @@ export interface BatchResult extends Partial<UnparsableCount> {
   /** Changes of the Sparkplug births, which must be stored when the batch is acknowledged. */
   readonly births?: readonly BirthRecord[];
   /** Like `births`, for the windows. */
-  readonly windows?: WindowChanges;
+  readonly windows?: WindowOutcome;
   /** Present if no message counts as written, but the sink has stored parts of some. */
   readonly isPartlyWritten?: true;
 }
@@ -176,6 +176,19 @@ export class FlowWriter {
     return result;
   }
 
+  /** Closes the time windows that are due, after the earlier batches. @throws WriterClosed */
+  closeWindows(time: number): Promise<BatchResult> {
+    const result = this.#last.then(() => {
+      this.#closing.signal.throwIfAborted();
+      const windows = this.#options.steps.takeWindowChanges(time);
+      return { written: 0, filtered: 0, expired: [], dead: [], ...(windows !== null && { windows }) };
+    });
+    this.#last = result.catch(() => {
+      // The caller handles the error.
+    });
+    return result;
+  }
+
   /** Skips the current backoff, if any. */
   tryNow(): void {
     this.#wake();
@@ -247,9 +260,7 @@ export class FlowWriter {
             return;
           }
           if (isDeferred) return void deferrals.push({ ...why, row, message: row.input });
-          // A sink may reject the null of an optional field.
-          const lacksField = Object.values(row.values).includes(null);
-          rejections.push(withoutValues({ ...why, message: row.input, lacksField }));
+          rejections.push(withoutValues({ ...why, message: row.input }));
         },
       };
       const isWritten = pending !== null && (await this.#wasWrittenEarly(pending, outcome));

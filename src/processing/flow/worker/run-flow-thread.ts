@@ -18,7 +18,7 @@ import { FlowSteps } from "../steps/flow-steps.ts";
 import { type TriedMessage, tryFlow } from "../steps/flow-trial.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { BatchMarker } from "./batch-mark.ts";
-import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
+import { type BatchResult, FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
 import type { HeldRequest } from "./held-rows.ts";
 import { hasQueue } from "../definition/has-queue.ts";
 import { openSource } from "../sources/source-types.ts";
@@ -88,7 +88,10 @@ export function runFlowThread(
         thread.bridges.receive(message);
         return;
       case "batch":
-        thread.write(message.flow, message.bytes);
+        thread.write(message.flow, (writer) => writer.write(message.bytes));
+        return;
+      case "closeWindows":
+        thread.write(message.flow, (writer) => writer.closeWindows(message.time));
         return;
       case "births":
         thread.restoreBirths(message.flow, message.records);
@@ -213,6 +216,7 @@ class FlowThread {
       states,
       onShadow,
       live,
+      hasDeadLetters: hasQueue(definition),
       valuesMax: definition.max_values,
     });
     const open = (signal: AbortSignal): Promise<Driver> => {
@@ -236,10 +240,10 @@ class FlowThread {
     this.#flows.set(flow, { request, steps, writer, source });
   }
 
-  write(flow: number, bytes: Uint8Array): void {
+  write(flow: number, run: (writer: FlowWriter) => Promise<BatchResult>): void {
     const open = this.#flows.get(flow);
     if (open === undefined) return;
-    open.writer.write(bytes).then(
+    run(open.writer).then(
       (result) => this.#post({ kind: "done", flow, result }),
       (error: unknown) => {
         // Any other error is a bug. It crashes the thread, and all flows restart.

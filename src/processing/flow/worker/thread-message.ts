@@ -38,6 +38,8 @@ export type ToFlowThread =
   | { readonly kind: "births"; readonly flow: number; readonly records: readonly BirthRecord[] }
   /** The stored log of the flow's windows, before its first batch. */
   | { readonly kind: "windows"; readonly flow: number; readonly records: readonly string[] }
+  /** Like an empty batch, which closes the time windows that are due by `time`. */
+  | { readonly kind: "closeWindows"; readonly flow: number; readonly time: number }
   | { readonly kind: "tryNow"; readonly flow: number }
   | { readonly kind: "skip"; readonly flow: number; readonly request: number }
   | { readonly kind: "held"; readonly flow: number; readonly request: HeldRequest }

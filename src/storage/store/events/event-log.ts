@@ -107,6 +107,7 @@ export class EventLog {
   readonly live: LiveEntries = new LiveEntries();
   /** Number of events that may be written late, because losing one only causes a redelivery. */
   lazy = 0;
+  #isLazy = false;
   /** True if an acknowledgement may depend on the unsealed events, not counting {@link live} ones. */
   isReliedOn = false;
   /** True if the unsealed events must be fsynced promptly at every durability level. */
@@ -283,6 +284,7 @@ export class EventLog {
   queued(publication: Publication, kept: KeptMessage | null = null): number {
     this.numberOf(publication);
     const { entry } = this;
+    if (this.#isLazy) entry.awaited = false;
     if (entry.awaited) this.#issueTicket();
     if (entry.live && entry.awaited && encodesSafely(entry, publication)) {
       const live = this.live.add(kept ?? publication.keep(), this.lastBody, messageBytesMax(publication));
@@ -320,6 +322,17 @@ export class EventLog {
    */
   requireWrite(): void {
     if (this.live.size > 0) this.#wait();
+  }
+
+  /** Makes the entries that `record` queues lazy. They may replace live entries, so open tickets wait for a write. */
+  lazily(record: () => void): void {
+    this.requireWrite();
+    this.#isLazy = true;
+    try {
+      record();
+    } finally {
+      this.#isLazy = false;
+    }
   }
 
   /** Makes the next commit prompt if a lazy event with this handle is still unsealed. */

@@ -3,20 +3,34 @@ import { it } from "node:test";
 
 import { SeededRandom, silentLogger } from "../../../foundation/base/mod.ts";
 import { qualified } from "../../../foundation/protocol/mod.ts";
+import { SlidingWindows } from "./sliding-windows.ts";
 import { type WindowLimits, WindowTable } from "./window-table.ts";
 
 /** A table with one step, which continues `log`. */
-function open(limits: Partial<WindowLimits>, log: string[] = [], step = "a") {
+function open(limits: Partial<WindowLimits & { length: number; stride: number }>, log: string[] = [], step = "a") {
   const warnings: string[] = [];
   const table = new WindowTable({ ...silentLogger, warn: (text) => void warnings.push(text) });
-  table.addStep(step, { length: 2, stride: 1, bytesMax: Infinity, idleMillisecondsMax: Infinity, ...limits });
+  const windows = new SlidingWindows(table, step, {
+    idsMax: 0,
+    length: 2,
+    stride: 1,
+    bytesMax: Infinity,
+    idleMillisecondsMax: Infinity,
+    ...limits,
+  });
   table.restore(log);
   return {
     table,
+    step: windows.step,
     warnings,
-    enter: (key: string, value: number, at = 0) => table.enter(step, { key, value: String(value), id: null, at }),
+    enter(key: string, value: number, at = 0): string | null {
+      const reading = { key, value: String(value), digest: "", at, number: 0 };
+      table.find(windows.step, reading);
+      return windows.enter(reading);
+    },
     commit(): string[] {
-      const { appended = [], dropped = 0 } = table.takeChanges() ?? {};
+      const { appended, dropped } = table.takeChanges();
+      table.takeBytesNeeded();
       log.splice(0, dropped);
       log.push(...appended);
       return log;
@@ -73,10 +87,29 @@ it("a deleted tenant loses only its own windows", () => {
   const [windows, keys] = [open({}), [qualified("gone", "x"), qualified("kept", "x")]];
   for (const key of keys) windows.enter(key, 1);
   windows.commit();
-  windows.table.forgetTenant("a", "gone");
+  windows.table.forgetTenant(windows.step, "gone");
   const restarted = open({}, windows.commit());
   assert.deepEqual(
     keys.map((key) => restarted.enter(key, 2)),
     [null, "[1,2]"],
   );
+});
+
+it("an edit that empties the windows is logged once", () => {
+  const first = open({});
+  first.enter("x", 1);
+  const edited = open({}, first.commit(), "b");
+  assert.match(edited.warnings.join(), /windows emptied/);
+  assert.deepEqual(open({}, edited.commit(), "b").warnings, []);
+});
+
+it("the size that evictions report is enough for the full windows of the fleet", () => {
+  const neededWith = (bytesMax: number, rounds: number): number => {
+    const windows = open({ bytesMax, length: 10 });
+    for (let index = 0; index < 5000 * rounds; index++) windows.enter(String(index % 5000), 20.5);
+    return windows.table.takeBytesNeeded();
+  };
+  const needed = neededWith(100_000, 1);
+  assert.equal(neededWith(needed, 10), 0);
+  assert.ok(neededWith(needed / 3, 10) > 0);
 });

@@ -1,0 +1,221 @@
+// Runs both sides of a flow with a window in one thread, on a manual clock.
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { nextTurn, silentLogger } from "../../../foundation/base/mod.ts";
+import { MemoryBroker } from "../../../../test/fixtures/shard/memory-broker.ts";
+import { plainValue } from "../../rules/mod.ts";
+import type { FlowDefinition, StepDefinition } from "../definition/flow-definition.ts";
+import type { Driver, Row } from "../driver.ts";
+import { FlowSteps } from "../steps/flow-steps.ts";
+import { FlowWriter } from "../worker/flow-writer.ts";
+import { Flow } from "./flow.ts";
+
+const defaults: Omit<FlowDefinition, "steps"> = {
+  name: "pumps",
+  from: ["+"],
+  source: null,
+  connection: { name: "db", system: "file", settings: {} },
+  target: {},
+  batch: { messages: 4, bytes: 1_000_000, milliseconds: 20 },
+  queue: { messages: 100_000, bytes: 1e9, when_full: "drop_newest" },
+  paused: false,
+  dead_letters: { messages: null, pause_after: null },
+  timeout_seconds: 30,
+};
+
+class Setup implements AsyncDisposable {
+  readonly rows: Row[] = [];
+  readonly broker = new MemoryBroker();
+  flow: Flow;
+
+  constructor(steps: readonly StepDefinition[], value = "window") {
+    this.flow = this.open(steps, value);
+  }
+
+  get results(): unknown[] {
+    return this.rows.map(({ values }) => plainValue(values["value"]));
+  }
+
+  open(definitions: readonly StepDefinition[], value = "window"): Flow {
+    const { clock, shard } = this.broker;
+    const dependencies = { directory: ".", clock, logger: silentLogger };
+    const steps = new FlowSteps(
+      definitions,
+      { value },
+      { dependencies, states: {}, live: { filters: [], publish() {} } },
+    );
+    const write: Driver["write"] = async (rows) => {
+      this.rows.push(...(rows as readonly Row[]));
+      return [];
+    };
+    const open = async (): Promise<Driver> => ({ write, close() {} });
+    const writer = new FlowWriter({ steps, open, timeoutMilliseconds: 1e9, clock, onUpdate() {} });
+    const flow: Flow = new Flow(
+      { ...defaults, steps: definitions },
+      {
+        ...dependencies,
+        openClient: shard.openLocalClient.bind(shard),
+        send: (bytes) => void writer.write(bytes).then((result) => flow.done(result)),
+        closeWindows: (time) => void writer.closeWindows(time).then((result) => flow.done(result)),
+        sendWindows: (records) => steps.restoreWindows(records),
+        tryNow() {},
+        wallTimeOf: (moment) => moment + clock.wallTime() - clock.now(),
+      },
+    );
+    flow.begin();
+    this.flow = flow;
+    return flow;
+  }
+
+  async send(payloads: readonly unknown[], topic = "a"): Promise<void> {
+    for (const payload of payloads)
+      void this.broker.actions.publish({ topic, payload: JSON.stringify(payload), qos: 1 });
+    await this.wait(0);
+  }
+
+  /** Lets time pass, and then waits until the flow is idle or paused. */
+  async wait(seconds: number): Promise<void> {
+    for (let left = seconds; left > 0; left--) await this.broker.advance(1);
+    do {
+      await this.broker.advance(0.02);
+      await nextTurn();
+    } while (this.flow.read().queuedMessages > 0 && this.flow.pauseReason === null);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.flow.close();
+    await this.broker[Symbol.asyncDispose]();
+  }
+}
+
+describe("a window of a length", () => {
+  for (const [result, readings, expected, deadLetters] of [
+    ["mean(window)", [1, null, "3", 3, {}, 5], [2, 4], 2],
+    ["max(window)", [1, "high", true, null, 3], [3], 2],
+    ["payload.v - mean(window.map(x, x.v))", [{ v: 1, note: null }, { v: null }, {}, { v: 3 }], [1], 1],
+    ["sum(window.map(x, x[1]))", [[0, 1], [0], [0, null], [null, 2]], [3], 1],
+    ["(window[1] - window[0]) * size", [1, null, 3], [2], 0],
+    ["mean(window.filter(x, x != null))", [1, null, 3], [1, 3], 0],
+    ["topic == 'a' ? window[0] : mean(window)", ["on", null, "off"], ["on", null], 0],
+  ] as const) {
+    it(`takes only the readings that ${result} can use`, async () => {
+      await using setup = new Setup([{ window: { length: 2 } }], result);
+      await setup.send(readings);
+      assert.deepEqual([setup.results, setup.flow.read().deadLetters], [expected, deadLetters]);
+    });
+  }
+
+  it("takes a repeated id with another value or part", async () => {
+    await using setup = new Setup([
+      { for_each: "payload.v" },
+      { window: { length: 1, id: "payload.seq", value: "item" } },
+    ]);
+    await setup.send([[1, 1], [1, 1], [2]].map((v) => ({ seq: 0, v })));
+    assert.deepEqual(setup.results, [[1], [1], [2]]);
+  });
+
+  it("takes a retried dead letter only if no newer reading has entered", async () => {
+    await using setup = new Setup([{ window: { length: 2, value: "payload * 1" } }]);
+    await setup.send([1, "2", 3, "4", "5"]);
+    setup.flow.close();
+    await setup
+      .open([
+        { select: { v: "[double(payload)]" } },
+        { for_each: "v" },
+        { decode: "json" },
+        { window: { length: 2, value: "payload * 1" } },
+      ])
+      .retryDeadLetters(3);
+    await setup.send([6]);
+    assert.deepEqual([setup.results.join(" "), setup.flow.read().late], ["1,3 3,4 4,5 5,6", 1]);
+  });
+});
+
+/** Each reading is its own time, in seconds since 1970. */
+const minutes = [{ time: { from: "payload", unit: "s" } }, { window: { seconds: 60 } }] as const;
+
+describe("a window of a time", () => {
+  it("has its start, key and topic, and is not written as a retry", async () => {
+    await using setup = new Setup([...minutes, { select: { n: "size(window)" } }], "[at, key, levels[0], n]");
+    await setup.send([60, 119.999, 120, 125]);
+    assert.deepEqual([setup.results, setup.rows[0]?.isRetry], [[["1970-01-01T00:01:00.000Z", "a", "a", 2]], false]);
+  });
+
+  it("rejects a field of the payload after it", () => {
+    assert.throws(() => new FlowSteps(minutes, { device: "payload.device" }), /replaces the payload; use key/);
+  });
+
+  it("takes a delayed reading within the grace period, and counts a later reading", async () => {
+    await using setup = new Setup(minutes);
+    await setup.send([1, 64, 2, 65, 3]);
+    assert.deepEqual([setup.results.join(" "), setup.flow.read().late], ["1,2", 1]);
+  });
+
+  it("is not affected by one wrong time, or by another device's clock", async () => {
+    await using setup = new Setup(minutes);
+    await setup.send([601, 4e9, 602, 0]);
+    await setup.send([9000], "b");
+    await setup.send([603]);
+    await setup.wait(70);
+    assert.deepEqual(setup.results.map(String).toSorted(), ["0", "4000000000", "601,602,603", "9000"]);
+  });
+
+  it("gives all rows for an hour that follows a newer reading, each with its own id", async () => {
+    await using setup = new Setup(minutes, "size(window)");
+    await setup.send([7200, 7201]);
+    await setup.wait(70);
+    await setup.send(Array.from({ length: 120 }, (_, index) => 30 * index));
+    await setup.wait(70);
+    assert.deepEqual([setup.results, new Set(setup.rows.map(({ id }) => id)).size], [Array(61).fill(2), 61]);
+  });
+
+  for (const [clock, steps, expected] of [
+    ["the device", minutes, "1,2,3,4,5,6"],
+    ["the broker", [{ window: { seconds: 60 } }], "1,2,3,4,5,6 7"],
+  ] as const) {
+    it(`by the time of ${clock} has the same results with and without a backlog`, async () => {
+      for (const hasBacklog of [false, true]) {
+        await using setup = new Setup(steps);
+        await setup.wait(61 - ((setup.broker.clock.wallTime() / 1000) % 60));
+        await setup.send([1]);
+        if (hasBacklog) setup.flow.pause();
+        await setup.send([2, 3, 4, 5, 6]);
+        await setup.wait(70);
+        await setup.send([7]);
+        await setup.wait(70);
+        setup.flow.resume();
+        await setup.wait(5);
+        assert.equal(setup.results.join(" "), expected);
+      }
+    });
+  }
+
+  it("waits for its device after a downtime, and remembers the closed windows", async () => {
+    await using setup = new Setup(minutes);
+    await setup.send([1, 70]);
+    setup.flow.close();
+    await setup.broker.advance(300);
+    setup.open(minutes);
+    await setup.wait(30);
+    await setup.send([2, 71]);
+    await setup.wait(70);
+    assert.equal(setup.results.join(" "), "1 70,71");
+  });
+
+  it("is retried whole as a dead letter", async () => {
+    await using setup = new Setup(minutes, "window[5]");
+    await setup.send([1, 2, 70]);
+    setup.flow.close();
+    await setup.open(minutes).retryDeadLetters(1);
+    await setup.wait(0);
+    assert.deepEqual(setup.results, [[1, 2]]);
+  });
+
+  it("is written early if it is evicted", async () => {
+    await using setup = new Setup([{ window: { seconds: 1, key: "payload", max_bytes: 10_000 } }]);
+    await setup.send(Array.from({ length: 40 }, (_, index) => index));
+    await setup.wait(10);
+    assert.deepEqual([setup.results.length, setup.flow.read().neededWindowBytes], [40, 1_000_000]);
+  });
+});

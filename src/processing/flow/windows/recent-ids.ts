@@ -1,0 +1,26 @@
+// The recent readings of a key are remembered as one string of digests, which takes a fraction of a list's memory.
+import { hash } from "node:crypto";
+
+export const idCharacters = 8;
+
+/** A client sends all its unacknowledged messages again, which by default are at most 20 in most libraries. */
+export const idsMin = 32;
+
+export function digestOf(text: string): string {
+  return hash("sha256", text, "base64url").slice(0, idCharacters);
+}
+
+/** Version 0.6.0 stored ids without their values. */
+export function bareDigestOf(id: string): string {
+  return `~${digestOf(id).slice(1)}`;
+}
+
+/** The form of digests in the log. No id of version 0.6.0, which is JSON, starts with `#`. */
+export function storedIds(digests: string): readonly string[] {
+  return digests === "" ? [] : [`#${digests}`];
+}
+
+/** The inverse of {@link storedIds}. */
+export function digestsIn(stored: readonly string[]): string {
+  return stored.map((id) => (id.startsWith("#") ? id.slice(1) : bareDigestOf(id))).join("");
+}

@@ -1,0 +1,49 @@
+// Windows with the last readings of each key.
+import { bytesOf, LastReadings } from "./window-content.ts";
+import type { StepWindows, Window, WindowKind, WindowLimits, WindowReading, WindowTable } from "./window-table.ts";
+
+/** Arrival times are rounded when they are stored. */
+const toleranceMilliseconds = 2;
+
+/** The windows of a step with `length`. */
+export class SlidingWindows implements WindowKind<LastReadings> {
+  readonly step: StepWindows<LastReadings>;
+  readonly #table: WindowTable;
+  readonly #length: number;
+  readonly #stride: number;
+  readonly #entered = { readings: 0, bytes: 0 };
+
+  constructor(
+    table: WindowTable,
+    identity: string,
+    { length, stride, ...limits }: WindowLimits & { readonly length: number; readonly stride: number },
+  ) {
+    this.#table = table;
+    this.#length = length;
+    this.#stride = stride;
+    this.step = table.addStep(identity, limits, this);
+  }
+
+  create(): LastReadings {
+    return new LastReadings(this.#length);
+  }
+
+  bytesFor(keys: number): number {
+    return (keys * this.#length * this.#entered.bytes) / this.#entered.readings;
+  }
+
+  /** Adds a reading. Returns its window as a JSON list, or null if the window is not due. */
+  enter(reading: WindowReading): string | null {
+    this.#entered.readings++;
+    this.#entered.bytes += bytesOf(reading.value);
+    const { content, count } = this.#table.enter(this.step, reading, reading.value);
+    const values = content.snapshot();
+    const isDue = values.length === this.#length && (count - this.#length) % this.#stride === 0;
+    return isDue ? `[${values.join(",")}]` : null;
+  }
+}
+
+/** True if the window already has a reading that arrived later. */
+export function isOvertaken({ at, number }: WindowReading, window: Window): boolean {
+  return Math.abs(at - window.at) <= toleranceMilliseconds ? number < window.number : at < window.at;
+}

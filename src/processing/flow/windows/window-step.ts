@@ -1,0 +1,230 @@
+// The `window` step, which gives later steps the last readings of a device, or its readings in a period of time.
+import { isObject, type Logger, memoryFraction, parseJson, withSummary } from "../../../foundation/base/mod.ts";
+import { localName, qualified } from "../../../foundation/protocol/mod.ts";
+import { type Expression, plainValue } from "../../rules/mod.ts";
+import type { BatchMessage } from "../batch.ts";
+import type { ExpressionText, WindowDefinition } from "../definition/flow-definition.ts";
+import { isRetry } from "../retry-envelope.ts";
+import { deletedTenantOf } from "../steps/decode-step.ts";
+import { originOf } from "../steps/derived-ids.ts";
+import type { StepFailure } from "../steps/module-results.ts";
+import type { StepMessage } from "../steps/step-message.ts";
+import { problemIn } from "../steps/unparsable.ts";
+import type { ClosedWindow } from "./closed-window.ts";
+import { ReadingCheck } from "./reading-check.ts";
+import { bareDigestOf, digestOf, idsMin } from "./recent-ids.ts";
+import { isOvertaken, SlidingWindows } from "./sliding-windows.ts";
+import { type TimeWindowOptions, TimeWindows } from "./time-windows.ts";
+import type { StepWindows, Window, WindowChanges, WindowReading, WindowTable } from "./window-table.ts";
+
+/** The shard holds the log of the windows too, and a start copies it, so the windows get only a small share. */
+const defaults = { memoryDivisor: 32, bytesMax: 200_000_000, idleSecondsMax: 7 * 86_400, graceSeconds: 5 } as const;
+
+/** Limits of one window and of a key or id, in JSON, so that one device cannot evict the windows of all others. */
+const [windowCharactersMax, nameCharactersMax] = [1_000_000, 1000];
+
+const warningMilliseconds = 60_000;
+
+/** The flow around a step. */
+export interface WindowContext extends Pick<TimeWindowOptions, "followsDevice" | "position" | "startedAt"> {
+  readonly table: WindowTable;
+  readonly logger: Logger;
+  readonly compile: (key: string, text: ExpressionText) => Expression;
+}
+
+/** What a batch has done to the windows of a flow. */
+export interface WindowOutcome extends WindowChanges {
+  readonly closed: readonly ClosedWindow[];
+  /** No time window closes by itself before this time, in milliseconds since 1970. */
+  readonly dueAt: number;
+  readonly late: number;
+  /** The `max_bytes` that would have prevented the evictions; 0 if there were none. */
+  readonly bytesNeeded: number;
+}
+
+/** Receives the messages whose readings cannot enter. */
+export interface WindowRejections {
+  readonly fail: (failure: StepFailure) => void;
+  /** For a missing value, which no retry could repair. */
+  readonly skip: (message: StepMessage, error: unknown) => void;
+}
+
+/** One `window` step of a flow. */
+export class WindowStep {
+  readonly check: ReadingCheck;
+  readonly #table: WindowTable;
+  readonly #logger: Logger;
+  readonly #windows: SlidingWindows | TimeWindows;
+  readonly #key: Expression;
+  readonly #value: Expression;
+  readonly #id: Expression | null;
+  readonly #valueCharactersMax: number;
+  #batch: readonly BatchMessage[] = [];
+  /** The tenants that the current batch deletes, with the places of their markers. */
+  #deletions: { readonly place: number; readonly tenant: string }[] = [];
+  #late = 0;
+  #warnedAt = -Infinity;
+
+  /** @throws TypeError if an expression is invalid */
+  constructor(definition: WindowDefinition, { table, logger, compile, ...context }: WindowContext) {
+    const { length = 1, seconds, stride = 1, key = "topic", value = "payload", id } = definition;
+    const {
+      max_bytes: bytesMax = memoryFraction(defaults.memoryDivisor, defaults.bytesMax),
+      max_idle_seconds: idleSeconds = defaults.idleSecondsMax,
+      grace_seconds: graceSeconds = defaults.graceSeconds,
+    } = definition;
+    this.#table = table;
+    this.#logger = logger;
+    this.#key = compile("key", key);
+    this.#value = compile("value", value);
+    this.#id = id === undefined ? null : compile("id", id);
+    const keyBytesMax = Math.floor(Math.min(windowCharactersMax, bytesMax / 4));
+    this.#valueCharactersMax = Math.floor(keyBytesMax / length);
+    this.check = new ReadingCheck(definition.length ?? 2);
+    const identity = digestOf(JSON.stringify([key, value]).replaceAll(" ", "") + (seconds ?? ""));
+    const idsMax = id === undefined ? 0 : Math.max(idsMin, length);
+    const limits = { bytesMax, idsMax, idleMillisecondsMax: idleSeconds * 1000 };
+    this.#windows =
+      seconds === undefined
+        ? new SlidingWindows(table, identity, { ...limits, length, stride })
+        : new TimeWindows(table, identity, {
+            ...limits,
+            ...context,
+            keyBytesMax,
+            milliseconds: seconds * 1000,
+            graceMilliseconds: graceSeconds * 1000,
+          });
+  }
+
+  /** Ends a batch for all `window` steps of a flow. @param time see `TimeWindows.closeSilent` */
+  static endBatch(table: WindowTable, steps: readonly WindowStep[], time?: number): WindowOutcome {
+    const timed = steps.map((step) => step.#windows).filter((windows) => windows instanceof TimeWindows);
+    let late = 0;
+    for (const step of steps) {
+      step.#advanceTo(Infinity);
+      step.#batch = [];
+      late += step.#late;
+      step.#late = 0;
+    }
+    if (time !== undefined) for (const windows of timed) windows.closeSilent(time);
+    return {
+      ...table.takeChanges(),
+      closed: timed.flatMap((windows) => windows.takeClosed()),
+      dueAt: Math.min(...timed.map(({ dueAt }) => dueAt)),
+      late,
+      bytesNeeded: table.takeBytesNeeded(),
+    };
+  }
+
+  beginBatch(batch: readonly BatchMessage[]): void {
+    this.check.beginBatch();
+    this.#batch = batch;
+    this.#deletions = batch.flatMap(({ publication }, place) => {
+      const tenant = deletedTenantOf(publication);
+      return tenant === null ? [] : [{ place, tenant }];
+    });
+  }
+
+  /** Returns the message with the variable `window`, or null if no window is due or the message has failed. */
+  run(given: StepMessage, { fail, skip }: WindowRejections): StepMessage | null {
+    const { place, path = [], windows, limit } = given.source;
+    const address = `${this.#step.name} ${path.join(".")}`;
+    let message = given;
+    this.#advanceTo(place);
+    try {
+      // A retried message has already entered, and brings the window that it had then.
+      const json = windows?.[address] ?? this.#enter(given, skip);
+      if (json === null) return null;
+      message = given.withVariables({}, { ...given.source, windows: { ...windows, [address]: json } });
+      limit?.admitJson(json);
+      return message.withVariables({ window: parseJson(json) });
+    } catch (error) {
+      fail({ message, reason: `window: ${problemIn(error)}` });
+      return null;
+    }
+  }
+
+  get #step(): StepWindows {
+    return this.#windows.step;
+  }
+
+  /** Applies the deletions of tenants that precede this place in the batch. */
+  #advanceTo(place: number): void {
+    while ((this.#deletions[0]?.place ?? Infinity) < place)
+      this.#table.forgetTenant(this.#step, this.#deletions.shift()?.tenant ?? "");
+  }
+
+  /** Returns the window that the reading completes, in JSON, or null. */
+  #enter(message: StepMessage, skip: WindowRejections["skip"]): string | null {
+    const value = jsonOf(this.#value, message, this.#valueCharactersMax);
+    const error = this.check.errorOf(value, message);
+    if (error !== null) {
+      const filled = value.replaceAll(/(?<=[:,[])null\b/g, "0");
+      const isMissing = value === "null" || (filled !== value && this.check.errorOf(filled, message) === null);
+      if (!isMissing) throw error as Error;
+      skip(message, error);
+      return null;
+    }
+    const { source, tenant, receivedAt } = message;
+    const retry = this.#batch[source.place]?.retry;
+    const id = this.#id === null ? "null" : jsonOf(this.#id, message, nameCharactersMax);
+    const at = Math.floor(receivedAt);
+    // A time that is only the arrival differs for each copy.
+    const time = source.time === undefined || source.time.getTime() === at ? "" : source.time.getTime();
+    const reading = {
+      key: qualified(tenant, jsonOf(this.#key, message, nameCharactersMax)),
+      value,
+      digest: id === "null" ? "" : digestOf(`${id} ${source.path?.join(".") ?? ""} ${time} ${value}`),
+      at,
+      number: retry === undefined ? source.number : originOf(retry.id).number,
+    };
+    const known = this.#table.find(this.#step, reading);
+    if (known !== null && isDuplicate(reading, id, known)) return null;
+    if (this.#windows instanceof TimeWindows) {
+      if (this.#windows.enter(reading, message) === "late") this.#countLate(message);
+      return null;
+    }
+    if (known === null || !isRetry(retry) || !isOvertaken(reading, known)) return this.#windows.enter(reading);
+    this.#countLate(message);
+    return null;
+  }
+
+  #countLate(message: StepMessage): void {
+    this.#late++;
+    if (Math.abs(message.receivedAt - this.#warnedAt) < warningMilliseconds) return;
+    this.#warnedAt = message.receivedAt;
+    const topic = localName(message.publication.topic.name);
+    this.#logger.warn("flow reading is too late for its window; skipping it", { topic });
+  }
+}
+
+/** Gives the message of a closed time window its variables. Returns null if it has failed. */
+export function withClosedWindow(message: StepMessage, fail: WindowRejections["fail"]): StepMessage | null {
+  try {
+    const { payload } = message.names;
+    if (isObject(payload) && "window" in payload) return message.select(payload, { key: payload["key"] });
+    throw new TypeError("the message is not a window; the steps have changed");
+  } catch (error) {
+    fail({ message, reason: `window: ${problemIn(error)}` });
+    return null;
+  }
+}
+
+function isDuplicate({ digest, value }: WindowReading, id: string, { ids, content }: Window): boolean {
+  if (digest === "") return false;
+  return (
+    ids.includes(digest) || (ids.includes("~") && ids.includes(bareDigestOf(id)) && content.snapshot().includes(value))
+  );
+}
+
+function jsonOf(expression: Expression, { names }: StepMessage, charactersMax: number): string {
+  const json = JSON.stringify(plainValue(withoutNaN(expression.evaluate(names))));
+  if (json.length <= charactersMax) return json;
+  throw withSummary(new TypeError(`${expression.text} has more than ${charactersMax} characters in JSON`));
+}
+
+/** A binary format reports a missing value as NaN. */
+function withoutNaN(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutNaN);
+  return Number.isNaN(value) ? null : value;
+}

@@ -1,0 +1,352 @@
+// The windows of one flow, and the log that stores them. Each batch appends its changes to the log. The oldest record
+// is dropped once the windows that begin in it have been written again, so no batch rewrites the whole table.
+import type { Logger } from "../../../foundation/base/mod.ts";
+import { tenantOf } from "../../../foundation/protocol/mod.ts";
+import { KeyEstimate } from "./key-estimate.ts";
+import { digestsIn, idCharacters, storedIds } from "./recent-ids.ts";
+import { bytesOf, type WindowContent } from "./window-content.ts";
+
+/** The limits of the windows of one step. */
+export interface WindowLimits {
+  readonly bytesMax: number;
+  readonly idleMillisecondsMax: number;
+  /** How many readings of a key are remembered to detect duplicates. */
+  readonly idsMax: number;
+}
+
+/** What differs between windows of a length and windows of a time. */
+export interface WindowKind<Content extends WindowContent> {
+  create(): Content;
+  /** Called before an idle or evicted window is deleted. */
+  release?(window: Window<Content>): void;
+  /** Estimates the memory of the full contents of so many keys. */
+  bytesFor(keys: number): number;
+}
+
+/** The changes of the log, which must be stored together with the acknowledgement of their batch. */
+export interface WindowChanges {
+  readonly appended: readonly string[];
+  /** The number of oldest records that are no longer needed. */
+  readonly dropped: number;
+}
+
+/** A record is a JSON list of entries. `add` is ignored unless the log still has the window's `set`. */
+type Entry =
+  | readonly [
+      action: "set" | "add",
+      step: string,
+      key: string,
+      at: number,
+      count: number,
+      changes: readonly unknown[],
+      ids: readonly string[],
+      number?: number,
+    ]
+  | readonly [action: "delete", step: string, key: string];
+
+/** The state of one key. Only the table changes it. */
+export interface Window<Content extends WindowContent = WindowContent> {
+  readonly step: StepWindows<Content>;
+  /** In JSON, and qualified with the tenant. */
+  readonly key: string;
+  readonly content: Content;
+  /** The digests of the recent readings. */
+  ids: string;
+  /** The latest arrival, in milliseconds since 1970. */
+  at: number;
+  /** The message number of the latest reading. */
+  number: number;
+  /** All readings that have ever entered, from which the stride counts. */
+  count: number;
+  bytes: number;
+  /** The record with the window's latest `set`; null until there is one. */
+  origin: LogRecord | null;
+}
+
+/** The windows of one step. */
+export interface StepWindows<Content extends WindowContent = WindowContent> extends WindowLimits {
+  readonly name: string;
+  readonly kind: WindowKind<Content>;
+  /** Least recently used first. */
+  windows: Map<string, Window<Content>>;
+  bytes: number;
+  /** All keys since the first eviction; null before it. */
+  keys: KeyEstimate | null;
+}
+
+/** One message's contribution to a window. */
+export interface WindowReading extends Readonly<Pick<Window, "key" | "at" | "number">> {
+  /** In JSON. */
+  readonly value: string;
+  /** Empty if duplicates are not detected. */
+  readonly digest: string;
+}
+
+interface LogRecord {
+  characters: number;
+  /** The windows that have this record as their origin. */
+  readonly windows: Set<Window>;
+}
+
+const windowOverheadBytes = 300;
+
+const recordCharactersMax = 128 * 1024;
+
+/** Well below the 65,535 messages that a session can have in flight. */
+const recordsMax = 20_000;
+
+/** The log may be as large as the windows are in memory, plus this much. */
+const slackCharacters = 64 * 1024;
+
+const warningMilliseconds = 60_000;
+
+/** The windows of all `window` steps of a flow. */
+export class WindowTable {
+  readonly #logger: Logger;
+  readonly #steps = new Map<string, StepWindows>();
+  readonly #log: LogRecord[] = [];
+  #logCharacters = 0;
+  /** What each window has received since the last batch. */
+  readonly #changed = new Map<Window, { readonly changes: unknown[]; ids: string }>();
+  /** The steps that have evicted windows since the last batch. */
+  readonly #overfull = new Set<StepWindows>();
+  #deleted: Entry[] = [];
+  #latest = -Infinity;
+  #warnedAt = -Infinity;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  get hasSteps(): boolean {
+    return this.#steps.size > 0;
+  }
+
+  /** An edit keeps the windows of steps whose `identity` is unchanged. */
+  addStep<Content extends WindowContent>(
+    identity: string,
+    limits: WindowLimits,
+    kind: WindowKind<Content>,
+  ): StepWindows<Content> {
+    let name = identity;
+    while (this.#steps.has(name)) name += "+";
+    const step: StepWindows<Content> = { ...limits, name, kind, windows: new Map(), bytes: 0, keys: null };
+    this.#steps.set(name, step);
+    return step;
+  }
+
+  /** Replays the stored log. Call this once, before the first reading. */
+  restore(records: readonly string[]): void {
+    const obsolete = new Map<string, Entry>();
+    for (const text of records) {
+      const record = { characters: text.length, windows: new Set<Window>() };
+      this.#log.push(record);
+      this.#logCharacters += text.length;
+      for (const entry of JSON.parse(text) as Entry[]) {
+        const [action, name, key] = entry;
+        const step = this.#steps.get(name);
+        if (step !== undefined) replay(step, entry, record);
+        // If a later edit brings the step back, its windows would have a gap.
+        else if (action === "set") obsolete.set(`${name} ${key}`, ["delete", name, key]);
+        else if (action === "delete") obsolete.delete(`${name} ${key}`);
+      }
+    }
+    this.#deleted = [...obsolete.values()];
+    if (obsolete.size > 0)
+      this.#logger.warn("flow windows emptied: an edit has changed their key, value or seconds", {
+        windows: obsolete.size,
+      });
+    for (const step of this.#steps.values()) {
+      step.windows = new Map([...step.windows].toSorted(([, one], [, other]) => one.at - other.at));
+    }
+  }
+
+  /** Returns the window of a reading's key, unless there is none or it has been idle for too long. */
+  find<Content extends WindowContent>(step: StepWindows<Content>, { key, at }: WindowReading): Window<Content> | null {
+    const known = step.windows.get(key) ?? null;
+    if (known === null || at - known.at <= step.idleMillisecondsMax) return known;
+    this.#release(known);
+    return null;
+  }
+
+  /** Adds a reading, as a change of the content of its key. */
+  enter<Content extends WindowContent>(
+    step: StepWindows<Content>,
+    reading: WindowReading,
+    change: Parameters<Content["apply"]>[0],
+  ): Window<Content> {
+    const { key, at, digest } = reading;
+    const window = step.windows.get(key) ?? createWindow(step, key);
+    step.windows.delete(key);
+    step.windows.set(key, window);
+    window.at = Math.max(window.at, at);
+    window.number = reading.number;
+    window.count++;
+    this.#latest = at;
+    this.change(window, change, digest);
+    if (step.bytes > step.bytesMax) this.#evict(step, window);
+    return window;
+  }
+
+  /** Changes the content of a key. */
+  change<Content extends WindowContent>(
+    window: Window<Content>,
+    change: Parameters<Content["apply"]>[0],
+    digest = "",
+  ): void {
+    update(window, [change], digest);
+    const pending = this.#changed.get(window);
+    if (pending === undefined) return void this.#changed.set(window, { changes: [change], ids: digest });
+    pending.changes.push(change);
+    pending.ids += digest;
+  }
+
+  forgetTenant(step: StepWindows, tenant: string): void {
+    for (const window of step.windows.values()) if (tenantOf(window.key) === tenant) this.#delete(window);
+  }
+
+  /** Returns the `max_bytes` that would hold all keys, or 0 if no window has been evicted since the last call. */
+  takeBytesNeeded(): number {
+    let neededBytes = 0;
+    for (const { keys, kind, windows, idsMax, bytesMax } of this.#overfull) {
+      const [count, [key = ""]] = [keys?.count ?? 0, windows.keys()];
+      const bytes = count * (windowOverheadBytes + bytesOf(key) + idsMax * idCharacters) + kind.bytesFor(count);
+      // Few distinct values, because each value starts another problem.
+      const megabytes = 2 ** Math.ceil(Math.log2((1.2 * Math.max(bytes, bytesMax)) / 1e6));
+      neededBytes = Math.max(neededBytes, Math.ceil(megabytes) * 1e6);
+    }
+    this.#overfull.clear();
+    if (neededBytes > 0 && Math.abs(this.#latest - this.#warnedAt) >= warningMilliseconds) {
+      this.#warnedAt = this.#latest;
+      this.#logger.warn("flow windows exceed max_bytes; evicting the least recently used windows", { neededBytes });
+    }
+    return neededBytes;
+  }
+
+  /** Ends a batch. */
+  takeChanges(): WindowChanges {
+    let charactersMax = slackCharacters;
+    for (const step of this.#steps.values()) {
+      for (const window of step.windows.values()) {
+        if (this.#latest - window.at <= step.idleMillisecondsMax) break;
+        this.#release(window);
+      }
+      charactersMax += step.bytes;
+    }
+    const dropped = this.#dropOldRecords(charactersMax);
+    const appended: string[][] = [];
+    let record: LogRecord | null = null;
+    const write = (entry: Entry): LogRecord => {
+      if (record === null || record.characters > recordCharactersMax) {
+        record = { characters: 0, windows: new Set() };
+        this.#log.push(record);
+        appended.push([]);
+      }
+      const text = JSON.stringify(entry);
+      appended.at(-1)?.push(text);
+      record.characters += text.length;
+      this.#logCharacters += text.length;
+      return record;
+    };
+    for (const entry of this.#deleted.splice(0)) write(entry);
+    for (const [window, added] of this.#changed) {
+      const { step, key, at, count, content, ids, number, origin } = window;
+      // After many readings, a short window is smaller than its changes.
+      if (origin === null || added.changes.length * bytesOf("") > content.bytes)
+        setOrigin(window, write(["set", step.name, key, at, count, content.snapshot(), storedIds(ids), number]));
+      else write(["add", step.name, key, at, count, added.changes, storedIds(added.ids), number]);
+    }
+    this.#changed.clear();
+    return { appended: appended.map((entries) => `[${entries.join(",")}]`), dropped };
+  }
+
+  /** Schedules the windows of the dropped records for a rewrite, and returns the number of these records. */
+  #dropOldRecords(charactersMax: number): number {
+    let dropped = 0;
+    for (const { characters, windows } of this.#log) {
+      if (windows.size > 0 && this.#logCharacters <= charactersMax && this.#log.length - dropped <= recordsMax) break;
+      for (const window of windows) {
+        window.origin = null;
+        this.#changed.set(window, { changes: [], ids: "" });
+      }
+      this.#logCharacters -= characters;
+      dropped++;
+    }
+    this.#log.splice(0, dropped);
+    return dropped;
+  }
+
+  /** Frees a little more than necessary, so that the next readings need not search again. */
+  #evict(step: StepWindows, newest: Window): void {
+    if (step.keys === null) {
+      step.keys = new KeyEstimate();
+      for (const key of step.windows.keys()) step.keys.add(key);
+    }
+    this.#overfull.add(step);
+    for (const window of step.windows.values()) {
+      if (step.bytes <= 0.99 * step.bytesMax || window === newest) break;
+      this.#release(window);
+    }
+  }
+
+  #release(window: Window): void {
+    window.step.kind.release?.(window);
+    this.#delete(window);
+  }
+
+  #delete(window: Window): void {
+    removeWindow(window);
+    this.#changed.delete(window);
+    if (window.origin !== null) this.#deleted.push(["delete", window.step.name, window.key]);
+  }
+}
+
+function replay(step: StepWindows, entry: Entry, record: LogRecord): void {
+  const known = step.windows.get(entry[2]);
+  if (entry[0] !== "add" && known !== undefined) removeWindow(known);
+  if (entry[0] === "delete") return;
+  const [action, , key, at, count, changes, ids, number = Number.MAX_SAFE_INTEGER] = entry;
+  const window = action === "set" ? createWindow(step, key) : known;
+  if (window === undefined) return;
+  if (action === "set") setOrigin(window, record);
+  update(window, changes, digestsIn(ids));
+  Object.assign(window, { at, count, number });
+}
+
+function createWindow<Content extends WindowContent>(step: StepWindows<Content>, key: string): Window<Content> {
+  const window = {
+    step,
+    key,
+    content: step.kind.create(),
+    ids: "",
+    at: 0,
+    number: 0,
+    count: 0,
+    bytes: 0,
+    origin: null,
+  };
+  step.windows.set(key, window);
+  step.keys?.add(key);
+  return window;
+}
+
+function removeWindow(window: Window): void {
+  window.step.windows.delete(window.key);
+  window.step.bytes -= window.bytes;
+  window.origin?.windows.delete(window);
+}
+
+function setOrigin(window: Window, record: LogRecord): void {
+  window.origin?.windows.delete(window);
+  window.origin = record;
+  record.windows.add(window);
+}
+
+function update(window: Window, changes: readonly unknown[], digests: string): void {
+  const { step, content, key } = window;
+  for (const change of changes) content.apply(change as never);
+  if (digests !== "" && step.idsMax > 0) window.ids = (window.ids + digests).slice(-step.idsMax * idCharacters);
+  const bytes = windowOverheadBytes + bytesOf(key) + window.ids.length + content.bytes;
+  step.bytes += bytes - window.bytes;
+  window.bytes = bytes;
+}
