@@ -11,7 +11,7 @@ const usage = `node bench/downsampling.ts [options]
 
   A fleet with nulls, wrong types, duplicates, reboots, gaps, wrong clocks and backlogs publishes through 100 gateways.
   A flow writes one row per device and minute to PostgreSQL, and the rows are compared with the fleet's own record.
-  The exit code is 1 if a time window has written a different row.
+  The exit code is 1 if a time window has written a different row. Run npm run build first.
 
   --only LIST   any of:
                   window    a time window

@@ -45,7 +45,8 @@ export async function startSingle(files: FlowFiles): Promise<Site> {
     ...settingsIn(folder, files, "127.0.0.1:{port}", http),
     data_dir: join(folder, "data"),
   });
-  const start = () => startBroker({ ...peer, config }, { onAllCores: true });
+  const command = ["{node}", "bin/akasa.js", "start", "--config", "{config}"];
+  const start = () => startBroker({ ...peer, command, config }, { onAllCores: true });
   let broker = await start();
   return {
     endpoints: () => [{ host: "127.0.0.1", port: broker.port }],

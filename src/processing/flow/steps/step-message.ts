@@ -118,9 +118,23 @@ class ElementMessage extends PublicationNames {
   }
 }
 
+/** By built-in name. A new getter for each message would give each object its own layout in V8. */
+const aliases = new Map<string, PropertyDescriptor>();
+
+function aliasFor(name: string): PropertyDescriptor {
+  const known = aliases.get(name);
+  if (known !== undefined) return known;
+  const alias = {
+    get(this: object): unknown {
+      return Reflect.get(Object.getPrototypeOf(this) as object, name, this);
+    },
+  };
+  aliases.set(name, alias);
+  return alias;
+}
+
 /** Adds variables. A built-in name that one of them hides stays available with an underscore. */
 function withVariables(names: MessageNames, variables: Values): MessageNames {
-  const prototype = Object.getPrototypeOf(names) as object;
   for (const name in variables) {
     const value = variables[name];
     // An assignment is several times as fast as a definition, but cannot hide a getter.
@@ -131,7 +145,7 @@ function withVariables(names: MessageNames, variables: Values): MessageNames {
     Object.defineProperty(names, variableOf(name), { value, enumerable: true, configurable: true });
     const alias = aliasOf(name);
     if (alias === null || Object.hasOwn(variables, alias)) continue;
-    Object.defineProperty(names, alias, { get: (): unknown => Reflect.get(prototype, name, names) });
+    Object.defineProperty(names, alias, aliasFor(name));
   }
   return names;
 }

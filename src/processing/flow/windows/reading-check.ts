@@ -17,6 +17,9 @@ import { codeOf } from "../steps/unparsable.ts";
 /** Bounds the memory for the forms. */
 const formCharactersMax = 1_000_000;
 
+/** What an error with its stack counts. */
+const errorCharacters = 10_000;
+
 /** Numbers, also as the whole of a string or after punctuation, as in a time. Digits in a name do not match. */
 const numbers = /-?\b\d+(?:\.\d+)?(?![\w.]{0,20}":)/g;
 
@@ -28,8 +31,8 @@ interface Form {
   /** The same form with numbers in place of its strings and booleans. */
   readonly numeric: string;
   readings: number;
-  /** The sample with which the steps have worked. A failure is not kept, because it may depend on a number. */
-  passed: "copies" | "mixed" | null;
+  /** The last attempt. A failure holds only for the same value, because it may depend on a number. */
+  tried: { readonly isMixed: boolean; readonly value: string; readonly error: unknown } | null;
 }
 
 /** Decides whether the steps after a window can use a reading. */
@@ -70,15 +73,16 @@ export class ReadingCheck {
   /** Returns the error that a reading would cause, or null. @param value in JSON */
   errorOf(value: string, message: StepMessage): unknown {
     if (this.#parts.length + this.models.length === 0) return null;
-    const form = this.#formOf(value.replaceAll(numbers, "0"));
+    const form = this.#formOf(/^-?\d/.test(value) ? "0" : value.replaceAll(numbers, "0"));
     // `max` accepts strings, but not among the numbers that the devices usually send.
     const isUnusual = this.#length > 1 && (this.#forms.get(form.numeric)?.readings ?? 0) > form.readings;
-    const sample = isUnusual ? "mixed" : "copies";
+    const { tried } = form;
     form.readings++;
-    if (form.passed === sample) return null;
+    if (tried?.isMixed === isUnusual && (tried.error === null || tried.value === value)) return tried.error;
     const copies = Array.from({ length: this.#length }).fill(parseJson(value));
     const error = this.#try(isUnusual ? copies.with(0, parseJson(numericOf(value))) : copies, message);
-    if (error === null) form.passed = sample;
+    form.tried = { isMixed: isUnusual, value, error };
+    if (tried === null) this.#formCharacters += value.length + (error === null ? 0 : errorCharacters);
     return error;
   }
 
@@ -86,7 +90,7 @@ export class ReadingCheck {
     const known = this.#forms.get(text);
     if (known !== undefined) return known;
     if (this.#formCharacters > formCharactersMax) this.#forget();
-    const form = { numeric: numericOf(text), readings: 0, passed: null };
+    const form = { numeric: numericOf(text), readings: 0, tried: null };
     this.#forms.set(text, form);
     this.#formCharacters += 2 * text.length + 100;
     return form;

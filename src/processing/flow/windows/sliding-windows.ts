@@ -36,7 +36,9 @@ export class SlidingWindows implements WindowKind<LastReadings> {
   enter(reading: WindowReading): string | null {
     this.#entered.readings++;
     this.#entered.bytes += bytesOf(reading.value);
-    const { content, count } = this.#table.enter(this.step, reading, reading.value);
+    const window = this.#table.enter(this.step, reading, reading.value);
+    window.number = reading.number;
+    const { content, count } = window;
     const values = content.snapshot();
     const isDue = values.length === this.#length && (count - this.#length) % this.#stride === 0;
     return isDue ? `[${values.join(",")}]` : null;

@@ -44,7 +44,7 @@ type Entry =
     ]
   | readonly [action: "delete", step: string, key: string];
 
-/** The state of one key. Only the table changes it. */
+/** The state of one key. */
 export interface Window<Content extends WindowContent = WindowContent> {
   readonly step: StepWindows<Content>;
   /** In JSON, and qualified with the tenant. */
@@ -54,7 +54,7 @@ export interface Window<Content extends WindowContent = WindowContent> {
   ids: string;
   /** The latest arrival, in milliseconds since 1970. */
   at: number;
-  /** The message number of the latest reading. */
+  /** The message number of the latest reading, if the step needs it. */
   number: number;
   /** All readings that have ever entered, from which the stride counts. */
   count: number;
@@ -180,7 +180,6 @@ export class WindowTable {
     step.windows.delete(key);
     step.windows.set(key, window);
     window.at = Math.max(window.at, at);
-    window.number = reading.number;
     window.count++;
     this.#latest = at;
     this.change(window, change, digest);
