@@ -4,6 +4,7 @@ export { explain, type Explanation } from "./explain.ts";
 export { RuleAuthorizer, type RuleAuthorizerOptions, ruleOptionsOf } from "./rule-authorizer.ts";
 export { parseRuleLine, tokensOf } from "./rule-line.ts";
 export { isMosquittoText, parseRules, readRuleFile, type RuleFormat } from "./rule-file.ts";
+export { Action, forbidRank, type Rule } from "./rule.ts";
 export type { RuleSet } from "./rule-set.ts";
 export type { Subject } from "./subject.ts";
 export { mayPublishAnything, type NewUser } from "./may-publish.ts";

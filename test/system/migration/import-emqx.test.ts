@@ -176,3 +176,37 @@ for (const [effect, rules] of [
     within,
   );
 }
+
+scenario(
+  "an import that would lose a grant before a denial stops until the operator agrees",
+  async () => {
+    await using site = await startSite('{allow, {user, {re, "^m[0-9]+$"}}, publish, ["m/#"]}.\n{deny, all}.\n');
+    const { exitCode, errors } = await site.importFile();
+    assert.match(errors, /grants of EMQX that are not imported.*m\[0-9\].*add --yes/s);
+    assert.deepEqual([exitCode, site.read("access.acl")], [1, ""]);
+    await site.importFile("--yes");
+    assert.match(site.read("access.acl"), /^deny all #$/m);
+  },
+  within,
+);
+
+scenario(
+  "acl.conf is translated, with its simple regular expressions and the placeholders of EMQX 4",
+  async () => {
+    await using site = await startSite(
+      '\uFEFF%% meters\r\n{allow, {client, {re, "^(a|b).*"}}, pubsub, ["m/%c"]}.\r\n{deny, all}.',
+    );
+    await site.importFile();
+    assert.deepEqual(site.read("access.acl").match(/^\w.*/gm), ["allow all m/%c client=a* client=b*", "deny all #"]);
+  },
+  within,
+);
+
+scenario(
+  "the import of an export without no_match first says so, and offers the denial",
+  async () => {
+    await using site = await startSite(archive({ "mnesia/emqx_authn_mnesia": table([user("ann")]) }));
+    assert.match((await site.importFile()).errors, /^akasa: warning: the file lacks no_match.*\n.*access add deny all/);
+  },
+  within,
+);

@@ -38,6 +38,10 @@ export class EmqxRestrictions {
   fallback: "allow" | "deny" | null = null;
   /** The restrictions that have no equivalent. */
   readonly unenforced: string[] = [];
+  /** The allow rules that have no equivalent. */
+  readonly lostGrants: string[] = [];
+  /** True if a deny rule follows one of {@link lostGrants}. */
+  deniesLostGrant = false;
   /** The rules and bans that are left behind, but that restrict nothing. */
   readonly omitted: string[] = [];
 
@@ -53,13 +57,21 @@ export class EmqxRestrictions {
     const enabled = all.filter(({ enable }) => enable !== "false");
     for (const { type, rules } of enabled) {
       if (type === "built_in_database") this.#addTable(rows);
-      else if (typeof rules === "string") for (const rule of erlangTerms(rules)) this.#addRule(elementsOf(rule));
-      else if (this.fallback === null)
-        this.unenforced.push(`the rules of the source ${String(type)}, which the export lacks`);
+      else if (typeof rules === "string") this.addFile(rules);
+      else if (this.fallback === null) {
+        const advice = type === "file" ? "; run akasa users import acl.conf" : "";
+        this.unenforced.push(`the rules of the source ${String(type)}, which the export lacks${advice}`);
+        if (type === "file" && noMatch === "deny") this.lostGrants.push("the allow rules of acl.conf");
+      }
     }
     if (rows.length > 0 && !enabled.some(({ type }) => type === "built_in_database"))
       this.omitted.push(`${counted(rows.length, "rule list")} of the built-in database, which EMQX did not use`);
-    this.fallback ??= noMatch === "deny" ? "deny" : "allow";
+    if (noMatch === "deny" || noMatch === "allow") this.fallback ??= noMatch;
+  }
+
+  /** Adds the rules of an `acl.conf`. @throws RangeError */
+  addFile(text: string): void {
+    for (const rule of erlangTerms(text)) this.#addRule(elementsOf(rule));
   }
 
   /** Adds the lists `acl_mnesia` and `blacklist` of EMQX 4, where the newest rule of a client decides. */
@@ -124,9 +136,10 @@ export class EmqxRestrictions {
         const line = words.join(" ");
         const isValid =
           !words.includes(null) && !/[\p{Cc}\u2028\u2029\uFFFD]/u.test(line) && parseRuleLine(line, 1).kind === "rule";
+        this.deniesLostGrant ||= isValid && effect !== "allow" && this.lostGrants.length > 0;
         if (isValid) this.rules.push(line);
         else
-          (effect === "allow" ? this.omitted : this.unenforced).push(
+          (effect === "allow" ? this.lostGrants : this.unenforced).push(
             `the rule ${describe([effect, who, action, topic])}`,
           );
       }
@@ -173,21 +186,21 @@ function conditionsOf(who: Term): string[] | null {
     return new Set(kinds).size === kinds.length ? parts.flat() : null;
   }
   const kind = subjects.get(type);
-  const names = (type === "ipaddrs" ? elementsOf(value) : [value]).map((each) => nameOf(each, kind));
+  const names = (type === "ipaddrs" ? elementsOf(value) : [value]).flatMap((each) => namesOf(each, kind));
   if (kind === undefined || names.length === 0 || !names.every((name) => name !== null)) return null;
   return names.map((name) => `${kind}=${ruleWord(name)}`);
 }
 
-/** Of the regular expressions, only a whole name and the prefix of a client ID have an equivalent. */
-function nameOf(value: Term, kind: BanKind | undefined): string | null {
+/** Of the regular expressions, only whole names and prefixes of client IDs have an equivalent. */
+function namesOf(value: Term, kind: BanKind | undefined): string[] | null {
   if (Buffer.isBuffer(value) || typeof value === "string")
-    return kind === "client" && value.toString().endsWith("*") ? null : value.toString();
+    return kind === "client" && value.toString().endsWith("*") ? null : [value.toString()];
   const [tag, pattern] = elementsOf(value);
-  const [, name, end] =
-    tag === "re" && Buffer.isBuffer(pattern) ? (/^\^([\w:@-]+)(\$?)$/.exec(pattern.toString()) ?? []) : [];
-  if (name === undefined) return null;
-  if (end === "$") return name;
-  return kind === "client" ? `${name}*` : null;
+  const shape = /^\^([\w:@-]+|\([\w:@-]+(?:\|[\w:@-]+)*\))(\$|\.\*\$?|)$/;
+  const [, choice, end] = tag === "re" && Buffer.isBuffer(pattern) ? (shape.exec(pattern.toString()) ?? []) : [];
+  const names = choice?.match(/[^(|)]+/g) ?? null;
+  if (names === null || end === "$") return names;
+  return kind === "client" ? names.map((name) => `${name}*`) : null;
 }
 
 /** Formats an address tuple, or a range with its first address, its last address and its prefix length. */

@@ -1,5 +1,5 @@
 // Reads the users of EMQX's built-in database: from the archive of `emqx ctl data export`, from the JSON export of
-// EMQX 4, or from a user file in CSV or JSON. Errors quote no password and no hash.
+// EMQX 4, or from a user file in CSV or JSON. Also reads `acl.conf`. Errors quote no password and no hash.
 
 import { AkasaError, decodeText, exceedsValues, undecodable } from "../../../foundation/base/mod.ts";
 import { isMapping } from "../../../foundation/config/mod.ts";
@@ -93,7 +93,9 @@ export async function readEmqxUsers(bytes: Buffer, source: string, given?: strin
 }
 
 function hasRestrictions({ rest }: Export): boolean {
-  return rest !== undefined && rest.restrictions.rules.length + rest.restrictions.bans.length > 0;
+  if (rest === undefined) return false;
+  const { rules, bans, lostGrants, fallback } = rest.restrictions;
+  return rules.length + bans.length + lostGrants.length > 0 || fallback === "deny";
 }
 
 function userOf(
@@ -133,6 +135,14 @@ function withoutSalt(stored: Buffer, salt: Buffer): Buffer {
 }
 
 function readText(text: string, source: string): Export | null {
+  if (/^[ \t]*\{\s*(?:allow|deny)\s*,/m.test(text) && /^\s*[%{]/.test(text)) {
+    const restrictions = new EmqxRestrictions();
+    // The placeholders of EMQX 4.
+    restrictions.addFile(
+      text.replaceAll(/(?<=["/])%([cu])(?=["/])/g, (_, short) => `\${${short === "c" ? "clientid" : "username"}}`),
+    );
+    return { rows: [], rest: { restrictions, messages: [], others: [] } };
+  }
   if (!/^\s*[[{]/.test(text)) {
     const header = /^\s*(?:"?sep=.*\s+)?(.*)/.exec(text)?.[1] ?? "";
     const isOfEmqx = /\buser_id\b/i.test(header) && /\b(?:password_hash|namespace)\b/i.test(header);

@@ -3,10 +3,17 @@
 import { systemClock } from "../../../foundation/base/mod.ts";
 import type { OperatorBan } from "../../../mqtt/admission/mod.ts";
 import type { WantedUser } from "../../../security/authentication/mod.ts";
-import { isMosquittoText } from "../../../security/authorization/mod.ts";
+import {
+  Action,
+  forbidRank,
+  isMosquittoText,
+  parseRuleLine,
+  type Rule,
+  tokensOf,
+} from "../../../security/authorization/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, callApi, listItems } from "../api-connection.ts";
-import { confirm, confirmOnTerminal, type ConfirmOptions } from "../confirm.ts";
+import { ask, confirm, confirmOnTerminal, type ConfirmOptions } from "../confirm.ts";
 import { counted } from "../output/counted.ts";
 import { safeText } from "../safe-text.ts";
 import { ruleWord } from "./emqx-restrictions.ts";
@@ -23,6 +30,7 @@ type RuleChange =
   | { readonly ok: false; readonly error: string };
 
 const heading = "# Imported from EMQX";
+const lockOutRisk = "the clients of these grants will be denied until you add allow rules for them";
 const secondsMax = 0xffff_ffff;
 
 /** @throws CommandError if the operator does not agree, or if a change fails */
@@ -37,7 +45,9 @@ export async function importRestrictions(
       ? ((await (await callApi(options, "/capabilities")).json()) as ApiSchemas["Capabilities"])
       : null;
   const lack = (key: string): string => (can === null ? "--path changes only the password file" : `${key} is not set`);
-  const rules = rulesOf(rest, superusers, tenant);
+  const fallback =
+    restrictions.fallback ?? (await chooseFallback(tenant, { mayAsk: can?.access === true && options.yes !== true }));
+  const rules = rulesOf({ rules: restrictions.rules, fallback }, superusers, tenant);
   const lines = [...rules.first, ...rules.last];
   const change: RuleChange =
     can?.access === true && lines.length > 0
@@ -56,10 +66,20 @@ export async function importRestrictions(
       left.map(({ kind, name }) => `${kind} ${name}`),
     ) +
     printList("warning: acknowledged data that stays in EMQX", messages);
-  const general = change.ok ? lines.filter((line) => line.startsWith("allow") && !line.includes(" user=")) : [];
+  const general = change.ok
+    ? parsed(lines)
+        .filter((rule) => isGrant(rule) && rule.who.users === null)
+        .map(({ text }) => text)
+    : [];
   printList("warning: imported rules that allow topics to any user", general);
   printList("also not imported", [...restrictions.omitted, ...others]);
-  if (change.ok && change.risk !== null && options.yes !== true) await confirm(change.risk);
+  const lacksGrants = printList("warning: grants of EMQX that are not imported", restrictions.lostGrants) > 0;
+  const locksOut =
+    lacksGrants &&
+    can?.access === true &&
+    (fallback === "deny" || restrictions.deniesLostGrant || (await isClosed(options)));
+  const risks = [locksOut ? lockOutRisk : null, change.ok ? change.risk : null].filter((risk) => risk !== null);
+  if (risks.length > 0 && options.yes !== true) await confirm(risks.join("; "));
   else
     await confirmOnTerminal(options, () =>
       lost === 0 ? null : "the import leaves these restrictions or messages behind",
@@ -70,15 +90,27 @@ export async function importRestrictions(
     process.stderr.write(
       `imported ${counted(lines.length, "access rule")}, for existing users too; akasa access lists them\n`,
     );
-    if (rules.first.some((line) => /^deny (?:all|subscribe) [^$#]/.test(line)))
+    if (parsed(rules.first).some(deniesWiderFilters))
       process.stderr.write("unlike in EMQX, a denied topic also denies wider subscriptions, such as #\n");
   }
   if (bans.length > 0) await addBans(bans, tenant === undefined ? options : { ...options, tenant });
 }
 
+/** EMQX exports only the settings that were changed at run time, so `no_match` is often missing. */
+async function chooseFallback(
+  tenant: string | undefined,
+  { mayAsk }: { readonly mayAsk: boolean },
+): Promise<"deny" | null> {
+  process.stderr.write(
+    "akasa: warning: the file lacks no_match, so the import does not deny the topics that no rule matches\n" +
+      `  if emqx.conf denies them, run: akasa access add deny all '#'${tenant === undefined ? "" : ` tenant=${tenant}`}\n`,
+  );
+  return mayAsk && (await ask("deny these topics now?")) ? "deny" : null;
+}
+
 /** A final `{allow, all}` is left to `acl.default`, so that it opens nothing for the broker's other users. */
 function rulesOf(
-  { restrictions: { rules, fallback } }: ExportRest,
+  { rules, fallback }: Pick<ExportRest["restrictions"], "rules" | "fallback">,
   superusers: readonly WantedUser[],
   tenant: string | undefined,
 ): Rules {
@@ -102,30 +134,74 @@ async function ruleChange({ first, last }: Rules, options: ApiOptions): Promise<
     const block = `${[heading, ...lines].join("\n")}\n`;
     return lines.length === 0 || text.includes(block) ? "" : `\n${block}`;
   };
-  const at = /^[ \t]*(?:allow\s|deny\s+all\s+#(?: tenant=\S+)?[ \t]*$)/m.exec(text)?.index ?? text.length;
-  const [before, after] = [text.slice(0, at), text.slice(at)];
-  if (/^allow/m.test(blockOf(first)) && /^\s*deny\s+(?!all\s+#[ \t]*$|connect|\s)/m.test(after))
+  const lines = text.split(/(?<=\n)/);
+  const own = parsed(lines);
+  const at =
+    own.find((rule) => isGrant(rule) || (deniesAll(rule) && wordsOf(rule).slice(3).every(isTenantCondition)))?.line ??
+    lines.length;
+  const after = own.filter(({ line }) => line >= at);
+  const effects = { grants: blockOf(first) !== "" && parsed(first).some(isGrant), denies: blockOf(last) !== "" };
+  if (effects.grants && after.some((rule) => isDenial(rule) && !(deniesAll(rule) && wordsOf(rule).length === 3)))
     return { ok: false, error: "they could override deny rules of acl.file; merge them by hand" };
-  if (blockOf(last) !== "" && /^\s*allow\s(?!.*\s(?:user|group|tenant)=)/m.test(after))
+  if (effects.denies && after.filter(isGrant).some(({ who }) => (who.users ?? who.groups ?? who.tenants) === null))
     printList("warning: restrictions of EMQX that the allow rules of acl.file override", last);
-  const risk = await riskOf({ first: blockOf(first), after, last: blockOf(last) }, options);
-  return { ok: true, text: before + blockOf(first) + after + blockOf(last), tag, risk };
+  const risk = await riskOf(effects, options);
+  return { ok: true, text: lines.toSpliced(at, 0, blockOf(first)).join("") + blockOf(last), tag, risk };
 }
 
 /** Describes a change for the broker's own users to which even a script has to agree, or returns null. */
 async function riskOf(
-  { first, after, last }: Readonly<Record<"first" | "after" | "last", string>>,
+  { grants, denies }: Readonly<Record<"grants" | "denies", boolean>>,
   options: ApiOptions,
 ): Promise<string | null> {
+  if (await isClosed(options))
+    return grants ? "the rules of EMQX allow topics that this broker denies, also to its existing users" : null;
+  const hasUsers = denies && (await listItems(options, "/users", {}).next()).done !== true;
+  return hasUsers ? "the rules of EMQX deny all other topics, also to the existing users" : null;
+}
+
+/** True if the broker denies the topics that no rule allows. */
+async function isClosed(options: ApiOptions): Promise<boolean> {
   const response = await callApi(options, "/access/try", { method: "POST", json: {} });
   const preview = (await response.json()) as ApiSchemas["AccessPreview"];
-  const isClosed = preview.default === "deny" || /^\s*deny\s+all\s/m.test(after);
-  if (isClosed)
-    return /^allow/m.test(first)
-      ? "the rules of EMQX allow topics that this broker denies, also to its existing users"
-      : null;
-  const hasUsers = last !== "" && (await listItems(options, "/users", {}).next()).done !== true;
-  return hasUsers ? "the rules of EMQX deny all other topics, also to the existing users" : null;
+  return (
+    preview.default === "deny" ||
+    parsed(preview.text.split(/[\r\n]/)).some((rule) => deniesAll(rule) && wordsOf(rule).length === 3)
+  );
+}
+
+/** The rules among the lines. The `line` of a rule is its index. */
+function parsed(lines: readonly string[]): Rule[] {
+  return lines
+    .map((line, index) => parseRuleLine(line, index))
+    .flatMap((each) => (each.kind === "rule" ? each.rule : []));
+}
+
+function wordsOf({ text }: Rule): string[] {
+  return tokensOf(text) ?? [];
+}
+
+function isTenantCondition(word: string): boolean {
+  return word.startsWith("tenant=");
+}
+
+function isGrant({ effect }: Rule): boolean {
+  return effect === "allow";
+}
+
+/** True for a rule that denies topics, unless an earlier rule allows them. */
+function isDenial({ effect, topics, rank }: Rule): boolean {
+  return effect === "deny" && topics !== null && rank !== forbidRank;
+}
+
+function deniesAll(rule: Rule): boolean {
+  const both = Action.publish | Action.subscribe;
+  return isDenial(rule) && (rule.actions & both) === both && wordsOf(rule)[2] === "#";
+}
+
+function deniesWiderFilters(rule: Rule): boolean {
+  const filter = wordsOf(rule)[2] ?? "#";
+  return isDenial(rule) && (rule.actions & Action.subscribe) !== 0 && filter !== "#" && !filter.startsWith("$");
 }
 
 async function addBans(bans: readonly OperatorBan[], options: ApiOptions): Promise<void> {
