@@ -58,6 +58,7 @@ import { checkTenantLock } from "../tenants/locked-tenants.ts";
 import { isOvertaken, withRetries } from "../publish/temporary-refusals.ts";
 import { checkTenantWill } from "../tenants/tenant-quotas.ts";
 import { sendPacket } from "../output/send-packet.ts";
+import { checkResume } from "../access/resume-rights.ts";
 
 /** The result of a session claim. */
 interface Claimed {
@@ -184,8 +185,7 @@ function* admit(
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
   const claimStart = connection.context.turn.now;
-  const { isOnOtherShard, claimedAt } =
-    claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
+  const { isOnOtherShard, claimedAt, cleanStart } = yield* claimAndCheck(connection, keyed, wanted);
   if (isOvertaken(connection, keyed.clientId)) refuseSuperseded();
   if (onlyDeletes) checkStore(connection, keyed);
   // The tenant may have been suspended during the claim.
@@ -200,7 +200,7 @@ function* admit(
   // 7. Open the session and send CONNACK.
   // A connection that is taken over immediately must still see Session Present.
   const sessionPresent = isOnOtherShard && !keyed.cleanStart;
-  openSession(connection, packet, { ...keyed, claimedAt }, { ...connack, sessionPresent });
+  openSession(connection, packet, { ...keyed, claimedAt, cleanStart }, { ...connack, sessionPresent });
   if (isOnOtherShard) closeSuperseded(connection);
 }
 
@@ -264,6 +264,22 @@ function* authorize(connection: Connection, will: ArmedWill | null): PacketSteps
   if (toConnect.allowed && connection.context.settings.dropsDeniedWills) return null;
   // [MQTT-3.1.4-2]
   throw new ConnectRefused(code, reason, reason, "final");
+}
+
+/** Claims the session. In the result, `cleanStart` is also true if the client may not resume the session. */
+function* claimAndCheck(
+  connection: Connection,
+  terms: ConnectParameters,
+  packet: ConnectPacket,
+): PacketSteps<Claimed & Pick<ConnectParameters, "cleanStart">> {
+  const { claims } = connection.context.dependencies;
+  let claimed = claims === null ? noClaim : yield* claimSession(connection, claims, terms, packet);
+  if (terms.cleanStart) return { ...claimed, cleanStart: true };
+  const mayResume = yield* checkResume(connection, terms.clientId, function* () {
+    checkSessionUser(connection, terms.clientId);
+    if (claims !== null) claimed = yield* claimSession(connection, claims, terms, packet);
+  });
+  return { ...claimed, cleanStart: !mayResume };
 }
 
 /** Moves the client's session to this shard. */

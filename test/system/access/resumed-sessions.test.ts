@@ -1,0 +1,39 @@
+// A session that another user resumes, where a hook decides on the subscriptions.
+import assert from "node:assert/strict";
+import { RawClient } from "../../kit/mod.ts";
+import { scenario } from "../kit/scenario.ts";
+import { ProblemSite } from "../problems/problem-site.ts";
+
+/** A user name is the owner of a topic, followed by the number of the login. */
+const decision = "({ client, filter }) => client.userName.startsWith(filter)";
+
+function connect(site: ProblemSite, userName: string): Promise<RawClient> {
+  return RawClient.connected(site, 4, { clientId: "device", cleanStart: false, userName });
+}
+
+/** Leaves a session of `ann-1` with one queued message. */
+async function leaveSession(site: ProblemSite, hook: string, shards: number): Promise<void> {
+  const hooks = [site.write("hook.mjs", `export const hooks = { authorizeSubscribe: ${hook} };`)];
+  await site.start({ shards, hooks, listeners: { mqtt: { addr: "127.0.0.1:0", trust_user_name: true } } });
+  const first = await connect(site, "ann-1");
+  await first.subscribe("ann", { qos: 1 });
+  await first.disconnect();
+  await site.broker.publish({ topic: "ann", payload: "queued", qos: 1 });
+}
+
+for (const [kind, hook, shards] of [
+  ["a hook", decision, 1],
+  ["an asynchronous hook on two shards", `async ${decision}`, 2],
+] as const) {
+  scenario(`a session passes only to the users to whom ${kind} grants its subscriptions`, async () => {
+    await using site = new ProblemSite();
+    await leaveSession(site, hook, shards);
+    // The message is never acknowledged, so each login gets it again.
+    for (let login = 2; login < 8; login++)
+      assert.equal(String((await (await connect(site, `ann-${login}`)).take("publish")).payload), "queued");
+    const other = await connect(site, "bob-1");
+    await other.subscribe("bob", { qos: 1 });
+    for (const topic of ["ann", "bob"]) await site.broker.publish({ topic, payload: "live", qos: 1 });
+    assert.equal((await other.receive()).topic, "bob");
+  });
+}
