@@ -37,6 +37,7 @@ import { readInput, sourceName } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { reportRemoval, type SessionOptions } from "../users/removal-report.ts";
+import { warnOfOldConnections } from "../users/old-connections.ts";
 
 interface FileOptions extends ApiOptions {
   readonly path?: string;
@@ -369,7 +370,8 @@ async function generate(names: readonly string[], options: AddOptions): Promise<
     process.stdout.write(secretsCsv(generated));
   else process.stdout.write(generated.map(({ secret }) => `${secret}\n`).join(""));
   const subject = generated.length === 1 ? "1 user; the secret is" : `${generated.length} users; the secrets are`;
-  if (generated.length > 0) process.stderr.write(`added ${subject} shown only once\n`);
+  if (generated.length > 0)
+    process.stderr.write(`${options.overwrite === true ? "updated" : "added"} ${subject} shown only once\n`);
   await printNotes(generated, users.length, options);
 }
 
@@ -447,6 +449,7 @@ async function withoutExisting<User extends WantedUser>(
 async function printNotes(added: readonly WantedUser[], wanted: number, options: AddOptions): Promise<void> {
   const skipped = wanted - added.length;
   if (skipped > 0) process.stderr.write(`skipped ${skipped} existing ${skipped === 1 ? "user" : "users"}\n`);
+  if (options.overwrite === true) await warnOfOldConnections(added, options);
   if (options.path === undefined && added[0] !== undefined) await printNewUserHints(withoutTenant(options), added[0]);
 }
 
@@ -493,7 +496,7 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
     if (!result) throw existsError(userName);
   }
   if (options.json !== true) process.stdout.write(`user "${safeText(userName)}" can connect with this password\n`);
-  if (path === undefined) await printNewUserHints(api, { userName, ...attributes });
+  await printNotes([user], 1, options);
 }
 
 async function removeOne(userName: string, options: FileOptions & SessionOptions): Promise<void> {

@@ -58,6 +58,8 @@ export function configText({ bind, ports, tls, mutualTls, dataDirectory }: InitP
     "# Every client needs a user name and password.",
     "auth:",
     "  enable: true",
+    "  # Replacing a password disconnects the clients that use the old password.",
+    "  disconnect_on_password_change: true",
     "",
     "# A client cannot take over or discard the session of another user.",
     "session_ownership: true",
