@@ -58,6 +58,8 @@ export class GrpcConnection {
       ":path": `/${method}`,
       "content-type": "application/grpc",
       te: "trailers",
+      // A member without a leader would otherwise keep a watch open and silent.
+      ...(method.endsWith("/Watch") ? { hasleader: "true" } : {}),
       ...(token === "" ? {} : { token }),
     });
     const { promise: ended, resolve } = Promise.withResolvers<GrpcStatus | null>();

@@ -82,6 +82,8 @@ export class ManagedEtcd {
   #failedProbes = 0;
   #lastFailure = "";
   #isStopping = false;
+  /** The client URL of the witness's member. */
+  #witness: string | null = null;
   /** The CAs with which the local member has started. */
   #trusted: string;
   /** Keeps the supervision from taking a planned restart for a failure, which would move a floating address. */
@@ -189,6 +191,11 @@ export class ManagedEtcd {
     });
   }
 
+  /** Keeps this node from handing the leadership to the witness, whose machine may be slow. */
+  noteWitness(name: string | null): void {
+    this.#witness = name === null ? null : memberOf(this.#options.config.cluster, name).client;
+  }
+
   /** Updates the client with the current member list. @throws EtcdUnavailable, EtcdError */
   async follow(): Promise<void> {
     this.#useMembers(await listMembers(this.#options.client));
@@ -233,6 +240,8 @@ export class ManagedEtcd {
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#survey[Symbol.dispose]();
+    // A stopping etcd chooses the member with the oldest connection, which is usually the witness.
+    if (this.#member !== null && this.#witness !== null) await this.#handOverLeadership(this.#member);
     await this.#member?.stop();
   }
 
@@ -363,7 +372,9 @@ export class ManagedEtcd {
   /** etcd transfers leadership only after its clients have left, but this node keeps its streams open. */
   async #handOverLeadership(member: LocalMember): Promise<void> {
     const { client } = this.#options;
-    const successor = this.#listed.find((each) => peerUrlOf(each) !== member.settings.peer);
+    const excluded = new Set([member.settings.client, this.#witness]);
+    const healthy = this.status?.members.find(({ url, state }) => state === "healthy" && !excluded.has(url));
+    const successor = healthy && this.#listed.find(({ clientURLs }) => clientURLs?.includes(healthy.url));
     if (successor !== undefined && (await leaderOf(client).catch(() => null)) === member.settings.client) {
       using own = client.limitedTo([member.settings.client]);
       await own.call("/v3/maintenance/transfer-leadership", { targetID: successor.ID }).catch(() => {

@@ -55,7 +55,7 @@ export class QuietWatch {
   /** Call after each successful read of the cluster's state. */
   noteRead(): void {
     const now = this.#clock.now();
-    // The client has moved on to another member. A member without a quorum would keep its watch open and silent.
+    // The client has moved on to another member. A frozen member would keep its watch open and silent.
     if (now - this.#readAt > lateMilliseconds + timeouts.response / 2) this.close();
     this.#readAt = now;
     if (this.#stream === null && now - this.#openedAt >= timeouts.progress) this.#open();
