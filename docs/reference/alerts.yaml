@@ -77,7 +77,7 @@ groups:
           problem: nodeDown
         annotations:
           summary: A cluster node is down.
-          description: Start the node and read its log, or remove it with `akasa cluster leave`.
+          description: Start the node and read its log. To replace its machine, run `akasa cluster token`, and on the new machine `akasa cluster join ADDRESS --token -`, with `--replace NODE` if the machine has another address.
       - alert: AkasaSingleCopy
         expr: akasa_problems{problem="singleCopy"} > 0
         for: 5m
@@ -95,7 +95,7 @@ groups:
           problem: logFull
         annotations:
           summary: The replicated log is full, so durable writes are rejected.
-          description: Start the stopped storage nodes, or remove them with `akasa cluster leave`. With `cluster.allow_single_copy`, one node continues without a time limit.
+          description: Start or replace the stopped storage nodes. With `cluster.allow_single_copy`, one node continues without a time limit.
       - alert: AkasaLogFilling
         expr: akasa_problems{problem="logFilling"} > 0
         for: 1m
@@ -104,7 +104,7 @@ groups:
           problem: logFilling
         annotations:
           summary: The replicated log grows while storage nodes are down. Durable writes stop when it is full.
-          description: Start the stopped storage nodes, or remove them with `akasa cluster leave`. With `cluster.allow_single_copy`, one node continues without a time limit.
+          description: Start or replace the stopped storage nodes. With `cluster.allow_single_copy`, one node continues without a time limit.
       - alert: AkasaNodeNotReady
         expr: akasa_problems{problem="nodeNotReady"} > 0
         for: 1m
@@ -280,7 +280,7 @@ groups:
           problem: singlePointOfFailure
         annotations:
           summary: The failure of one machine would stop the cluster.
-          description: Start or replace the machines that are down. Two storage nodes need a witness or a third node.
+          description: Start or replace the machines that are down. Two storage nodes need a witness or a third node. With a floating address, keepalived must run on both nodes, and check `/health/ready`.
       - alert: AkasaNodeCutOff
         expr: akasa_cluster_node_running == 1 and akasa_cluster_node_reachable == 0
         for: 1m
@@ -299,6 +299,15 @@ groups:
         annotations:
           summary: The link to a cluster node is slow or stalled.
           description: Check the bandwidth and the packet loss between the nodes, and the load of the other node.
+      - alert: AkasaSingleCopyUndecided
+        expr: akasa_problems{problem="singleCopyUndecided"} > 0
+        for: 60m
+        labels:
+          severity: warning
+          problem: singleCopyUndecided
+        annotations:
+          summary: During a long outage of one node, the other node would stop accepting durable writes.
+          description: "Set `cluster.allow_single_copy` on both nodes, and restart them in turn: `true` continues with one copy of the data, and `false` keeps the present behavior."
       - alert: AkasaNodeDraining
         expr: akasa_problems{problem="nodeDraining"} > 0
         for: 60m
@@ -513,6 +522,40 @@ groups:
         annotations:
           summary: A flow is not writing while its queue moves.
           description: Wait for the move. If the move does not end, look for errors in the log.
+      - alert: AkasaPublishDenied
+        expr: akasa_problems{problem="publishDenied"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: publishDenied
+        annotations:
+          summary: Denied messages are discarded, and MQTT cannot tell their publisher.
+          description: Correct the client's topic. If a rule is wrong, put another before it with `akasa access add RULE --before LINE`.
+      - alert: AkasaAccessOpen
+        expr: akasa_problems{problem="accessOpen"} > 0
+        for: 15m
+        labels:
+          severity: warning
+          problem: accessOpen
+        annotations:
+          summary: An allow rule restricts nothing, because topics without a rule are allowed too.
+          description: After the last allow rule, run `akasa access add deny all '#'`; in the file of a listener, add that rule. To keep the other topics open, add `allow all '#'` instead.
+      - alert: AkasaUsersIgnored
+        expr: akasa_problems{problem="usersIgnored"} > 0
+        labels:
+          severity: warning
+          problem: usersIgnored
+        annotations:
+          summary: The users in the managed password file cannot log in, because other authenticators replace it.
+          description: Set `auth.password_file` to the file, or delete the file if its users are obsolete. Then restart.
+      - alert: AkasaAccessServiceBypassed
+        expr: akasa_problems{problem="accessServiceBypassed"} > 0
+        labels:
+          severity: warning
+          problem: accessServiceBypassed
+        annotations:
+          summary: The acl_url of an HTTP authenticator does not check the clients that log in by other means.
+          description: "In the authenticator, set `acl_all_clients: true`, or `false` if that is intended. Then restart."
       - alert: AkasaReloadFailed
         expr: akasa_problems{problem="reloadFailed"} > 0
         for: 1m
@@ -580,6 +623,15 @@ groups:
         annotations:
           summary: Clients wait for memory to receive their queued messages.
           description: They continue when slower clients have finished. If this lasts, add memory, or send smaller messages.
+      - alert: AkasaDestinationMissing
+        expr: akasa_problems{problem="destinationMissing"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: destinationMissing
+        annotations:
+          summary: A client has subscribed to a queue or a stream that does not exist.
+          description: Correct the client's filter, or run `akasa queues create` or `akasa streams create`.
       - alert: AkasaClientIdConflict
         expr: akasa_problems{problem="clientIdConflict"} > 0
         for: 10m

@@ -8,11 +8,23 @@ import { texts } from "./texts.ts";
 /** New rules are appended, so the last rules are shown. */
 const shownMax = 5;
 
-/** Names the rules of the draft that earlier rules hide, and offers the position at which each takes effect. */
+const denyAll = { effect: "deny", actions: ["all"], topic: "#" };
+
+/** Names the rules of the draft that are hidden or restrict nothing, and offers the edit that puts each into effect. */
 export function HiddenRules({ draft: { preview, text, edit } }: { draft: RuleDraft }) {
   const { hidden: labels, draftChanged } = texts();
   return (
     <>
+      {preview?.openLine !== undefined && (
+        <Notice
+          tone="warning"
+          action={
+            <Button onClick={() => perform(edit({ kind: "add", rule: denyAll }), draftChanged)}>{labels.close}</Button>
+          }
+        >
+          {labels.open(preview.openLine)}
+        </Notice>
+      )}
       {preview?.hidden.slice(-shownMax).map(({ line, hiddenBy, isRedundant, before }) => (
         <Notice
           key={line}

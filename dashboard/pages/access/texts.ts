@@ -164,6 +164,8 @@ export const texts = defineTexts({
       overridden: (line: number, by: number) => `The rule in line ${line} is hidden, because line ${by} decides first:`,
       redundant: (line: number, by: number) =>
         `The rule in line ${line} is hidden by line ${by}, with the same effect:`,
+      open: (line: number) => `The rule in line ${line} restricts nothing, because all other topics are allowed too.`,
+      close: "Deny all other topics",
       move: (line: number, before: number) => `Move line ${line} above line ${before}`,
     },
     moveUp: (line: number) => `Move the rule in line ${line} up`,
@@ -363,6 +365,8 @@ export const texts = defineTexts({
     hidden: {
       overridden: (line, by) => `第 ${line} 行的规则被遮蔽，因为第 ${by} 行先作出决定：`,
       redundant: (line, by) => `第 ${line} 行的规则被效果相同的第 ${by} 行遮蔽：`,
+      open: (line) => `第 ${line} 行的规则没有起到限制作用，因为其他主题同样被允许。`,
+      close: "拒绝其他所有主题",
       move: (line, before) => `将第 ${line} 行移到第 ${before} 行之前`,
     },
     moveUp: (line) => `上移第 ${line} 行的规则`,

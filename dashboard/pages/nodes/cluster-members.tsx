@@ -145,8 +145,10 @@ function MemberState({ member }: { member: Member }) {
 }
 
 /** Returns troubleshooting advice for a node. Empty if the node is healthy. */
-function adviceFor({ name, state, isReachable, lag, clockAheadSeconds }: Member): string[] {
+function adviceFor({ name, state, role, isReachable, lag, clockAheadSeconds }: Member): string[] {
   const labels = texts();
+  if (state === "gone" && role !== "stateless")
+    return [`${labels.goneHelp} akasa cluster token; akasa cluster join ADDRESS --token - --replace ${name}`];
   if (state === "gone") return [`${labels.goneHelp} akasa cluster leave ${name}`];
   const advice = state === "joining" ? [labels.joiningHelp] : [];
   if (!isReachable) advice.push(labels.unreachableHelp);

@@ -16,6 +16,20 @@ type Cause = readonly [title: string, href: string];
 
 const shownMax = 4;
 
+/** The settings behind the problems that no page can fix. */
+const settingKeys: Readonly<Partial<Record<Alert["kind"], string>>> = {
+  storeFailing: "max_store_bytes",
+  storeAlmostFull: "max_store_bytes",
+  listenerDown: "listeners",
+  crlUnusable: "crl_file",
+  authenticatorDown: "authenticators",
+  accessServiceBypassed: "authenticators",
+  usersIgnored: "password_file",
+  certificateMissing: "acme",
+  acmeOrderFailed: "acme",
+  acmeSyncFailed: "acme",
+};
+
 /** The broker's current problems, each with links to its cause. */
 export function Alerts({ alerts }: { alerts: readonly Alert[] }) {
   const labels = texts();
@@ -98,12 +112,13 @@ function AlertItem({ alert }: { alert: Alert }) {
 function causesOf({ kind, subject, tenant }: Alert): Cause[] {
   const { causes } = texts();
   const log: Cause = [causes.log, links.log({ level: "warn" })];
+  const forAdmin = (...cause: Cause): Cause[] => [mayAdminister() ? cause : log];
   const owner = { tenant: isLimitedToTenant() ? null : tenant };
   // The name of a problem begins with the kind of its subject.
   if (kind.startsWith("flow")) return [[causes.flow, links.flow(subject)]];
   if (kind.startsWith("queue")) return [[causes.queue, links.queue(subject, owner)]];
   if (kind.startsWith("stream")) return [[causes.stream, links.stream(subject, owner)]];
-  if (/^(?:node|etcd|noLeader|noFaultTolerance|single|logF|addressUnassigned)/.test(kind))
+  if (/^(?:node|etcd|noLeader|noFaultTolerance|single|logF|linkSlow|storeReplaced|addressUnassigned)/.test(kind))
     return [[causes.cluster, links.nodes()]];
   switch (kind) {
     case "messagesDropped":
@@ -112,13 +127,31 @@ function causesOf({ kind, subject, tenant }: Alert): Cause[] {
       return [[causes.busiest, links.clients({ view: "busiest" })]];
     case "certificateExpired":
     case "certificateExpiring":
-      return [mayAdminister() ? [causes.certificate, links.settings({ q: "cert_file" })] : log];
+      return forAdmin(causes.certificate, links.settings({ q: "cert_file" }));
+    case "deviceCertificatesExpiring":
+      return forAdmin(causes.conflict, links.access("users", { expiring: "true" }));
+    case "deviceOutsideTenant":
+      return forAdmin(causes.conflict, links.access("users", { q: subject }));
+    case "publishDenied":
+    case "accessOpen":
+      return forAdmin(causes.access, links.access("rules"));
+    case "ruleFailing":
+      return [[causes.rule, links.rule(subject.slice(0, subject.lastIndexOf(": ")))]];
+    case "destinationMissing":
+      return [[causes.destinations, links.streams()]];
+    case "groupFailing":
+      return [[causes.stream, links.stream(subject.split("/")[0] ?? "", owner)]];
+    case "memoryBudgetLow":
+      return [[causes.queues, links.clients({ view: "queues" })]];
     case "clientIdConflict":
       return [[causes.conflict, links.clients({ view: "conflicts", ...owner })]];
+    case "connectionLimit":
     case "connectionsRefused":
       return [[causes.refused, links.clients({ view: "refused" })]];
     default:
-      return [log];
+      return mayAdminister() && kind in settingKeys
+        ? [[causes.setting, links.settings({ q: settingKeys[kind] })], log]
+        : [log];
   }
 }
 

@@ -37,7 +37,7 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   noFaultTolerance: ["存储节点太少，集群无法容错。", "请至少运行三个存储节点。"],
   singlePointOfFailure: [
     "再有一台机器故障，集群就会停止。",
-    "请启动或更换已停机的机器。两个存储节点需要一个见证节点或第三个节点。",
+    "请启动或更换已停机的机器。两个存储节点需要一个见证节点或第三个节点。使用浮动地址时，两个节点都必须运行 keepalived。",
   ],
   nodeKeysPending: [
     "集群密钥尚未更换完毕，已移除机器的密钥仍然有效。",
@@ -57,18 +57,21 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   ],
   linkSlow: ["到某个集群节点的链路缓慢或停滞。", "请检查节点之间的带宽和丢包情况，以及对方节点的负载。"],
   nodeUnreachable: ["本节点无法连接某个集群节点。", "请检查节点之间的网络和防火墙。"],
-  nodeDown: ["集群节点已停止。", "请启动该节点并查看其日志，或用 `akasa cluster leave` 将其移除。"],
+  nodeDown: [
+    "集群节点已停止。",
+    "请启动节点并查看日志。如需更换机器，请运行 `akasa cluster token`，再在新机器上运行 `akasa cluster join ADDRESS --token -`；地址不同时加 `--replace NODE`。",
+  ],
   singleCopy: [
     "集群的数据只有一份副本。若该节点的磁盘损坏，已确认的消息将会丢失。",
     "请启动或更换另一个存储节点。在此之前，请用 `akasa backup --complete` 备份。",
   ],
   logFull: [
     "复制日志已满，持久化写入会被拒绝。",
-    "请启动已停止的存储节点，或用 `akasa cluster leave` 将其移除。设置 `cluster.allow_single_copy` 后，单个节点可以不限时地继续运行。",
+    "请启动或更换已停止的存储节点。设置 `cluster.allow_single_copy` 后，单个节点可以不限时地继续运行。",
   ],
   logFilling: [
     "存储节点停机期间复制日志持续增长，写满后将拒绝持久化写入。",
-    "请启动已停止的存储节点，或用 `akasa cluster leave` 将其移除。设置 `cluster.allow_single_copy` 后，单个节点可以不限时地继续运行。",
+    "请启动或更换已停止的存储节点。设置 `cluster.allow_single_copy` 后，单个节点可以不限时地继续运行。",
   ],
   nodeNotReady: ["本节点尚未就绪。", "请排除 `akasa cluster status` 显示的原因。"],
   nodeDraining: ["集群节点正在排空。", "维护结束后，请重启该节点或运行 `akasa cluster drain --cancel`。"],
@@ -137,6 +140,30 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   messagesDropped: ["消息正在被丢弃。", "请调高相应的上限，或修复订阅者。`akasa explain receive` 可检查单个客户端。"],
   pluginProblem: ["插件报告了问题。", "请查看日志和该插件的文档。"],
   shardMissing: ["分片无法启动，其会话的客户端会被拒绝。", "请修正日志中的错误。服务会自动重试。"],
+  singleCopyUndecided: [
+    "一个节点长时间停机时，另一个节点将停止接受持久化写入。",
+    "请在两个节点上设置 `cluster.allow_single_copy` 并依次重启：`true` 表示以单份数据继续运行，`false` 保持现有行为。",
+  ],
+  publishDenied: [
+    "被拒绝的消息已丢弃，而 MQTT 无法通知发布者。",
+    "请修正客户端的主题，或用 `akasa access add RULE --before LINE` 允许该主题。",
+  ],
+  accessOpen: [
+    "允许规则没有起到限制作用，因为没有规则的主题同样被允许。",
+    "请在最后一条允许规则之后运行 `akasa access add deny all '#'`；监听器的文件需直接添加。若要保持开放，请改为添加 `allow all '#'`。",
+  ],
+  usersIgnored: [
+    "托管密码文件已被其他认证器取代，其中的用户无法登录。",
+    "请将 `auth.password_file` 设为该文件；若不再需要这些用户，请删除文件。然后重启。",
+  ],
+  accessServiceBypassed: [
+    "HTTP 认证器的 acl_url 不检查以其他方式登录的客户端。",
+    "请在认证器中设置 `acl_all_clients: true`；若有意如此，请设为 `false`。然后重启。",
+  ],
+  destinationMissing: [
+    "客户端订阅的队列或消息流不存在。",
+    "请修正客户端的过滤器，或运行 `akasa queues create` 或 `akasa streams create`。",
+  ],
   listenerDown: ["监听器未能打开。", "错误见日志。请释放地址或修正监听器，然后运行 `akasa reload`。"],
   crlUnusable: [
     "某个 CA 的 CRL 缺失或已过期，其客户端证书会被拒绝。",

@@ -150,5 +150,7 @@ function describe(error: Error): string {
     const wantsCertificate = error.reason.endsWith("alert certificate required");
     return wantsCertificate ? "the broker requires a client certificate (--cert and --key)" : `TLS: ${error.reason}`;
   }
+  if (error.message.includes("before secure TLS connection")) return `${error.message}; check that the port uses TLS`;
+  if (error.message.startsWith("Invalid header flag")) return "the response is not MQTT; check the port";
   return error.message === "" && "code" in error ? String(error.code) : error.message;
 }

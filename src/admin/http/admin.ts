@@ -77,7 +77,7 @@ export interface JoiningAdminOptions extends Pick<
 }
 
 /** The routes of an HTTP listener. */
-interface Routes extends Pick<HttpAppDependencies, "health" | "metrics">, Pick<Admin, "read"> {
+interface Routes extends Pick<HttpAppDependencies, "health" | "metrics" | "onLocalProbe">, Pick<Admin, "read"> {
   /** Called only if the API is enabled. */
   readonly addApi: (
     server: FastifyInstance,
@@ -204,6 +204,7 @@ function brokerRoutes(options: AdminOptions, read: Admin["read"] = null): (own: 
     const guardedMetrics = listener.metrics_require_key ? metrics : null;
     return {
       health: () => healthOf(broker, build, uptime(), readNow),
+      onLocalProbe: broker.noteReadinessProbe,
       read: readNow,
       metrics,
       async addApi(server, callers, reloadAccounts) {
@@ -309,6 +310,7 @@ async function serve(
     health,
     metrics,
     metricsRequireKey,
+    onLocalProbe: routes.onLocalProbe,
     logger,
     clock,
     basePath,

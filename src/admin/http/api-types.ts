@@ -783,6 +783,7 @@ export interface ApiSchemas {
     readonly rules: readonly ApiSchemas["AccessRule"][];
     readonly hasMore: boolean;
     readonly hidden: readonly ApiSchemas["HiddenAccessRule"][];
+    readonly openLine?: number;
     readonly decision?: {
       readonly allowed: boolean;
       readonly line: number;
@@ -926,7 +927,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "storeRepaired" | "queueFull" | "addressUnassigned" | "noLeader" | "nodePartitioned" | "nodeDown" | "singleCopy" | "logFull" | "logFilling" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "deviceOutsideTenant" | "flowQueueFull" | "flowDeadLettersFull" | "flowWindowsFull" | "messagesDropped" | "shardMissing" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "singlePointOfFailure" | "nodeUnreachable" | "linkSlow" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeKeysPending" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowReadingsLate" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "memoryBudgetLow" | "clientsAwaitMemory" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "storeCorrupt" | "storeRepaired" | "queueFull" | "addressUnassigned" | "noLeader" | "nodePartitioned" | "nodeDown" | "singleCopy" | "logFull" | "logFilling" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "deviceOutsideTenant" | "flowQueueFull" | "flowDeadLettersFull" | "flowWindowsFull" | "messagesDropped" | "shardMissing" | "listenerDown" | "crlUnusable" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "singlePointOfFailure" | "nodeUnreachable" | "linkSlow" | "singleCopyUndecided" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeKeysPending" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "certificateRenewalFailed" | "deviceCertificatesExpiring" | "deviceCrlOutdated" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowReadingsLate" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "publishDenied" | "accessOpen" | "usersIgnored" | "accessServiceBypassed" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "pluginProblem" | "eventLoopLate" | "memoryBudgetLow" | "clientsAwaitMemory" | "destinationMissing" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;

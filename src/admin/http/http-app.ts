@@ -25,6 +25,8 @@ declare module "fastify" {
 /** Dependencies of the HTTP listener's routes. */
 export interface HttpAppDependencies {
   readonly health: () => Promise<Health>;
+  /** Called for each request for /health/ready from this machine. */
+  readonly onLocalProbe?: (() => void) | undefined;
   /** Null if /metrics is disabled. */
   readonly metrics: Metrics | null;
   /** True if `extend` adds /metrics behind its access control. Default: false. */
@@ -54,6 +56,7 @@ const keepAliveMilliseconds = 75_000;
 /** Creates the HTTP server with its routes and limits. Errors are returned as JSON: `{statusCode, error, message}`. */
 export async function createHttpApp({
   health,
+  onLocalProbe,
   metrics,
   metricsRequireKey = false,
   logger,
@@ -104,7 +107,8 @@ export async function createHttpApp({
     const report = await health();
     return reply.code(report.status === "ok" ? 200 : 503).send(report);
   });
-  app.get("/health/ready", async (_request, reply) => {
+  app.get("/health/ready", async ({ socket }, reply) => {
+    if (/^(?:(?:::ffff:)?127\.|::1$)/.test(socket.remoteAddress ?? "")) onLocalProbe?.();
     const { status, reason } = await health();
     return reply.code(status === "ok" ? 200 : 503).send({ status, reason });
   });

@@ -23,6 +23,7 @@ type Name =
   | "eventLoopLate"
   | "memoryBudgetLow"
   | "clientsAwaitMemory"
+  | "destinationMissing"
   | "clientIdConflict"
   | "connectionsRefused";
 
@@ -135,6 +136,13 @@ export const brokerProblems: ProblemRows<Name> = {
         shards.some(({ waitingReaders = 0 }) => waitingReaders > 0),
         { warning: "clients wait for memory to receive their queued messages" },
       ),
+  },
+  destinationMissing: {
+    severity: "warning",
+    summary: "A client has subscribed to a queue or a stream that does not exist.",
+    remedy: "Correct the client's filter, or run `akasa queues create` or `akasa streams create`.",
+    alert: { forMinutes: 5 },
+    find: faultsOf("destinationMissing"),
   },
   clientIdConflict: {
     severity: "warning",

@@ -78,10 +78,11 @@ export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
     remedy:
       "`akasa ca list --expiring` lists them. Run `akasa ca renew --expiring` and install the new certificates, " +
       "or remove the users. The warning lasts until each device has connected with its new certificate.",
-    find: ({ certificates }) =>
-      when((certificates?.devices?.due ?? 0) > 0, {
-        warning: `device CA: certificates that are due for renewal: ${certificates?.devices?.due}`,
-      }),
+    find: ({ certificates }) => {
+      const { due = 0, firstDue = [] } = certificates?.devices ?? {};
+      const subject = [...firstDue, ...(due > firstDue.length ? ["…"] : [])].join(", ");
+      return when(due > 0, { subject, warning: `device CA: certificates that are due for renewal: ${due}` });
+    },
   },
   deviceOutsideTenant: {
     severity: "critical",

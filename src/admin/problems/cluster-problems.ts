@@ -12,7 +12,7 @@ const storageNodesMin = 3;
 const logRatioMax = 0.1;
 
 const logRemedy =
-  "Start the stopped storage nodes, or remove them with `akasa cluster leave`. " +
+  "Start or replace the stopped storage nodes. " +
   "With `cluster.allow_single_copy`, one node continues without a time limit.";
 
 type ClusterSnapshot = Pick<Snapshot, "cluster">;
@@ -39,6 +39,7 @@ type Name =
   | "linkSlow"
   | "nodeDown"
   | "singleCopy"
+  | "singleCopyUndecided"
   | "logFilling"
   | "logFull"
   | "nodeNotReady"
@@ -68,11 +69,14 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
   singlePointOfFailure: {
     severity: "warning",
     summary: "The failure of one machine would stop the cluster.",
-    remedy: "Start or replace the machines that are down. Two storage nodes need a witness or a third node.",
+    remedy:
+      "Start or replace the machines that are down. Two storage nodes need a witness or a third node. " +
+      "With a floating address, keepalived must run on both nodes, and check `/health/ready`.",
     message: (hosts) => `the cluster stops if ${hosts} fails`,
     alert: { forMinutes: 15 },
-    find: inCluster(({ etcd }) => {
-      if (etcd?.hasQuorum !== true || etcd.failuresTolerated > 0) return [];
+    find: inCluster(({ etcd, soleAddressHolder: holder = null }) => {
+      if (etcd?.hasQuorum !== true || etcd.failuresTolerated > 0)
+        return holder === null ? [] : [{ subject: holder, warning: `cluster: keepalived checks only ${holder}` }];
       const needed = etcd.members.filter(({ state }) => state === "healthy");
       const hosts = [...new Set(needed.map(({ url }) => new URL(url).hostname))].join(" or ");
       return when(needed.length > 0, { subject: hosts, warning: `cluster: stops if ${hosts} fails` });
@@ -134,7 +138,9 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
   nodeDown: {
     severity: "critical",
     summary: "A cluster node is down.",
-    remedy: "Start the node and read its log, or remove it with `akasa cluster leave`.",
+    remedy:
+      "Start the node and read its log. To replace its machine, run `akasa cluster token`, and on the new machine " +
+      "`akasa cluster join ADDRESS --token -`, with `--replace NODE` if the machine has another address.",
     message: (node) => `the node ${node} is not running`,
     alert: { name: "AkasaNodeGone", expression: "min by (node) (akasa_cluster_node_running) == 0", forMinutes: 1 },
     find: nodesWhere(
@@ -152,6 +158,15 @@ export const clusterProblems: ProblemRows<Name, ClusterSnapshot> = {
       if (allowsSingleCopy !== true || only === undefined || other !== undefined) return [];
       return [{ subject: only.name, warning: `cluster: one copy of the data, on ${only.name}` }];
     }),
+  },
+  singleCopyUndecided: {
+    severity: "warning",
+    summary: "During a long outage of one node, the other node would stop accepting durable writes.",
+    remedy:
+      "Set `cluster.allow_single_copy` on both nodes, and restart them in turn: `true` continues with one copy " +
+      "of the data, and `false` keeps the present behavior.",
+    alert: { forMinutes: 60 },
+    find: inCluster(({ isSingleCopyUndecided }) => when(isSingleCopyUndecided)),
   },
   logFull: {
     severity: "critical",

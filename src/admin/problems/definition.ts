@@ -39,8 +39,10 @@ export function when(condition: boolean | undefined, finding: Finding = {}): Fin
   return condition === true ? [finding] : [];
 }
 
-/** Finds the faults of one kind. */
-export function faultsOf(kind: Fault["kind"], warningOf: (subject: string) => string): ProblemDefinition["find"] {
+/** Finds the faults of one kind. Without `warningOf`, /health does not show their subjects. */
+export function faultsOf(kind: Fault["kind"], warningOf?: (subject: string) => string): ProblemDefinition["find"] {
   return ({ gauges: { faults = [] } }) =>
-    faults.filter((fault) => fault.kind === kind).map(({ subject }) => ({ subject, warning: warningOf(subject) }));
+    faults
+      .filter((fault) => fault.kind === kind)
+      .map(({ subject, tenant }) => ({ subject, tenant, warning: warningOf?.(subject) }));
 }

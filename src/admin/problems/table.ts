@@ -1,6 +1,7 @@
 // The table of problems. `akasa status`, /health, the dashboard, the metric `akasa_problems`, the Prometheus rules and
 // the troubleshooting reference are all derived from it.
 
+import { accessProblems } from "./access-problems.ts";
 import { brokerProblems } from "./broker-problems.ts";
 import { certificateProblems } from "./certificate-problems.ts";
 import { clusterProblems } from "./cluster-problems.ts";
@@ -15,6 +16,7 @@ export type ProblemName =
   | keyof typeof clusterProblems
   | keyof typeof certificateProblems
   | keyof typeof flowProblems
+  | keyof typeof accessProblems
   | keyof typeof brokerProblems;
 
 /** Every problem that a broker can report. */
@@ -23,6 +25,7 @@ export const problemTable: ProblemRows<ProblemName> = {
   ...clusterProblems,
   ...certificateProblems,
   ...flowProblems,
+  ...accessProblems,
   ...brokerProblems,
 };
 

@@ -271,6 +271,11 @@ export const callOutFormatKeys = {
     default: null,
     description: "emqx: the fields for url, with placeholders. null: clientid, username and password.",
   },
+  acl_all_clients: {
+    type: ["boolean", "null"],
+    default: null,
+    description: "emqx: acl_url also checks the clients that log in by other means. null: false, with a warning.",
+  },
   acl_body: {
     type: ["object", "null"],
     additionalProperties: { type: "string", description: "The value." },

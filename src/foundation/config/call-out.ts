@@ -11,14 +11,21 @@ export type CallOutConfig = NonNullable<AuthenticatorConfig["http"]>;
 export function callOutOf({ http, go_auth_http: alias }: AuthenticatorConfig): CallOutConfig | null {
   if (alias === null) return http;
   const { user_url: url, ...shared } = alias;
-  const unset = { bearer_file: null, tenant_field: null, headers: null, body: null, acl_body: null };
+  const unset = {
+    bearer_file: null,
+    tenant_field: null,
+    headers: null,
+    body: null,
+    acl_body: null,
+    acl_all_clients: null,
+  };
   return { ...shared, ...unset, url, format: "go_auth", on_failure: "refuse" };
 }
 
 const unusedKeys = {
-  akasa: ["acl_url", "superuser_url", "params_mode", "response_mode", "body", "acl_body"],
+  akasa: ["acl_url", "superuser_url", "params_mode", "response_mode", "body", "acl_body", "acl_all_clients"],
   emqx: ["recheck_url", "superuser_url", "response_mode"],
-  go_auth: ["tenant_field", "body", "acl_body"],
+  go_auth: ["tenant_field", "body", "acl_body", "acl_all_clients"],
 } as const;
 
 const ofClient = ["clientid", "username", "peerhost", "listener", "proto_name", "cert_subject", "cert_common_name"];
@@ -65,7 +72,8 @@ function problemsOf(settings: CallOutConfig, index: number): Problem[] {
   for (const key of unusedKeys[settings.format])
     if (settings[key] !== (schemas[key]?.default ?? null)) add(key, `does not apply to the format ${settings.format}`);
   if (settings.format !== "emqx") return problems;
-  if (settings.acl_body !== null && settings.acl_url === null) add("acl_body", "needs acl_url");
+  for (const key of ["acl_body", "acl_all_clients"] as const)
+    if (settings[key] !== null && settings.acl_url === null) add(key, "needs acl_url");
   if (settings.tenant_field !== null && ofClient.includes(settings.tenant_field))
     add("tenant_field", "expected a field of the response");
   for (const [key, known] of placeholders) {

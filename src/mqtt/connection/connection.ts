@@ -36,7 +36,7 @@ import type { SentAliases } from "./output/sent-aliases.ts";
 import type { Consumers } from "./subscribe/stream-subscriptions.ts";
 import type { Namespace } from "./tenants/namespace.ts";
 import { ConnectionInput } from "./input/connection-input.ts";
-import { permissionsOf } from "./access/principal.ts";
+import { completeIdentity, permissionsOf } from "./access/principal.ts";
 
 /** For this long, QoS 0 is written beyond the output limit. Written messages delay a PINGRESP. */
 const burstMilliseconds = 500;
@@ -140,7 +140,7 @@ export class Connection implements ChannelOwner, ClientWriter {
 
   /** Sets the client's identity and permissions after authentication or re-authentication. */
   identify(identity: AuthenticationResult): void {
-    this.#identity = identity;
+    this.#identity = completeIdentity(this, identity);
     this.#permissions = permissionsOf(this);
     this.input.armGates();
     if (this.#phase === "open") this.#watchExpiry();

@@ -41,6 +41,7 @@ import { Namespaces } from "./tenants/namespace.ts";
 import type { Passage } from "./publish/passage.ts";
 import { forEachConnection, reapplyLimits } from "./handshake/admit.ts";
 import type { LoginHistory } from "./handshake/login-history.ts";
+import { ClientMistakes } from "./access/client-mistakes.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
 export interface ConnectionDependencies extends Omit<ShardServices, "settings"> {
@@ -108,6 +109,7 @@ export class ConnectionContext {
   readonly broadcasters: WeakMap<object, Connection> = new WeakMap();
   readonly publishWriter: PublishWriter;
   readonly namespaces: Namespaces;
+  readonly mistakes: ClientMistakes = new ClientMistakes();
   readonly retainedAuthors: RetainedAuthors = new RetainedAuthors();
   readonly willChecks: WillChecks = new WillChecks(this);
   /** The open listeners, by name. */

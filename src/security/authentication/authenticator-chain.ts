@@ -1,6 +1,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 
 import { ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { AuthenticationResult } from "./authentication-result.ts";
 import type {
   AuthenticationExchange,
   AuthenticationRequest,
@@ -21,12 +22,14 @@ const notKnown: Refused = {
  * 0x86, after the time that a wrong password would take.
  */
 export class AuthenticatorChain implements Authenticator {
+  readonly sharedAccess: Authenticator["sharedAccess"];
   readonly #links: readonly Authenticator[];
   readonly #key: Buffer = randomBytes(32);
 
   /** @param links can be shared between chains; the caller closes them */
   constructor(links: readonly Authenticator[]) {
     this.#links = links;
+    this.sharedAccess = links.find((link) => link.sharedAccess !== undefined)?.sharedAccess;
   }
 
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict> {
@@ -51,6 +54,7 @@ export class AuthenticatorChain implements Authenticator {
   async assume(request: AuthenticationRequest): Promise<Verdict> {
     for (const link of this.#links) {
       const verdict = await link.assume?.(request);
+      if (verdict?.kind === "accepted") return withSharedAccess(this, request, verdict);
       if (verdict !== undefined && verdict.kind !== "unknown") return verdict;
     }
     return { kind: "unknown" };
@@ -101,6 +105,16 @@ export class AuthenticatorChain implements Authenticator {
       .readUInt32LE();
     return decoys[pick % decoys.length]?.() ?? notKnown;
   }
+}
+
+/** Adds the rights from a service that checks all clients of a chain, unless the identity has rights of its own. */
+export function withSharedAccess<Identity extends AuthenticationResult>(
+  { sharedAccess }: Authenticator,
+  { clientId, peer, listener }: Pick<AuthenticationRequest, "clientId" | "peer" | "listener">,
+  identity: Identity,
+): Identity {
+  if (sharedAccess === undefined || (identity.acl ?? identity.externalAccess) !== undefined) return identity;
+  return { ...identity, externalAccess: sharedAccess({ clientId, peer, listener, userName: identity.userName }) };
 }
 
 /** Copies the request for use after the call: the transport reuses the password's buffer. */

@@ -2,6 +2,7 @@
 
 import type { Peer, UpgradeRequest } from "../../foundation/base/mod.ts";
 import type { ConnectPacket, ReasonCode } from "../../foundation/protocol/mod.ts";
+import type { ExternalAccess } from "./authorizer.ts";
 import type { AuthenticationResult } from "./authentication-result.ts";
 
 /** The credentials and origin of a CONNECT. */
@@ -96,6 +97,10 @@ export interface Authenticator {
   lacksUser?(userName: string, tenant: string | undefined): boolean | Promise<boolean>;
   /** Where a client's own access rights come from: a `lookup` that {@link assume} can repeat, or only its `login`. */
   readonly rulesFrom?: "lookup" | "login" | undefined;
+  /** Returns the rights of a client whose login gave it none. Absent unless a service checks all clients. */
+  readonly sharedAccess?:
+    | ((client: Pick<AuthenticationRequest, "clientId" | "userName" | "peer" | "listener">) => ExternalAccess)
+    | undefined;
   /** For a chain: true if the authenticator is one of its links. */
   includes?(authenticator: object): boolean;
   /** Starts an exchange for an Authentication Method. Returns null if the method is not supported. */

@@ -12,7 +12,7 @@ export type {
 } from "./authenticator.ts";
 export type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
 export { CertificateAuthenticator } from "./certificate-authenticator.ts";
-export { AuthenticatorChain } from "./authenticator-chain.ts";
+export { AuthenticatorChain, withSharedAccess } from "./authenticator-chain.ts";
 export {
   type AccessAnswer,
   type AccessQuestion,

@@ -1,7 +1,14 @@
 // The authorizer for access rules, including the reload of the access file.
 
 import type { AccessAnswer, AccessQuestion, Authorizer, Permissions, Principal } from "../authentication/mod.ts";
-import { type Clock, finishInSlices, type Logger, TruncationGuard, WatchedFile } from "../../foundation/base/mod.ts";
+import {
+  type Clock,
+  type Fault,
+  finishInSlices,
+  type Logger,
+  TruncationGuard,
+  WatchedFile,
+} from "../../foundation/base/mod.ts";
 import type { RulesConfig } from "../../foundation/config/mod.ts";
 import { ClientPermissions, type RuleSource } from "./client-permissions.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
@@ -218,6 +225,13 @@ export class RuleAuthorizer implements Authorizer {
       rule: `${origin}: ${text}`,
       isFinal: rank === forbidRank,
     };
+  }
+
+  /** The files in use whose allow rules restrict nothing. */
+  get faults(): Fault[] {
+    const line = this.#fallback === "allow" ? (this.#file?.content.openLine ?? null) : null;
+    const ofListeners = [...this.#byListener.values()].flatMap(({ faults }) => faults);
+    return line === null ? ofListeners : [{ kind: "accessOpen", subject: `${this.#path}:${line}` }, ...ofListeners];
   }
 
   /** Checks the files immediately, and reloads those that have changed. */

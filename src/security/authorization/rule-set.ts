@@ -4,6 +4,7 @@ import { HashedNumbers, type LinedText, LineTable, type TextLine } from "../../f
 import { bindRule, type BoundRule, forbidRank, inOrder, type Rule } from "./rule.ts";
 import { SharedRules } from "./shared-rules.ts";
 import { concerns, type Subject } from "./subject.ts";
+import { OpenGrants } from "./open-grants.ts";
 
 /**
  * Parses a line that has already been validated.
@@ -28,6 +29,8 @@ export class RuleSet {
   readonly forbidding: RuleSet | null;
   /** The `deny` rules for topics, which rights from authentication override. */
   readonly denials: Readonly<Denials>;
+  /** See {@link OpenGrants.firstLine}. */
+  readonly openLine: number | null;
   readonly #lines: LineTable;
   readonly #read: ReadRule;
   /** In evaluation order. */
@@ -45,6 +48,7 @@ export class RuleSet {
     this.shared = parts.shared;
     this.forbidding = parts.forbidding;
     this.denials = parts.denials;
+    this.openLine = parts.openLine;
   }
 
   /** Number of rules in the file. Indexes start at 0. */
@@ -98,6 +102,7 @@ export interface RuleSetParts {
   readonly shared: SharedRules | null;
   readonly forbidding: RuleSet | null;
   readonly denials: Denials;
+  readonly openLine: number | null;
 }
 
 /** Collects the rules of a file, line by line. */
@@ -110,6 +115,7 @@ export class RuleCollector {
   readonly #shared = new SharedRules();
   readonly #text: LinedText;
   readonly #denials: Denials = { rules: 0, firstLine: 0 };
+  readonly #openGrants = new OpenGrants();
   #forbidding: RuleCollector | null = null;
 
   constructor(text: LinedText, read: ReadRule) {
@@ -121,6 +127,7 @@ export class RuleCollector {
   /** Adds the rule of a line; `heading` as for {@link ReadRule}. */
   add(rule: Rule, line: TextLine, heading: TextLine | null = null): void {
     this.#add(rule, line, heading);
+    this.#openGrants.add(rule);
     if (rule.rank === forbidRank)
       (this.#forbidding ??= new RuleCollector(this.#text, this.#read)).#add(rule, line, heading);
     else if (rule.effect === "deny" && rule.topics !== null && this.#denials.rules++ === 0)
@@ -153,6 +160,16 @@ export class RuleCollector {
     const ofEverybody = [...more, ...this.#globalRules, ...listed].toSorted(inOrder);
     const [lines, read, ofUsers, kept] = [this.#lines, this.#read, this.#userRules, this.#kept];
     const forbidding = this.#forbidding?.finish() ?? null;
-    return new RuleSet({ lines, read, ofEverybody, ofUsers, kept, shared, forbidding, denials: this.#denials });
+    return new RuleSet({
+      lines,
+      read,
+      ofEverybody,
+      ofUsers,
+      kept,
+      shared,
+      forbidding,
+      denials: this.#denials,
+      openLine: this.#openGrants.firstLine,
+    });
   }
 }

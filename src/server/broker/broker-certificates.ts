@@ -78,7 +78,8 @@ export class BrokerCertificates implements CertificateService {
     const found = await this.#devices;
     const devices = found && {
       devices: {
-        due: found.due,
+        due: found.due.length,
+        firstDue: found.due.slice(0, 5),
         isCrlOutdated: found.findings.crlProblem !== null,
         firstMisplaced: found.findings.firstMisplaced,
       },

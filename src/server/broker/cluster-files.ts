@@ -2,7 +2,14 @@
 import { existsSync, rmSync } from "node:fs";
 import { AkasaError, type CheckedFile } from "../../foundation/base/mod.ts";
 import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
-import { type Config, type HookReference, newFilesMarkerOf, standaloneMarkerOf } from "../../foundation/config/mod.ts";
+import {
+  type ChangedConfig,
+  completeConfig,
+  type Config,
+  type HookReference,
+  newFilesMarkerOf,
+  standaloneMarkerOf,
+} from "../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
 import type { Broker, ClusterFiles, FileSwap, ImportOutcome, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
 import { renewedConfig } from "../shard/mod.ts";
@@ -128,9 +135,9 @@ export class ReplicatedFiles implements ClusterFiles {
     return outcomes;
   }
 
-  applyConfig(config: Config): void {
+  applyConfig(config: ChangedConfig): void {
     const { host } = this.#options;
-    host.config = { ...renewedConfig(host.config, config), hooks: host.config.hooks };
+    host.config = { ...renewedConfig(host.config, completeConfig(config)), hooks: host.config.hooks };
   }
 
   setHooks(hooks: readonly HookReference[]): void {

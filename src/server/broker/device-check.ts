@@ -47,7 +47,7 @@ export class DeviceCheck {
   /** The last logins of the renewed devices, by serial number. */
   #logins = new Map<string, number>();
   #renewedSerials = new Set<string>();
-  #due = 0;
+  #due: readonly string[] = [];
 
   constructor(
     config: () => Config,
@@ -66,8 +66,8 @@ export class DeviceCheck {
     return this.#findings;
   }
 
-  /** The number of devices that use a certificate that is due for renewal. */
-  get due(): number {
+  /** The devices that use a certificate that is due for renewal. */
+  get due(): readonly string[] {
     return this.#due;
   }
 
@@ -127,11 +127,11 @@ export class DeviceCheck {
   #countDue(now: number): void {
     const inUse = this.#findings.expiring.flatMap((certificates) => certificateInUse(certificates, this.#logins) ?? []);
     const due = inUse.filter((certificate) => isDue(certificate, now)).map(({ name }) => name);
-    if (due.length > this.#due)
+    if (due.length > this.#due.length)
       this.#logger.warn("device certificates are due for renewal", {
         count: due.length,
         first: due.slice(0, 10).join(", "),
       });
-    this.#due = due.length;
+    this.#due = due;
   }
 }

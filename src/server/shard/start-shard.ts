@@ -5,6 +5,7 @@ import type { StreamRequest } from "../../network/listener/mod.ts";
 import { RuleAuthorizer } from "../../security/authorization/mod.ts";
 import {
   type Clock,
+  FaultLogger,
   type Logger,
   type Random,
   repeat,
@@ -82,6 +83,7 @@ import { tickMilliseconds } from "./ticker.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./access/unchecked-targets.ts";
 import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./listeners/websocket-attachment.ts";
 import type { DeviceRequest, DeviceResponse, LoadedPlugin, NodePlugins, PluginUse } from "../plugins/mod.ts";
+import { authenticatorFaults } from "./access/authenticator-faults.ts";
 
 /** Optional dependencies of a broker. */
 export interface BrokerServices {
@@ -232,6 +234,8 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws AkasaError `usage` for an invalid request
    */
   request(request: DeviceRequest): Promise<DeviceResponse>;
+  /** @internal Called for each request for /health/ready from this machine. */
+  readonly noteReadinessProbe?: () => void;
   /** @internal For the HTTP API and telemetry. */
   readonly plugins?: NodePlugins | undefined;
   /**
@@ -380,6 +384,7 @@ function startDelayed(shard: Shard, rechecks: AccessRechecks): void {
 
 async function warnOfConfig(config: Config, hooks: HookRunner, logger: Logger): Promise<void> {
   warnOfUnboundIssuers(config, logger);
+  FaultLogger.report(logger, config, authenticatorFaults(config));
   await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
     // The flows report an unreadable folder themselves, and it does not prevent the start.
   });

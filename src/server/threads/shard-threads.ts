@@ -56,6 +56,8 @@ export interface ClusterPeers {
   readonly changeRebalance: Broker["changeRebalance"];
   /** See `Broker.changeDrain`. */
   readonly changeDrain: Broker["changeDrain"];
+  /** Receives the readiness checks from this machine. */
+  readonly probes?: { note(): void };
   /** The cluster-wide bans. */
   readonly bans: {
     readonly text: string;

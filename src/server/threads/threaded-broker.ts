@@ -95,6 +95,8 @@ export class ThreadedBroker extends StartedBroker implements Broker {
 
   readonly changeRebalance: Broker["changeRebalance"] = (change) => this.#peers?.changeRebalance(change) ?? noCluster();
 
+  readonly noteReadinessProbe = (): void => this.#peers?.probes?.note();
+
   readonly changeDrain: Broker["changeDrain"] = (change) => this.#peers?.changeDrain(change) ?? noCluster();
 
   get transport(): Broker["transport"] {

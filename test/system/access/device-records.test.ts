@@ -196,7 +196,9 @@ scenario(
     assert.match(await akasa("ca renew --expiring --days 365"), /Renewed 1 certificate/);
     await broker[Symbol.asyncDispose]();
     await start();
-    await eventually(async () => assert.match(await alerts(), /deviceCertificatesExpiring/));
+    await eventually(async () =>
+      assert.match(await alerts(), /deviceCertificatesExpiring","severity":"warning","subject":"\w/),
+    );
     assert.match(await akasa("ca list --expiring"), /^sensor /m);
     assert.match(await akasa("users show sensor --json"), /"lastConnectedAt"/);
     assert.equal(await site.publishes(port, "devices/sensor"), true);

@@ -150,3 +150,17 @@ scenario("a key or placeholder that the format would ignore is an error", async 
       problem,
     );
 });
+
+scenario("with acl_all_clients, acl_url also checks the users of another authenticator", async () => {
+  await using server = await startHttpServer(({ body }) =>
+    json({ result: fieldsOf(body)["topic"] === fieldsOf(body)["username"] ? "allow" : "deny" }),
+  );
+  const http = { format: "emqx", url: server.url, acl_url: server.url, acl_all_clients: true } as const;
+  await using broker = await startRunningBroker({
+    auth: { enable: true, users: "ann:pw" },
+    authenticators: [{ http }],
+  });
+  await using device = await MqttJs.connected(broker, 5, { username: "ann", password: "pw" });
+  for (const action of ["publish", "subscribe"] as const)
+    assert.equal(await allowedOf(device, action, "ann bob"), "ann");
+});

@@ -99,3 +99,16 @@ scenario("after an import and a restart, Akasa withholds the same retained messa
   allow("ann");
   await onAkasa(async () => assert.deepEqual(await replayed(open), ["ann/guarded", "ann/open"]));
 });
+
+scenario("a forbid rule withholds the retained messages that a %u rule would still allow", async () => {
+  const rules = "allow subscribe #\nallow publish %u\n";
+  const file = inputFile(rules);
+  await using running = await startRunningBroker({
+    listeners: { mqtt: { addr: "127.0.0.1:0", trust_user_name: true } },
+    acl: { file, check_retained_source: true },
+  });
+  for (const user of ["ann", "bob"]) await retain(running, user, user);
+  writeFileSync(file, `${rules}forbid publish # user=ann\n`);
+  await running.broker.reload();
+  assert.deepEqual(await replayed(running), ["bob"]);
+});

@@ -107,6 +107,15 @@ test("status and health work on the witness", slow, async () => {
 
 test("a floating address that no node has is reported", slow, () => first.reports(/addressUnassigned/));
 
+test("a standby whose readiness no keepalived checks is a single point of failure", slow, async () => {
+  const health = async (probed: readonly number[]): Promise<string> => {
+    for (const port of probed) await (await fetch(`http://${host}:${port + 5}/health/ready`)).text();
+    return second.health();
+  };
+  await eventually(async () => assert.match(await health([ports[0]]), /keepalived checks only/));
+  await eventually(async () => assert.doesNotMatch(await health(ports.slice(0, 2)), /singlePointOfFailure/));
+});
+
 test("a rule in the configuration file of one node is drift until the other node has it", slow, async () => {
   const hooks = [{ module: "akasa:rule", options: { filter: "guarded", refuse_unless: "size > 0" } }];
   const addRule = async (node: Machine): Promise<void> => {
@@ -162,6 +171,11 @@ test("the standby with the typo serves the persistent sessions of the failed nod
   await receiveAll(second);
   await refusesLargeValues(second);
   for (const [name, text] of validTexts) writeFileSync(second.at(name), text);
+});
+
+test("the status advises replacing the failed node of a pair, not removing it", slow, async () => {
+  await eventually(async () => assert.match(await second.akasa("cluster"), /permanently lost: .*--replace/));
+  assert.doesNotMatch(await second.akasa("status"), /cluster leave/);
 });
 
 test("one node accepts more than etcd's quota during an outage, and reports one copy", slow, async () => {

@@ -57,6 +57,7 @@ async function followPage(name: string, postgresql?: Postgresql): Promise<void> 
       if (start !== undefined) brokers.use(await folder.start(start.match(/\S+/g) ?? [], addresses));
     }
   }
+  assert.match(await shell("akasa status"), /^problems +none$/m);
 }
 
 for (const name of ["home.md", "fleet.md", "work-queue.md"]) {

@@ -84,6 +84,20 @@ scenario("the dashboard names the rule that hides another, and moves the hidden 
   assert.match(readFileSync(file, "utf8"), /^deny publish meters/);
 });
 
+scenario("the Overview leads to an allow rule that restricts nothing, where one step denies the rest", async () => {
+  const file = join(temporaryFolder("dashboard-open"), "access.acl");
+  writeFileSync(file, "allow all meters/%u/#\n");
+  await using api = await startTestApi({ acl: { file, default: "allow" } });
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await page.getByRole("link", { name: "Open the access rules" }).click();
+  await page.getByRole("button", { name: "Deny all other topics" }).click();
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("The rules are in effect").waitFor();
+  assert.match(readFileSync(file, "utf8"), /^deny all #$/m);
+});
+
 scenario("the dashboard lifts bans, also from a long list", async () => {
   const bans_file = join(temporaryFolder("dashboard-bans"), "bans");
   const names = Array.from({ length: 150 }, (_, index) => `pump-${index + 100}`);

@@ -1,7 +1,7 @@
 // How to cause and to cure each problem.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { copyFileSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connectAsync } from "mqtt";
 import { exportJWK, generateKeyPair } from "jose";
@@ -81,6 +81,43 @@ const failedReplacement: ProblemCase = async (site, see) => {
   (await RawClient.connected(site, 5)).publish("a", "1");
   await see("shardMissing");
   site.write("marker", "");
+};
+
+const accessMistakes: ProblemCase = async (site, see) => {
+  await site.start({ acl: { file: site.write("access.acl", "allow all meters/%c/#\n"), default: "allow" } });
+  await see("accessOpen");
+  site.write("access.acl", "allow all meters/%c/#\ndeny all #\n");
+  await site.broker.reload();
+  await (await RawClient.connected(site, 4, { clientId: "m1" })).publishAcked("metres/m1", "1");
+  await see("publishDenied");
+  assert.match(await (await site.request("GET", "/status")).text(), /client m1 .* metres\/m1; \S*access\.acl:2 denies/);
+  assert.doesNotMatch(await (await fetch(`${site.url}/health`)).text(), /metres/);
+  site.skipMinutes(2);
+};
+
+const queueMistakes: ProblemCase = async (site, see) => {
+  await site.start({ queues: { jobs: { filter: "a" } } });
+  await (await RawClient.connected(site, 4)).publishAcked("$queue/jobs", "1");
+  const worker = await RawClient.connected(site, 4);
+  await worker.subscribe("$queue/job", { qos: 1 });
+  await see("publishDenied", "destinationMissing");
+  site.configure({ queues: { jobs: { filter: "a" }, job: { filter: "b" } } });
+  await site.request("POST", "/reload");
+  await site.broker.publish({ topic: "b", payload: "1", qos: 1 });
+  await worker.receive();
+  site.skipMinutes(2);
+};
+
+const addedAuthenticator: ProblemCase = async (site, see) => {
+  mkdirSync(join(site.folder, "data/managed"), { recursive: true });
+  site.write("data/managed/access.acl", "");
+  site.write("data/managed/passwords", "ann:hash\n");
+  const { url } = site.resources.use(await startHttpServer(() => null));
+  const authenticators = [{ http: { format: "emqx", url, acl_url: url } }] as const;
+  await site.start({ managed_files: true, auth: { enable: true, allow_anonymous: true }, authenticators });
+  await see("usersIgnored", "accessServiceBypassed");
+  // The remedies need a restart.
+  site.injected = { stats: { gauges: { ...(await site.broker.read()).gauges, faults: [] } } };
 };
 
 const keyServerOutage: ProblemCase = async (site, see) => {
@@ -264,6 +301,7 @@ const injectedClusterStates: ProblemCase = async (site, see) => {
     ["logFilling", { ...peer({ state: "gone" }), logRatio: 0.2 }],
     ["logFull", { spaceProblem: "the replicated log is full" }],
     ["singleCopy", { ...peer({ state: "gone" }), allowsSingleCopy: true }],
+    ["singleCopyUndecided", { isSingleCopyUndecided: true }],
     ["nodeKeysPending", { keyReplacement: { step: 1, waitsFor: ["b"] } }],
     ["addressUnassigned", { isAddressUnassigned: true }],
     [
@@ -348,6 +386,9 @@ export const problemCases: Readonly<Record<string, ProblemCase>> = {
   "trouble with clients": unrulyClients,
   "a shard crash": shardCrash,
   "a shard that cannot start": failedReplacement,
+  "a mistake in access rules or topics": accessMistakes,
+  "a wrong address of a queue": queueMistakes,
+  "an added authenticator": addedAuthenticator,
   "a JWKS outage": keyServerOutage,
   "an invalid password file on two shards": invalidFile("", (password_file) => ({
     shards: 2,

@@ -171,9 +171,14 @@ async function report(text: string, options: ApiOptions): Promise<void> {
 }
 
 async function warnOfHiddenRules(options: ApiOptions): Promise<void> {
-  const hidden = await readHint<HiddenRules>(options, "/access/hidden-rules");
+  const hidden = await readHint<HiddenRules & { readonly openLine?: number }>(options, "/access/hidden-rules");
   if (hidden === null) return;
   const howToMove = (line: number, before: number): string =>
     `to put it into effect, run: akasa access move ${line} --before ${before}`;
   for (const line of hiddenRuleLines(hidden, howToMove)) process.stderr.write(`akasa: warning: ${line}\n`);
+  if (hidden.openLine === undefined) return;
+  process.stderr.write(
+    `akasa: warning: the rule in line ${hidden.openLine} restricts nothing, because all other topics are allowed too; ` +
+      "after the last allow rule, run: akasa access add deny all '#'\n",
+  );
 }

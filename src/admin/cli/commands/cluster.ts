@@ -212,9 +212,13 @@ function adviceFor(node: ClusterResponse["nodes"][number], cluster: ClusterRespo
   if (state === "gone") {
     // The node list of a joining node includes the node itself.
     if (name === cluster.node) return [];
-    return [
-      canRemoveNodes(cluster) ? `restart it; if it is permanently lost: akasa cluster leave ${name}` : "restart it",
-    ];
+    // The removal of one node of a pair would disconnect all clients twice.
+    const storing = cluster.nodes.filter(({ stores }) => stores).map((each) => each.name);
+    const remedy =
+      storing.length === 2 && storing.includes(name)
+        ? `akasa cluster token, and on the new machine: akasa cluster join ${cluster.node} --token - --replace ${name}`
+        : `akasa cluster leave ${name}`;
+    return [canRemoveNodes(cluster) ? `restart it; if it is permanently lost: ${remedy}` : "restart it"];
   }
   const advice = state === "joining" ? ["it is catching up; see its log if this takes long"] : [];
   if (!isReachable) advice.push("check that it is running, and the network and the firewall between the nodes");

@@ -12,6 +12,7 @@ import {
   parseRules,
   readRuleFile,
   type RuleFormat,
+  type RuleSet,
   type Subject,
 } from "../../../security/authorization/mod.ts";
 import { type AccessQuestion, changeUserFile } from "../../../security/authentication/mod.ts";
@@ -61,6 +62,7 @@ export interface Preview extends TaggedText {
   readonly rules: readonly ListedRule[];
   readonly hasMore: boolean;
   readonly hidden: HiddenRules["items"];
+  readonly openLine: number | undefined;
   readonly decision: Explanation | null;
 }
 
@@ -130,13 +132,19 @@ export function previewRules(args: PreviewArgs): Preview | RefusedEdit {
     rules: rules.slice(0, limit),
     hasMore: rules.length > limit,
     hidden: findHiddenRules(parsed, args.checked ?? 0).items,
+    openLine: openLineOf(parsed, args),
     decision: request === null ? null : explain(parsed, request.subject, request.question, fallback ?? "deny"),
   };
 }
 
 /** Finds the rules of the file that earlier rules hide. */
-export function hiddenRules(file: RuleFile): HiddenRules {
-  return findHiddenRules(readRuleFile(file.path, file));
+export function hiddenRules(file: RuleFile): HiddenRules & Pick<Preview, "openLine"> {
+  const rules = readRuleFile(file.path, file);
+  return { ...findHiddenRules(rules), openLine: openLineOf(rules, file) };
+}
+
+function openLineOf({ openLine }: RuleSet, { fallback }: RuleFile): number | undefined {
+  return fallback === "allow" ? (openLine ?? undefined) : undefined;
 }
 
 /** True if the rules let the user publish to some topic. */

@@ -73,7 +73,11 @@ const HiddenAccessRule = Type.Object(
   },
   { $id: "HiddenAccessRule" },
 );
+const openLine = Type.Optional(
+  Type.Integer({ description: "The first allow rule that restricts nothing, because the default allows all topics." }),
+);
 const hiddenRules = Type.Object({
+  openLine,
   items: Type.Array(Type.Ref("HiddenAccessRule")),
   incomplete: Type.Boolean({ description: "True if the search has stopped at 100 results or at its work limit." }),
 });
@@ -111,6 +115,7 @@ const AccessPreview = Type.Object(
     rules: Type.Array(Type.Ref("AccessRule"), { description: "The first 1000 rules. Empty for mosquitto's format." }),
     hasMore: Type.Boolean(),
     hidden: Type.Array(Type.Ref("HiddenAccessRule"), { description: "The hidden rules among the first 1000." }),
+    openLine,
     decision: Type.Optional(
       Type.Object({
         allowed: Type.Boolean(),

@@ -13,9 +13,16 @@ export interface Fault {
     | "ruleFailing"
     | "pluginProblem"
     | "storeRepaired"
-    | "shardMissing";
-  /** What has failed, such as "password file". /health shows it, so it contains no path and no error text. */
+    | "shardMissing"
+    | "publishDenied"
+    | "destinationMissing"
+    | "accessOpen"
+    | "usersIgnored"
+    | "accessServiceBypassed";
+  /** What has failed, such as "password file". If its row shows it in /health: no path and no error text. */
   readonly subject: string;
+  /** The tenant that owns the subject. */
+  readonly tenant?: string | undefined;
 }
 
 /** A logger that also keeps the current faults of the components that write to it. */

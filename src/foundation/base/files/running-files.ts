@@ -52,7 +52,7 @@ export function replayedFiles(): RunningFiles | null {
   return thread?.replay.getStore()?.isActive === true ? thread.files : null;
 }
 
-/** Returns the content that replaces a file now, or null. @throws Error `ENOENT` if the process runs without the file */
+/** Returns the content that replaces a file now, or null. @throws Error `ENOENT` if the process runs without it */
 export function replayedBytes(path: string): Buffer | null {
   const bytes = replayedFiles()?.get(resolve(path));
   if (bytes === null) throw Object.assign(new Error("there is no such file"), { code: "ENOENT" });

@@ -96,6 +96,7 @@ export function applyDecision(connection: Connection, passage: Passage, decision
   denied[DeniedAction.publish] = (denied[DeniedAction.publish] as number) + 1;
   const code = failureIn(PacketType.puback, decision.reasonCode ?? ReasonCode.notAuthorized);
   reportDenied(connection, "publish", localName(passage.topic.name), code, decision.reason);
+  connection.context.mistakes.noteDenial(connection, localName(passage.topic.name), passage.qos, decision);
   refusePublish(connection, passage, code, decision.reason);
   return "end";
 }

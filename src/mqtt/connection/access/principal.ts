@@ -1,4 +1,9 @@
-import type { Permissions, Principal } from "../../../security/authentication/mod.ts";
+import {
+  type AuthenticationResult,
+  type Permissions,
+  type Principal,
+  withSharedAccess,
+} from "../../../security/authentication/mod.ts";
 import type { Peer } from "../../../foundation/base/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { Connection } from "../connection.ts";
@@ -49,4 +54,12 @@ export function permissionsOf(connection: Connection): Permissions | null {
   const permissions = context.dependencies.authorizer.permissionsOf(principalOf(connection));
   if (permissions === null || namespace?.tenant === undefined) return permissions;
   return new TenantPermissions(permissions, context.namespaces);
+}
+
+/** Returns the identity with the rights from a service that checks all clients of the listener. */
+export function completeIdentity(connection: Connection, identity: AuthenticationResult): AuthenticationResult {
+  const { authenticator } = connection.listener;
+  return authenticator.sharedAccess === undefined
+    ? identity
+    : withSharedAccess(authenticator, principalOf(connection), identity);
 }

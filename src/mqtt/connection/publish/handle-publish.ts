@@ -40,6 +40,7 @@ export function handlePublish(
   // An extension needs no permission, because it concerns only the jobs that this connection holds.
   if (refusal === streamRefusal && qos === 0 && context.streams?.extend(connection, topic.name) === true) return;
   if (refusal !== null) {
+    context.mistakes.noteDenial(connection, localName(topic.name), qos, refusal);
     refuseTopic(connection, frame, topic, refusal);
     return;
   }

@@ -115,9 +115,11 @@ export function subscribe(
 }
 
 /** Such a filter is valid MQTT, but is most likely a typo, or a shared subscription in the syntax of EMQX. */
-function warnOfMissingDestination({ context, namespace, clientId }: Connection, mounted: TopicFilter): void {
+function warnOfMissingDestination(connection: Connection, mounted: TopicFilter): void {
+  const { context, namespace, clientId } = connection;
   const start = namespace?.mountPoint.length ?? 0;
   if (mounted.charCodeAt(start) !== 0x24 || parseAddress(mounted.slice(start)) === null) return;
+  context.mistakes.noteMissingDestination(connection, mounted);
   if (context.turn.now - context.missingDestinationWarnedAt < warningMilliseconds) return;
   context.missingDestinationWarnedAt = context.turn.now;
   const message = "subscription names no existing stream or queue; treating it as an ordinary topic filter";

@@ -58,6 +58,7 @@ const onFailure: Readonly<Record<CallOutConfig["on_failure"], Verdict>> = {
  */
 export class CallOutAuthenticator implements Authenticator {
   readonly rulesFrom: Authenticator["rulesFrom"];
+  readonly sharedAccess: Authenticator["sharedAccess"];
   readonly #service: HttpService;
   readonly #format: CallOutFormat;
   readonly #services: CallOutDependencies;
@@ -76,6 +77,7 @@ export class CallOutAuthenticator implements Authenticator {
     }
     this.#format = formats[options.format](this.#service, services.clock);
     this.rulesFrom = this.#format.rulesFrom;
+    this.sharedAccess = options.acl_all_clients === true ? this.#format.sharedAccess : undefined;
     this.#services = services;
     this.#work = new BoundedWork(services.limits, services.counters);
     this.#cache = new ExpiringCache(options.cache_seconds === 0 ? 0 : options.max_cache_entries, services.clock);

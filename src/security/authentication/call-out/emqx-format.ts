@@ -34,6 +34,9 @@ export class EmqxFormat implements CallOutFormat {
     this.#clock = clock;
   }
 
+  readonly sharedAccess = (client: CallOutClient): EmqxAccess =>
+    new EmqxAccess({ isSuperuser: false, rules: [] }, this.#topicServiceFor(placeholdersOf(client)), this.#clock);
+
   login(client: CallOutClient, password: Uint8Array | null): Exchange | null {
     if (password !== null && !isUtf8(password)) return null;
     const request = this.#requestTo("url", {

@@ -14,7 +14,7 @@ export interface Exchange {
 }
 
 /** The requests and responses of one kind of HTTP service. */
-export interface CallOutFormat extends Pick<Authenticator, "rulesFrom"> {
+export interface CallOutFormat extends Pick<Authenticator, "rulesFrom" | "sharedAccess"> {
   /** False: a new user or password works immediately. */
   readonly cachesRefusals: boolean;
   /** Returns null if the format cannot express the credentials. */

@@ -26,7 +26,7 @@ import { keyPrefix } from "../etcd/etcd-keys.ts";
 import { textKey } from "../etcd/text-key.ts";
 import { nodeRecorder } from "./known-nodes.ts";
 import { ClusterBans } from "./cluster-bans.ts";
-import { isAddressUnassigned, readNodes, refusalsIn } from "./cluster-view.ts";
+import { isAddressUnassigned, readNodes, refusalsIn, soleAddressHolder } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
 import {
   type ClusterNodeConfig,
@@ -53,6 +53,7 @@ import { homeSlotListeners } from "./slot-listeners.ts";
 import { StatusRefresh } from "./status-refresh.ts";
 import { waitUntilJoinable } from "./unready-reason.ts";
 import { pollMilliseconds } from "../poll-intervals.ts";
+import { ReadinessProbes } from "./readiness-probes.ts";
 
 /** Delay after startup before the spare thread for failovers is created. */
 const spareMilliseconds = 3000;
@@ -69,6 +70,7 @@ const endMessages: Readonly<Record<EndCause | "removed", string>> = {
 export class ClusterNode implements ClusterPeers {
   readonly listeners: ThreadListeners = homeSlotListeners(() => this.homeSlots);
   readonly bans: ClusterBans;
+  readonly probes: ReadinessProbes;
   readonly configuration: NodeConfiguration;
   readonly keys: ConnectedNode["keys"];
   readonly #recoveries: ConnectedNode["recoveries"];
@@ -116,8 +118,10 @@ export class ClusterNode implements ClusterPeers {
     const { isQuiet } = this.#quiet;
     if (etcd !== null) etcd.isQuiet = isQuiet;
     if (recoveries !== null) recoveries.isQuiet = isQuiet;
+    this.probes = new ReadinessProbes(options.clock);
     this.#options = {
       ...options,
+      isProbed: this.probes.isProbed,
       isQuiet,
       health,
       onGone: (sign) => this.#lost(health.state === "intact" ? "dead" : "corrupt", sign),
@@ -220,6 +224,11 @@ export class ClusterNode implements ClusterPeers {
       ...(spaceProblem === null ? {} : { spaceProblem: spaceMessages[spaceProblem] }),
       allowsSingleCopy: allowsSingleCopy(config.cluster.allow_single_copy, this.#latest ?? {}),
       isAddressUnassigned: this.#latest !== null && isAddressUnassigned(this.#latest),
+      soleAddressHolder: this.#latest && soleAddressHolder(this.#latest),
+      isSingleCopyUndecided:
+        config.cluster.allow_single_copy === null &&
+        this.#latest?.witness !== undefined &&
+        !allowsSingleCopy(null, this.#latest),
       keyReplacement: this.keys?.progress ?? null,
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
@@ -430,6 +439,7 @@ export class ClusterNode implements ClusterPeers {
     const { index } = this.#options;
     const state = await run.membership.read();
     this.#latest = state;
+    this.#etcd?.noteWitness(state.witness?.name ?? null);
     this.#quiet.noteRead();
     this.configuration.replicated.noteRevision(state.configRevision ?? 0);
     const own = state.nodes.get(index);

@@ -46,3 +46,15 @@ export function isAddressUnassigned({ nodes, progress }: ClusterState): boolean 
   );
   return reports.length > 0 && reports.every((report) => report?.hasFloatingAddress === false);
 }
+
+/**
+ * Returns the node that keepalived checks, if it checks no other running node; otherwise null. If no node is checked,
+ * the address is moved by other means.
+ */
+export function soleAddressHolder({ list, nodes, progress }: ClusterState): string | null {
+  const [only, other] = [...nodes]
+    .filter(([node, { run }]) => progress.get(node)?.run !== run || progress.get(node)?.isProbed !== false)
+    .map(([node]) => node);
+  if (nodes.size < 2 || only === undefined || other !== undefined) return null;
+  return progress.get(only)?.isProbed === true ? (list[only]?.name ?? null) : null;
+}

@@ -26,6 +26,8 @@ export type ClusterNodeConfig = Config & { readonly cluster: ClusterConfig };
 export interface IncarnationOptions extends Joining {
   /** See `QuietWatch`. Default: never. */
   readonly isQuiet?: () => boolean;
+  /** See `ReadinessProbes`. */
+  readonly isProbed?: () => boolean | undefined;
   readonly config: ClusterNodeConfig;
   readonly tls: NodeTls | null;
   readonly shards: WantedShards;

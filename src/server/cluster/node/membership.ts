@@ -73,6 +73,8 @@ export interface Progress {
   readonly clients: number;
   /** Whether the machine has the floating address. Absent if that is unknown, as with 0.5.0. */
   readonly hasFloatingAddress?: boolean | undefined;
+  /** Whether keepalived checks the node. Absent if that is unknown, as with 0.6.0. */
+  readonly isProbed?: boolean | undefined;
   /** True if the node was added but has not started yet. It will copy a snapshot, so it does not block compaction. */
   readonly isNew?: boolean;
   /** ID of the incarnation that sent the report. */
@@ -122,6 +124,8 @@ export interface ClusterState {
 export interface MembershipOptions {
   /** See `QuietWatch`. Default: never. */
   readonly isQuiet?: () => boolean;
+  /** See `ReadinessProbes`. */
+  readonly isProbed?: () => boolean | undefined;
   readonly client: EtcdClient;
   /** This node's index in the node list. */
   readonly index: number;
@@ -294,9 +298,10 @@ export class Membership {
   async note(progress: Progress): Promise<void> {
     const { index, floatingAddress = null } = this.#options;
     const hasFloatingAddress = floatingAddress === null ? undefined : hasAddress(floatingAddress);
+    const isProbed = hasFloatingAddress === undefined ? undefined : this.#options.isProbed?.();
     // A delayed report must not overwrite the report of a later incarnation, which may have lost its disk.
     const compare = [{ key: encoded(this.#nodeKey(index)), target: "LEASE", result: "EQUAL", lease: this.#lease }];
-    const success = [putOf(`${Prefix.position}${index}`, { ...progress, hasFloatingAddress, run: this.run })];
+    const success = [putOf(`${Prefix.position}${index}`, { ...progress, hasFloatingAddress, isProbed, run: this.run })];
     const report = JSON.stringify(success);
     // Each write costs every member two fsyncs, which an SD card would get all year.
     if (report === this.#lastReport && this.#options.isQuiet?.() === true) return;

@@ -8,6 +8,7 @@ import {
   AuthenticationCounters,
   type Principal,
   type Verdict,
+  withSharedAccess,
 } from "../../../security/authentication/mod.ts";
 import { AkasaError, finishNow, type Peer, silentLogger, systemClock } from "../../../foundation/base/mod.ts";
 import type { ClientListener, Config } from "../../../foundation/config/mod.ts";
@@ -113,7 +114,10 @@ async function identify(
     listener: listener.name,
     tenant,
   };
-  if (password !== null || userName === null) return { verdict: await chain.authenticate(request), doubt: null };
+  if (password !== null || userName === null) {
+    const login = await chain.authenticate(request);
+    return { verdict: login.kind === "accepted" ? withSharedAccess(chain, request, login) : login, doubt: null };
+  }
   const verdict = (await chain.assume?.(request)) ?? unknown;
   if (verdict.kind === "refused" && verdict.reasonCode === ReasonCode.serverUnavailable) {
     return { verdict, doubt: "the user's own rights cannot be looked up now" };

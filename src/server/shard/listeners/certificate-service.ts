@@ -39,6 +39,8 @@ export interface CertificateStats {
   /** The device CA, if there is one. `due` counts the users whose certificate has expired or expires soon. */
   readonly devices?: {
     readonly due: number;
+    /** The names of the first of these users. */
+    readonly firstDue?: readonly string[];
     readonly isCrlOutdated: boolean;
     /** The first ten users whose certificates log in outside their tenants. */
     readonly firstMisplaced?: readonly string[];

@@ -1,5 +1,5 @@
 import type { SharedText } from "../../../foundation/base/mod.ts";
-import type { Config, HookReference } from "../../../foundation/config/mod.ts";
+import type { ChangedConfig, HookReference } from "../../../foundation/config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs } from "../../operations/mod.ts";
 
 /** The result of changing a file of a rule or flow. */
@@ -67,7 +67,7 @@ export interface ClusterFiles {
   /** Starts a replacement of the cluster CA and all node keys. Null if an operator deploys the certificates. */
   readonly keys: { begin(): Promise<void> } | null;
   /** Updates the settings that the nodes compare, after a reload. */
-  applyConfig(config: Config): void;
+  applyConfig(config: ChangedConfig): void;
   /** Updates the list of rule files after the hook modules were replaced. */
   setHooks(hooks: readonly HookReference[]): void;
   /** Calls `load` after files have changed. The change counts as applied when it resolves. */

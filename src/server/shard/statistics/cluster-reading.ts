@@ -134,6 +134,10 @@ export interface ClusterStatus {
   readonly allowsSingleCopy?: boolean;
   /** True if no running node has `cluster.floating_address`. Default: false. */
   readonly isAddressUnassigned?: boolean;
+  /** The only one of several running nodes that keepalived checks. Default: null. */
+  readonly soleAddressHolder?: string | null;
+  /** True if the witness joined with 0.5.0, and `cluster.allow_single_copy` is not set. Default: false. */
+  readonly isSingleCopyUndecided?: boolean;
   /** Default: no replacement of the cluster's keys is pending. */
   readonly keyReplacement?: KeyProgress | null;
 }

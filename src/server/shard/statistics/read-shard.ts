@@ -75,7 +75,11 @@ export function gaugesOf({ shard, listeners, clock }: ShardDependencies): Broker
     storeBytes: journal.statistics.storeBytes,
     storeRefuses: journal.admit("add") !== "admitted",
     storeAlmostFull: journal.state === "almost_full",
-    faults: hooks.logger instanceof FaultLogger ? hooks.logger.faults : [],
+    faults: [
+      ...(hooks.logger instanceof FaultLogger ? hooks.logger.faults : []),
+      ...(shard.context.dependencies.authorizer.faults ?? []),
+      ...shard.context.mistakes.faults(clock.now()),
+    ],
     refusals: shard.refusals.current,
     listeners: listeners.map((listener) => readListener(listener, clock.wallTime())),
   };

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseRules } from "./rule-file.ts";
+
+for (const [rules, line] of [
+  ["allow all meters/%u/#", 1],
+  ["deny all meters/secret; allow all meters/%u/#", 2],
+  ["allow all meters/%u/#; deny subscribe $SYS/#", 1],
+  ["allow all meters/%u/#; forbid publish # user=eve", 1],
+  ["allow all meters/%u/#; deny all meters/#", null],
+  ["allow all %u/#; deny publish #", null],
+  ["allow all meters/%u/#; allow all #", null],
+  ["deny all #; allow all meters/%u/#", null],
+  ["allow connect user=ann; deny all secret/#", null],
+] as const) {
+  test(`${line === null ? "no rule" : `line ${line}`} is reported as restricting nothing: ${rules}`, () => {
+    const parsed = parseRules(rules.replaceAll("; ", "\n"), "rules", { format: "auto", fallback: "allow" });
+    assert.equal(parsed.openLine, line);
+  });
+}
