@@ -22,7 +22,8 @@ const searches: Readonly<Record<string, Search>> = {
 const usage = `npm run explore -- [--minutes N] [search...]
 
 Runs each search on new seeds, for an equal share of N minutes (default: 10), and prints how to replay each failure.
-The last run may end later. Searches: ${Object.keys(searches).join(", ")}. Default: all.
+Each search runs at least once, so the command may end later.
+Searches: ${Object.keys(searches).join(", ")}. Default: all.
 `;
 
 /** A run that takes longer has hung, which is a failure too. */
@@ -41,6 +42,7 @@ function runOnce(search: Search): string[] {
     maxBuffer: Infinity,
   });
   process.stdout.write(status === 0 ? `✔ ${command}\n` : `✖ ${command}\n${stdout}${stderr}${error?.message ?? ""}\n`);
+  if (status === 0) process.stdout.write((stdout.match(/^skipped: .*\n/gm) ?? []).join(""));
   // Some programs name a shorter command themselves.
   return status === 0 ? [] : (stdout.match(/(?<=^FAILED: ).*/gm) ?? [command]);
 }
@@ -50,7 +52,7 @@ function explore(chosen: readonly Search[], minutes: number): void {
   const shares = chosen.map((search) => ({ search, milliseconds: 0 }));
   const failures: string[] = [];
   let runs = 0;
-  for (let began = performance.now(); began < end; began = performance.now(), runs++) {
+  for (let began = performance.now(); began < end || runs < shares.length; began = performance.now(), runs++) {
     const next = shares.reduce((least, share) => (share.milliseconds < least.milliseconds ? share : least));
     failures.push(...runOnce(next.search));
     next.milliseconds += performance.now() - began;
@@ -60,18 +62,25 @@ function explore(chosen: readonly Search[], minutes: number): void {
   if (failures.length > 0) process.exitCode = 1;
 }
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { minutes: { type: "string", default: "10" }, help: { type: "boolean", default: false } },
-});
-const isValid = Number(values.minutes) > 0 && positionals.every((name) => Object.hasOwn(searches, name));
-if (values.help || !isValid) {
-  process.stdout.write(usage);
-  process.exitCode = values.help ? 0 : 2;
-} else {
+function main(): void {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { minutes: { type: "string", default: "10" }, help: { type: "boolean", default: false } },
+  });
+  if (values.help) return void process.stdout.write(usage);
+  if (!(Number(values.minutes) > 0)) throw new Error("--minutes expects a number above 0");
+  const unknown = positionals.find((name) => !Object.hasOwn(searches, name));
+  if (unknown !== undefined) throw new Error(`${unknown} is not a search`);
   const names = positionals.length > 0 ? positionals : Object.keys(searches);
-  explore(
+  return explore(
     names.flatMap((name) => searches[name] ?? []),
     Number(values.minutes),
   );
+}
+
+try {
+  main();
+} catch (error) {
+  process.stderr.write(`explore: ${error instanceof Error ? error.message : String(error)}\n\n${usage}`);
+  process.exitCode = 2;
 }

@@ -132,6 +132,7 @@ async function main(): Promise<boolean> {
   if (nodes === undefined) await runJobs(jobs, root, report);
   else await runOnNodes(Number(nodes), jobs, report, values["upgrade-from"]);
   if (namePattern === undefined) recordResults(report.results);
+  if (report.isEmpty) report.fail("no test ran", "no test matches this selection");
   if (values.times) report.writeTimes();
   return report.finish();
 }

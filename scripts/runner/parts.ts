@@ -110,10 +110,12 @@ export async function jobsOfPart(part: Part, context: PartContext): Promise<Job[
 }
 
 function systemFiles(patterns: readonly string[]): string[] {
-  return globSync(
-    patterns.map((pattern) => `test/system/*/${pattern}.test.ts`),
-    { cwd: root },
-  ).toSorted();
+  const files = patterns.flatMap((pattern) => {
+    const matches = globSync(`test/system/*/${pattern}.test.ts`, { cwd: root });
+    if (matches.length === 0) throw new Error(`no system test matches ${pattern}`);
+    return matches;
+  });
+  return [...new Set(files)].toSorted();
 }
 
 async function variantJobs({ report, namePattern, includes }: PartContext): Promise<Job[]> {

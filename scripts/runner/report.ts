@@ -29,6 +29,11 @@ export class Report {
     this.write = write;
   }
 
+  /** True if no test has run or been skipped. */
+  get isEmpty(): boolean {
+    return sum(this.results, "tests") + this.#skipped.size === 0;
+  }
+
   add(result: Result): void {
     this.results.push(result);
     const { label, tests, failed, wallSeconds, cpuSeconds } = result;

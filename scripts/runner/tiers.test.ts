@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { isTestGroup, testFilesOf, testGroups } from "../test-groups.ts";
@@ -56,4 +56,11 @@ it("every path of an area selects tests", () => {
     prefixes.filter((prefix) => !testFiles.some((file) => file.startsWith(prefix))),
     [],
   );
+});
+
+it(".ci/run runs every part", () => {
+  const script = readFileSync(join(root, ".ci/run"), "utf8");
+  const looped = (script.match(/(?<=^for part in )[a-z ]+(?=;)/gm) ?? []).flatMap((names) => names.split(" "));
+  assert.deepEqual(["quick", ...looped], parts);
+  assert.ok(script.includes(`all_parts="check ${parts.join(" ")}"`));
 });

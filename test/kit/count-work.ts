@@ -69,7 +69,7 @@ export const scanningCosts: readonly Cost[] = [
 ];
 
 /** CPU time does not grow while other processes have the cores. Counting makes each step more expensive. */
-const cpuMillisecondsMax = { turn: 500, wait: 800, step: 0.01 };
+const cpuMillisecondsMax = { turn: 200, wait: 800, step: 0.01 };
 
 function millisecondsOf({ user, system }: NodeJS.CpuUsage): number {
   return (user + system) / 1000;
