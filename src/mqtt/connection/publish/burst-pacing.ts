@@ -33,7 +33,7 @@ export class BurstPacing {
       this.#backlogs.delete(session);
       return false;
     }
-    const backlog = this.#backlogs.get(session) ?? { since: now, written, movedAt: -Infinity };
+    const backlog = this.#backlogs.get(session) ?? { since: now, written, movedAt: now };
     this.#backlogs.set(session, backlog);
     if (written > backlog.written) backlog.movedAt = now;
     backlog.written = written;
