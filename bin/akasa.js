@@ -23,10 +23,12 @@ const { argv, env, execArgv, execPath, platform } = process;
 // M_MMAP_THRESHOLD in mallopt(3). It reads this variable only when a process starts.
 const memoryLimit = process.constrainedMemory();
 const tunesAllocator = memoryLimit > 0 && memoryLimit <= 1024 ** 3 && env.MALLOC_MMAP_THRESHOLD_ === undefined;
+// The lower threshold costs CPU time for messages between the two sizes.
+const thresholdBytes = memoryLimit < 384 * 1024 ** 2 ? "16384" : "65536";
 // The options cannot be in the shebang line, because BusyBox does not support that. The user's options replace ours.
 if (argv[2] === "start" && (execArgv.length === 0 || tunesAllocator) && platform !== "win32") {
   const args = [execPath, ...(execArgv.length === 0 ? options : execArgv), ...argv.slice(1)];
-  process.execve(execPath, args, tunesAllocator ? { ...env, MALLOC_MMAP_THRESHOLD_: "65536" } : env);
+  process.execve(execPath, args, tunesAllocator ? { ...env, MALLOC_MMAP_THRESHOLD_: thresholdBytes } : env);
 }
 // Halves the startup time. Uses a namespace import, because the old versions rejected above lack this function.
 nodeModule.enableCompileCache();

@@ -129,7 +129,10 @@ export class BrokerProcess implements Broker {
     const flags = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1"];
     if (memoryMebibytes !== undefined) {
       const preload = `data:text/javascript,process.constrainedMemory=()=>${memoryMebibytes * 2 ** 20}`;
-      variables.push(`NODE_OPTIONS=--import=${preload}`, "MALLOC_MMAP_THRESHOLD_=65536");
+      variables.push(
+        `NODE_OPTIONS=--import=${preload}`,
+        `MALLOC_MMAP_THRESHOLD_=${memoryMebibytes < 384 ? 16_384 : 65_536}`,
+      );
     }
     if (simulatesTime) {
       const machine = { boot: randomUUID(), bootedAt: Date.now(), aheadMilliseconds: this.#aheadMinutes * 60_000 };
