@@ -104,8 +104,9 @@ export async function uploadFlowFiles(name: string, file: string | undefined, fl
 
 /** Replaces the definition and the model of a flow together. */
 export async function updateWithModel(name: string, text: string, file: string, options: ApiOptions): Promise<void> {
-  const model = Buffer.from(readModelBody(file).content).toString("base64");
-  await callApi(options, `/flows/${nameInProxiedPath(name)}/model`, { method: "PUT", json: { text, model } });
+  const [yaml, model] = [Buffer.from(text), readModelBody(file)];
+  const path = `/flows/${nameInProxiedPath(name)}/model?definitionBytes=${yaml.length}`;
+  await callApi(options, path, { method: "PUT", file: { ...model, content: Buffer.concat([yaml, model.content]) } });
 }
 
 function flowOf(name: string, flags: FlowFlags): Record<string, unknown> {
