@@ -24,7 +24,7 @@ export function configReference(): string {
     "Generated from the schema by `npm run docs`; do not edit.",
     "",
     "These are the keys of the [configuration file](../guide/configuration.md), including all keys of the Rust original.",
-    "Numbers are integers, and sizes and durations may have a [suffix](topics/configuration.md#syntax). A key whose",
+    "Numbers are integers, and sizes and durations may have a [suffix](../guide/configuration.md#syntax). A key whose",
     "default is `null` also accepts that value.",
     "",
     "Keys that several sections share are described once. A row such as `listeners.ws.*` lists them.",

@@ -14,7 +14,7 @@ export interface AlertRule {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-const page = "docs/reference/topics/troubleshooting.md";
+const page = "docs/guide/troubleshooting.md";
 const heading = "| Problem | Severity | Meaning | Remedy |\n|---|---|---|---|\n";
 
 /** Conditions that only Prometheus sees, because they span restarts, nodes or minutes. */

@@ -1,4 +1,4 @@
-// Exported names of earlier releases. docs/reference/topics/upgrading.md lists their replacements.
+// Exported names of earlier releases. docs/guide/upgrading.md lists their replacements.
 import { AkasaError, type AkasaErrorCode } from "./foundation/base/mod.ts";
 import type { EmbeddedStats, FlowStatus } from "./server/broker/mod.ts";
 import type { OperationArgs, OperationName } from "./server/operations/mod.ts";

@@ -99,7 +99,7 @@ describe("configurations in the documentation", () => {
   });
 
   it("name every limit that is counted, and none that is not", () => {
-    const page = textOf("docs/reference/topics/limits.md");
+    const page = textOf("docs/guide/limits.md");
     for (const name of limitNames) assert.ok(page.includes(`\`${name}\``) || page.includes(`{limit="${name}"}`), name);
     const named = Array.from(page.matchAll(/\{limit="(\w+)"\}/g), ([, name = ""]) => name);
     assert.deepEqual(
@@ -224,8 +224,19 @@ describe("programs in the documentation", () => {
 describe("the manual", () => {
   const howTos = pages.filter(({ path }) => path.startsWith("docs/guide/"));
 
-  it("keeps each how-to under 800 words", () => {
-    const long = howTos.filter(({ text: page }) => page.split(/\s+/).length >= 800).map(({ path }) => path);
+  const shape = ["Syntax", "Options", "Behavior and limits", "Examples"];
+  const tasksOf = (page: string): string => page.split(new RegExp(`^## (?:${shape.join("|")})$`, "m"))[0] ?? "";
+
+  it("has one page per subject", () => {
+    const twins = howTos.filter(({ path }) => existsSync(join(root, path.replace("guide", "reference/topics"))));
+    assert.deepEqual(
+      twins.map(({ path }) => path),
+      [],
+    );
+  });
+
+  it("keeps the tasks of each guide under 800 words", () => {
+    const long = howTos.filter(({ text: page }) => tasksOf(page).split(/\s+/).length >= 800).map(({ path }) => path);
     assert.deepEqual(long, []);
   });
 
@@ -237,10 +248,10 @@ describe("the manual", () => {
     );
   });
 
-  it("gives each reference page the same sections, in the same order", () => {
-    const shape = ["Syntax", "Options", "Behavior and limits", "Examples"];
-    for (const page of pages.filter(({ path }) => path.startsWith("docs/reference/topics/"))) {
-      const sections = Array.from(proseOf(page.text).matchAll(/^## (.+)$/gm), ([, title]) => title);
+  it("gives the reference part of each page the same sections, in the same order", () => {
+    for (const page of pages.filter(({ path }) => /^docs\/(?:guide|reference\/topics)\//.test(path))) {
+      const reference = howTos.includes(page) ? page.text.slice(tasksOf(page.text).length) : page.text;
+      const sections = Array.from(proseOf(reference).matchAll(/^## (.+)$/gm), ([, title]) => title);
       const expected = shape.filter((title) => sections.includes(title));
       assert.deepEqual(sections, expected, `${page.path}: use ### below one of: ${shape.join(", ")}`);
     }
@@ -260,7 +271,7 @@ describe("the manual", () => {
   });
 });
 
-describe("docs/reference/topics/limits.md", () => {
+describe("docs/guide/limits.md", () => {
   /** What a unit multiplies. */
   const units = new Map([
     ["", 1],
@@ -269,9 +280,7 @@ describe("docs/reference/topics/limits.md", () => {
     ["GiB", 1024 ** 3],
     ["days", 86_400],
   ]);
-  const rows = [
-    ...textOf("docs/reference/topics/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm),
-  ];
+  const rows = [...textOf("docs/guide/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm)];
 
   it("states the actual defaults", () => {
     const defaults = new Map<string, unknown>(Object.entries(createConfig({})));

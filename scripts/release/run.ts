@@ -26,9 +26,7 @@ export function run(program: string, args: readonly string[], { cwd = root, env 
 
 function notStarted(program: string, error: Error): Error {
   const isMissing = "code" in error && error.code === "ENOENT";
-  return isMissing
-    ? new Error(`${program} is missing; docs/reference/topics/service.md#releases says what is needed`)
-    : error;
+  return isMissing ? new Error(`${program} is missing; docs/guide/service.md#releases says what is needed`) : error;
 }
 
 /** The interval between progress messages during a long step. */

@@ -45,10 +45,8 @@ export const yarn: readonly string[] = ["npm", "exec", "--yes", "--package=yarn@
 /** What npm and pnpm say of packages with scripts that nobody has allowed or forbidden. */
 export const asksAboutScripts: RegExp = /install-scripts|ignored build/i;
 
-/** The text of the pages about embedding. */
-export const guide: string = ["guide/embedding.md", "reference/topics/embedding.md"]
-  .map((page) => readFileSync(join(import.meta.dirname, "../../docs", page), "utf8"))
-  .join("\n");
+/** The text of the page about embedding. */
+export const guide: string = readFileSync(join(import.meta.dirname, "../../docs/guide/embedding.md"), "utf8");
 
 /** A project that has the package, for what is tried with it; made by the first test that needs one. */
 export async function npmProject(): Promise<string> {

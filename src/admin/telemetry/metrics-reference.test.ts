@@ -26,13 +26,11 @@ describe("docs/reference/metrics.md", () => {
   });
 });
 
-for (const path of ["docs/guide/monitoring.md", "docs/reference/topics/monitoring.md"]) {
-  describe(path, () => {
-    it("names only metrics that there are", () => {
-      const known = namesIn(committed);
-      const page = readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
-      const unknown = [...namesIn(page)].filter((name) => !known.has(name));
-      assert.deepEqual(unknown, []);
-    });
+describe("docs/guide/monitoring.md", () => {
+  it("names only metrics that there are", () => {
+    const known = namesIn(committed);
+    const page = readFileSync(new URL("../../../docs/guide/monitoring.md", import.meta.url), "utf8");
+    const unknown = [...namesIn(page)].filter((name) => !known.has(name));
+    assert.deepEqual(unknown, []);
   });
-}
+});

@@ -10,7 +10,7 @@ export function metricsReference(): string {
     "",
     "`GET /metrics` on the `http` listener returns these metrics in Prometheus' text format, unless",
     "`listeners.http.prometheus` is false. Counters start at 0 when the broker starts.",
-    "[Monitoring](topics/monitoring.md) explains what to watch and has example alerts.",
+    "[Monitoring](../guide/monitoring.md) explains what to watch and has example alerts.",
   ];
   for (const { title, metrics } of metricChapters) {
     lines.push("", `## ${title}`, "", "| Metric | Type | Unit | Labels | Meaning |", "|---|---|---|---|---|");

@@ -250,7 +250,7 @@ export const limitKeys = {
     default: null,
     description: [
       "File with addresses, client identifiers and user names that are refused with 0x8A Banned, temporarily or",
-      "permanently; see docs/reference/topics/limits.md. Reloaded when it changes; it need not exist. null: none.",
+      "permanently; see docs/guide/limits.md. Reloaded when it changes; it need not exist. null: none.",
       "A relative path starts at the working directory.",
     ],
   },
@@ -262,7 +262,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total size of received data of all connections that are not authenticated yet. A connection that needs more is",
-      "closed. The default is lower with little memory; see docs/reference/topics/limits.md.",
+      "closed. The default is lower with little memory; see docs/guide/limits.md.",
     ],
   },
   max_sessions: {
@@ -272,7 +272,7 @@ export const limitKeys = {
     default: null,
     description: [
       "Maximum number of sessions, with connected and offline clients. A client that needs a new one gets a temporary",
-      "refusal. null: as many as fit into the memory budget, at most 1,000,000; see docs/reference/topics/limits.md.",
+      "refusal. null: as many as fit into the memory budget, at most 1,000,000; see docs/guide/limits.md.",
     ],
   },
   max_subscription_bytes: {
@@ -283,7 +283,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total memory for the subscriptions of all sessions. Further ones are refused with 0x97. 0: only the memory",
-      "budget applies; see docs/reference/topics/limits.md.",
+      "budget applies; see docs/guide/limits.md.",
     ],
   },
   max_queued_bytes: {
@@ -295,7 +295,7 @@ export const limitKeys = {
     description: [
       "Total size of the messages queued in memory for all sessions. Further ones are kept on disk for stored",
       "sessions, and otherwise dropped and counted. Wills may take the same amount again. null: up to a third of",
-      "the memory budget, at most 1 GiB; see docs/reference/topics/limits.md.",
+      "the memory budget, at most 1 GiB; see docs/guide/limits.md.",
     ],
   },
   max_shard_waiting_bytes: {
@@ -307,7 +307,7 @@ export const limitKeys = {
     description: [
       "Data in transit from one shard to another. Beyond this, the broker reads from publishers more slowly. Messages",
       "for a shard that accepts nothing for a second are dropped. The default is lower with little memory; see",
-      "docs/reference/topics/limits.md.",
+      "docs/guide/limits.md.",
     ],
   },
   max_memory_bytes: {
@@ -352,7 +352,7 @@ export const limitKeys = {
     description: [
       "Memory that all clients share for QoS 0 messages beyond max_output_bytes_per_connection. One client can use",
       "half of it to absorb a burst; with many slow clients each gets less. The limit applies to each shard",
-      "separately. The default is lower with little memory; see docs/reference/topics/limits.md.",
+      "separately. The default is lower with little memory; see docs/guide/limits.md.",
     ],
   },
   max_output_bytes_hard: {
@@ -388,7 +388,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total memory for messages that were read from disk but not sent yet. If many sessions resume concurrently,",
-      "each reads a little at a time. The default is lower with little memory; see docs/reference/topics/limits.md.",
+      "each reads a little at a time. The default is lower with little memory; see docs/guide/limits.md.",
     ],
   },
   max_store_bytes: {
@@ -533,7 +533,7 @@ export const limitKeys = {
     description: [
       "Total size of retained messages, including their topics and 100 bytes for each topic level. Further ones are",
       "refused with 0x97 Quota exceeded. null: a third of the memory budget, at most 1 GiB; see",
-      "docs/reference/topics/limits.md.",
+      "docs/guide/limits.md.",
     ],
   },
   retained_replay_batch: {

@@ -237,7 +237,7 @@ export const processKeys = {
     default: "stdout",
     description: [
       "Log destination: stdout; syslog (the local daemon); syslog://HOST:PORT (RFC 5424 over UDP); or a file,",
-      "which is reopened on SIGHUP. See docs/reference/topics/service.md.",
+      "which is reopened on SIGHUP. See docs/guide/service.md.",
     ],
   },
   max_log_file_bytes: {

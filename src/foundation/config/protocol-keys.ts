@@ -184,7 +184,7 @@ export const protocolKeys = {
     unit: "bytes",
     description: [
       "Largest packet accepted from clients. A larger one closes the connection before its body is read. The default",
-      "is lower with little memory; see docs/reference/topics/limits.md.",
+      "is lower with little memory; see docs/guide/limits.md.",
     ],
   },
   max_packet_size_client: {

@@ -495,7 +495,7 @@ export class LineParser {
     const check = this.#checkOf(kind as ArchiveLine["kind"]);
     if (!check.Check(value)) {
       const cause = causeOf(check.Errors(value)[1]);
-      throw badLine(number, `invalid ${kind} line: ${cause} (export format: docs/reference/topics/backup.md)`);
+      throw badLine(number, `invalid ${kind} line: ${cause} (export format: docs/guide/backup.md)`);
     }
     return value as ArchiveLine;
   }

@@ -9,7 +9,7 @@ import { scenario } from "../kit/scenario.ts";
 
 const browser = dashboardBrowser();
 
-const guide = readFileSync(new URL("../../../docs/reference/topics/http-api.md", import.meta.url), "utf8");
+const guide = readFileSync(new URL("../../../docs/guide/http-api.md", import.meta.url), "utf8");
 
 /** The guide's nginx configuration for this upstream URL. */
 function guideLocation(upstream: string): string {

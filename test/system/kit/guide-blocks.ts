@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { manualText } from "../../kit/manual.ts";
 
-/** The code blocks of a how-to page and its reference page that have this language. */
+/** The code blocks of a guide that have this language. */
 export function guideBlocks(page: string, language: string): string[] {
   const text = manualText(page);
   const blocks = text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, "gms"));

@@ -554,7 +554,7 @@ async function expectUnharmed(client: RawClient, qosMax: 1 | 2): Promise<void> {
 const notOfClients = ["max_cache_entries", "cache_seconds", "max_log_file_bytes", "shutdown_timeout_seconds"];
 
 test("the table has every limit of the guide", () => {
-  const page = readFileSync(new URL("../../../docs/reference/topics/limits.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../docs/guide/limits.md", import.meta.url), "utf8");
   const keys = [...page.matchAll(/^\| (`[^|]+)/gm)].flatMap(([, cell = ""]) =>
     Array.from(cell.matchAll(/`(?:hook\.)?([a-z]+(?:_\w+|Max))`/g), ([, key]) => key ?? ""),
   );

@@ -87,9 +87,7 @@ function runtimeBinary(scope: string, path: string): string | null {
 }
 
 it("the embedding guide shows the examples that are tested here", () => {
-  const guide = ["guide/embedding.md", "reference/topics/embedding.md"]
-    .map((page) => readFileSync(join(root, "docs", page), "utf8"))
-    .join("\n");
+  const guide = readFileSync(join(root, "docs/guide/embedding.md"), "utf8");
   for (const file of ["vitest/broker.spec.mjs", "jest/broker.spec.mjs", "esbuild/build.mjs"]) {
     assert.ok(guide.includes(readFileSync(join(root, "examples", file), "utf8")), file);
   }

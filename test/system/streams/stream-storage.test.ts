@@ -14,7 +14,7 @@ import { scenario } from "../kit/scenario.ts";
 
 const megabyte = 1_000_000;
 
-/** The constant that docs/reference/topics/streams.md states. */
+/** The constant that docs/guide/streams.md states. */
 const overheadBytes = 256 * megabyte;
 
 const settings = {

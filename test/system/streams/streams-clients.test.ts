@@ -41,7 +41,7 @@ scenario("the guide's MQTT.js chart gets history and then live values", async ()
   const drawChart = (points: { time: number; value: number }[]): void => {
     if (points.length === 2) resolve(points);
   };
-  const code = `export default (mqtt, drawChart) => { ${example("reference/topics/streams.md", "js", "last 24 hours")} }`;
+  const code = `export default (mqtt, drawChart) => { ${example("guide/streams.md", "js", "last 24 hours")} }`;
   (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default({ connect: () => client }, drawChart);
   client.emit("connect", { cmd: "connack", sessionPresent: false });
   await publishAll(publisher, [["plant/7/temperature", "21"]]);

@@ -9,7 +9,7 @@
 {{- if regexMatch "^AKASA_(DATA_DIR|LISTENERS(_HTTP(_KEYS_FILE|_USERS_FILE|_PROXY_USER_HEADER|_ALLOW_PLAIN)?)?)$" $key }}{{ $isSet = true }}{{ end }}
 {{- end }}
 {{- if and $isSet (.Values.apiKey).secret }}
-{{- fail "apiKey.secret cannot be combined with your own data_dir or API accounts: see docs/reference/topics/kubernetes.md#the-api-key" }}
+{{- fail "apiKey.secret cannot be combined with your own data_dir or API accounts: see docs/guide/kubernetes.md#the-api-key" }}
 {{- end }}
 {{- if and (not $isSet) (dig "enabled" true (.Values.apiKey | default dict)) }}
 {{- (.Values.apiKey).secret | default (printf "%s-api-key" (include "akasa.name" .)) }}

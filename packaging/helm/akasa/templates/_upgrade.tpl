@@ -8,7 +8,7 @@
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "akasa.name" .) }}
 {{- $wanted := dig "spec" "replicas" 0 $installed | int }}
 {{- $ready := dig "status" "readyReplicas" 0 $installed | int }}
-{{- $help := "see docs/reference/topics/kubernetes.md" }}
+{{- $help := "see docs/guide/kubernetes.md" }}
 {{- if and $wanted (.Values.restore).claim }}
 {{- fail (printf "restore.claim needs a new release, and would stop this release: %s#restoring-a-backup" $help) }}
 {{- end }}

@@ -32,7 +32,7 @@ const limitsReached: ReadMetric = {
   type: "counter",
   name: "akasa_limits_reached_total",
   unit: "times",
-  help: "How often a client was refused or slowed down by a limit (see docs/reference/topics/limits.md).",
+  help: "How often a client was refused or slowed down by a limit (see docs/guide/limits.md).",
   labels: { limit: limitNames },
   read: ({ statistics }) =>
     limitNames.map((limit, index) => ({ labels: { limit }, value: statistics.limitsReached[index] as number })),

@@ -1,4 +1,4 @@
-// The one memory budget of a shard. See docs/reference/topics/limits.md.
+// The one memory budget of a shard. See docs/guide/limits.md.
 
 /** The percentage of the budget up to which each use may grow. Later uses are refused last. */
 export const MemoryUse = {
