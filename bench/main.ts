@@ -1,13 +1,13 @@
-import { compare } from "./comparison.ts";
-import { buildGenerator, type Measurement } from "./generator.ts";
-import { describeMachine } from "./machine.ts";
-import { measure } from "./measure.ts";
-import { isFaulty, medianOf } from "./median.ts";
-import { type BenchOptions, readOptions } from "./options.ts";
+import { compare } from "./harness/comparison.ts";
+import { buildGenerator, type Measurement } from "./harness/generator.ts";
+import { describeMachine } from "./harness/machine.ts";
+import { measure } from "./harness/measure.ts";
+import { isFaulty, medianOf } from "./harness/median.ts";
+import { type BenchOptions, readOptions } from "./harness/options.ts";
 import { type Peer, peerFor, referencePeer } from "./peers.ts";
-import { formatOutcomes, type Outcome } from "./report.ts";
+import { formatOutcomes, type Outcome } from "./reports/report.ts";
 import { appendResult } from "./results.ts";
-import type { Workload } from "./workload.ts";
+import type { Workload } from "./harness/workload.ts";
 
 const ours = "akasa";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
 import { asBuilt, findPeer, flashmqPeer, namedPeer, peerFor } from "./peers.ts";
-import { selectWorkloads } from "./select-workloads.ts";
+import { selectWorkloads } from "./harness/select-workloads.ts";
 
 test("a broker is named by its command line", () => {
   const { name, command, config } = namedPeer("nano=nanomq start  --url nmq-tcp://127.0.0.1:{port}");

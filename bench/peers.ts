@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { cliFile } from "../scripts/compatibility/source-layout.ts";
-import type { Carrier, Workload } from "./workload.ts";
+import type { Carrier, Workload } from "./harness/workload.ts";
 
 /**
  * A broker to measure. `command` and `config` may contain these placeholders: `{port}` is the loopback port, `{config}`

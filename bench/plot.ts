@@ -1,10 +1,10 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { drawBars } from "./bar-chart.ts";
-import { drawLatencies } from "./latency-chart.ts";
-import { replaceTable, writeCosts } from "./readme-table.ts";
+import { drawBars } from "./reports/bar-chart.ts";
+import { drawLatencies } from "./reports/latency-chart.ts";
+import { replaceTable, writeCosts } from "./reports/readme-table.ts";
 import { latestResults, ofNewestProcessor } from "./results.ts";
-import { writeTable } from "./result-table.ts";
-import { headlineWorkloads, summarize, summaryWorkloads } from "./summary.ts";
+import { writeTable } from "./reports/result-table.ts";
+import { headlineWorkloads, summarize, summaryWorkloads } from "./reports/summary.ts";
 
 // Renders the latest results: the charts, bench/results.md, and the tables in the READMEs and the performance page.
 const results = latestResults();

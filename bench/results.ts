@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
-import type { Measurement } from "./generator.ts";
-import type { Machine } from "./machine.ts";
+import type { Measurement } from "./harness/generator.ts";
+import type { Machine } from "./harness/machine.ts";
 
 /** One line of results.ndjson: the medians of one workload on one peer. */
 export interface Result extends Machine {

@@ -1,16 +1,16 @@
 import { parseArgs } from "node:util";
-import { startBroker } from "./broker-process.ts";
-import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
-import { carrierOf } from "./measure.ts";
-import { isFaulty, medianOf } from "./median.ts";
-import { positive, selectPeer } from "./options.ts";
+import { startBroker } from "./harness/broker-process.ts";
+import { buildGenerator, type Measurement, runGenerator } from "./harness/generator.ts";
+import { carrierOf } from "./harness/measure.ts";
+import { isFaulty, medianOf } from "./harness/median.ts";
+import { positive, selectPeer } from "./harness/options.ts";
 import { asBuilt, type Peer, peerFor, preloading } from "./peers.ts";
-import { memoryOf } from "./process-memory.ts";
-import { markdownTable } from "./readme-table.ts";
-import { shortNumber } from "./report.ts";
-import { selectWorkloads } from "./select-workloads.ts";
-import { type ThreadTime, threadTimes } from "./thread-times.ts";
-import type { Workload } from "./workload.ts";
+import { memoryOf } from "./harness/process-memory.ts";
+import { markdownTable } from "./reports/readme-table.ts";
+import { shortNumber } from "./reports/report.ts";
+import { selectWorkloads } from "./harness/select-workloads.ts";
+import { type ThreadTime, threadTimes } from "./harness/thread-times.ts";
+import type { Workload } from "./harness/workload.ts";
 
 const usage = `node bench/threads.ts [options]
 

@@ -1,15 +1,15 @@
 import type { ChildProcess } from "node:child_process";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { type BrokerProcess, startBroker } from "./broker-process.ts";
-import { compare, formatComparison } from "./comparison.ts";
-import { buildGenerator } from "./generator.ts";
-import { loadBroker, warmupSeconds } from "./measure.ts";
-import { isFaulty } from "./median.ts";
-import { positive, selectPeer } from "./options.ts";
+import { type BrokerProcess, startBroker } from "./harness/broker-process.ts";
+import { compare, formatComparison } from "./harness/comparison.ts";
+import { buildGenerator } from "./harness/generator.ts";
+import { loadBroker, warmupSeconds } from "./harness/measure.ts";
+import { isFaulty } from "./harness/median.ts";
+import { positive, selectPeer } from "./harness/options.ts";
 import { asBuilt, type Peer, peerFor } from "./peers.ts";
-import { selectWorkloads } from "./select-workloads.ts";
-import type { Workload } from "./workload.ts";
+import { selectWorkloads } from "./harness/select-workloads.ts";
+import type { Workload } from "./harness/workload.ts";
 
 const usage = `node bench/versions.ts --beside FOLDER [options]
 

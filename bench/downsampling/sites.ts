@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { type ApiSchemas, makeApiKey } from "../../src/admin/http/mod.ts";
 import { ClusterMachines, loopbackMachines } from "../../test/kit/cluster-machines.ts";
 import { freePorts, temporaryFolder } from "../../test/kit/mod.ts";
-import { startBroker } from "../broker-process.ts";
+import { startBroker } from "../harness/broker-process.ts";
 import { findPeer } from "../peers.ts";
 
 /** A broker or a cluster with one flow. */

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { threadTimes } from "../thread-times.ts";
+import { threadTimes } from "../harness/thread-times.ts";
 
 /** Measures the CPU time and disk writes of a process, from the meter's construction. */
 export class CostMeter {

@@ -10,7 +10,7 @@ function sampleBuffers(): void {
 }
 let sampler: NodeJS.Timeout | null = null;
 
-// Loaded into a broker with --import: answers "heap" with the HeapReport of bench/node-heap.ts.
+// Loaded into a broker with --import: answers "heap" with the HeapReport of bench/harness/node-heap.ts.
 process.on("message", (message) => {
   if (message === "sample buffers") sampler ??= setInterval(sampleBuffers, 10).unref();
   if (message === "collect garbage") globalThis.gc?.();

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { performance, PerformanceObserver } from "node:perf_hooks";
 import { fileURLToPath } from "node:url";
-import type { LoopPause, LoopReport } from "../loop-pauses.ts";
+import type { LoopPause, LoopReport } from "../harness/loop-pauses.ts";
 import type { LoadedAddon } from "../../src/network/transport/mod.ts";
 
 // Loaded into a broker with --import: traces its event loop, and answers "pauses" with a LoopReport. At any other

@@ -1,4 +1,4 @@
-import type { Workload } from "../workload.ts";
+import type { Workload } from "../harness/workload.ts";
 
 function flow(name: string, title: string, options: Workload["options"]): Workload {
   return { name, title, generator: "flow", options, protocol: 4, unit: "message", byDefault: false };

@@ -1,4 +1,4 @@
-import type { Carrier, Workload } from "../workload.ts";
+import type { Carrier, Workload } from "../harness/workload.ts";
 
 interface Shape {
   readonly name: string;

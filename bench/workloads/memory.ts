@@ -1,4 +1,4 @@
-import type { Workload } from "../workload.ts";
+import type { Workload } from "../harness/workload.ts";
 
 function idle(kind: "clean" | "persistent", subscribe: 0 | 1, count: 10_000 | 17_000 = 10_000): Workload {
   // Another 2,000 are there before.

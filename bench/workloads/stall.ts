@@ -1,4 +1,4 @@
-import type { Workload } from "../workload.ts";
+import type { Workload } from "../harness/workload.ts";
 
 /** Loads that are over sooner or later: what counts is how long everybody else waits meanwhile. */
 export const stallWorkloads: readonly Workload[] = [

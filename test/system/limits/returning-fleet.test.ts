@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { run, SkipTest } from "../../kit/mod.ts";
 import { scenario } from "../kit/scenario.ts";
 
-const program = fileURLToPath(new URL("../../../bench/returning-fleet.ts", import.meta.url));
+const program = fileURLToPath(new URL("../../../bench/fleet/returning-fleet.ts", import.meta.url));
 const slowly = { within: 400_000 };
 
 scenario(
