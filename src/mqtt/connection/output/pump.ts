@@ -1,7 +1,7 @@
 import type { Session } from "../../session/mod.ts";
 import { drainReportedAbove } from "../../../network/transport/mod.ts";
 import type { Connection } from "../connection.ts";
-import type { LiveMessages } from "../subscribe/live-messages.ts";
+import { isHalfFull, type LiveMessages } from "../subscribe/live-messages.ts";
 import { sendPendingRetained } from "../subscribe/pending-retained.ts";
 
 /** A replay is slow if its client takes fewer messages in this time. Tools that list retained messages are faster. */
@@ -34,7 +34,9 @@ export function pump(connection: Connection): void {
 /** Sends buffered live messages after the replay. Returns true if more could be sent right now. */
 function releaseLive(connection: Connection, session: Session, live: LiveMessages): boolean {
   const { settings, reserve } = connection.context;
-  const ready = (): boolean => !connection.congested;
+  // Each message that passes the replay may add a retained message to the queue.
+  const mayWait = connection.pendingRetained !== null && !live.isFull;
+  const ready = (): boolean => !connection.congested && !(mayWait && isHalfFull(session));
   const isReleased = connection.pendingRetained === null || live.replayPace === "slow";
   // If the buffer is full, live messages alternate with retained messages.
   if (isReleased || live.isFull) live.release(session, settings.retainedBatch, ready);

@@ -1,6 +1,6 @@
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
 import type { Subscription } from "../../router/mod.ts";
-import { type Arrival, DropReason, putInOrder, type Session } from "../../session/mod.ts";
+import { type Arrival, DropReason, exceededLimit, putInOrder, type Session } from "../../session/mod.ts";
 import type { Publication } from "../../../storage/store/mod.ts";
 import type { OutputReserve } from "../output/output-reserve.ts";
 
@@ -139,7 +139,8 @@ export class LiveMessages {
   /** Delivers a live message after the retained message of its topic. */
   #deliver(session: Session, { publication, subscription, retain }: Arrival): void {
     const topic = publication.accessTopic;
-    if (!publication.retain)
+    // A retained message that might overflow the queue keeps its place in the replay: late is better than lost.
+    if (!publication.retain && !isHalfFull(session))
       for (const replay of this.#owner.pendingRetained ?? []) replay.sendAhead(session, topic, this);
     const isQos0 = publication.qos === 0 || subscription.qos === 0;
     // Outside the queue, QoS 0 would pass a retained message that waits for the client's window.
@@ -170,4 +171,9 @@ export class LiveMessages {
     this.release(session, Infinity, () => true);
     this.#reserve.forget(this);
   }
+}
+
+/** Returns true if the session's queue could not hold twice its contents. */
+export function isHalfFull(session: Session): boolean {
+  return session.queued > 0 && exceededLimit(session, session.queued, session.queuedBytes) !== null;
 }

@@ -422,3 +422,29 @@ for (const [place, count, index] of [
     });
   }
 }
+
+test("live messages on more topics than the queue holds displace no retained message", async () => {
+  const { broker, publisher } = await prepared(20, 1, { max_in_mem_pending_messages: 10 });
+  await using _ = broker;
+  const client = await connected(broker, "slow", { receiveMaximum: 1 });
+  client.subscribe("t/#");
+  await manyTurns(broker);
+  await broker.advance(1);
+  for (let index = 0; index < 20; index++) publisher.publish(`t/${index}`, "live");
+  await manyTurns(broker);
+  assert.deepEqual(await valuesOf(broker, client, "t/19"), ["m19", "live"]);
+  assert.equal(broker.shard.statistics.droppedOfAll, 0);
+});
+
+test("a live message does not make a slow replay repeat a QoS 0 message", async () => {
+  const { broker, publisher } = await prepared(5, 1);
+  await using _ = broker;
+  publisher.publish("t/0", "once", { retain: true });
+  const client = await connected(broker, "slow", { receiveMaximum: 1 });
+  client.subscribe("t/#");
+  await manyTurns(broker);
+  await broker.advance(1);
+  publisher.publish("t/0", "live");
+  await manyTurns(broker);
+  assert.deepEqual(await valuesOf(broker, client, "t/0"), ["once", "live"]);
+});

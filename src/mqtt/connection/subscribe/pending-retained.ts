@@ -12,7 +12,7 @@ const stepsPerMessage = 16;
 /** Pending replays per connection above which a new replay replaces older ones for the same subscription. */
 const pendingRetainedMax = 256;
 
-/** A replay remembers this many QoS 1 topics. Repeating a later topic is allowed, and costs less than its memory. */
+/** A replay remembers this many QoS 0 and 1 topics. Repeating a later topic costs less than its memory. */
 const rememberedMax = 1024;
 
 /**
@@ -82,7 +82,7 @@ export class PendingRetained {
     // [MQTT-3.3.2-5]
     if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) return;
     const qos = Math.min(message.qos, this.subscription.qos);
-    if (qos === 2 || (qos === 1 && (this.#finished?.size ?? 0) < rememberedMax))
+    if (qos === 2 || (!this.done && (this.#finished?.size ?? 0) < rememberedMax))
       (this.#finished ??= new Set()).add(message.topic.name);
     const { queued } = session;
     // [MQTT-3.3.1-8 of 3.1.1] RETAIN is 1 for all messages sent because of a new subscription.
