@@ -37,3 +37,15 @@ for (const [kind, hook, shards] of [
     assert.equal((await other.receive()).topic, "bob");
   });
 }
+
+scenario("a takeover by another user does not resend the messages of an ended subscription", async () => {
+  await using site = new ProblemSite();
+  await leaveSession(site, decision, 1);
+  const owner = await connect(site, "ann-1");
+  await owner.take("publish");
+  await owner.unsubscribe("ann");
+  const other = await connect(site, "bob-1");
+  await other.subscribe("bob", { qos: 1 });
+  await site.broker.publish({ topic: "bob", payload: "live", qos: 1 });
+  assert.equal((await other.receive()).topic, "bob");
+});

@@ -62,11 +62,11 @@ function isForeign(
   return (writer?.identity ?? decodeLastConnection(lastConnection)).userName !== identity.userName;
 }
 
-function requestsOf({ subscriptions, clientId, queued }: Session): Request[] {
+function requestsOf({ subscriptions, clientId, load }: Session): Request[] {
   const requests = Array.from(subscriptions, ({ node, group, qos }): Request => {
     const filter = node.filter === lostFilterOf(clientId) ? everything : localName(node.filter);
     return [{ filter, shareName: group?.shareName ?? null }, qos];
   }).filter(([{ filter }]) => !isReservation(filter));
   // Messages that have outlasted all subscriptions may have any topic.
-  return requests.length === 0 && queued > 0 ? [[{ filter: everything, shareName: null }, 1]] : requests;
+  return requests.length === 0 && load > 0 ? [[{ filter: everything, shareName: null }, 1]] : requests;
 }
