@@ -12,8 +12,8 @@ import { loadMemoryBroker, measure, type Variant, variant } from "../publishing/
 
 const usage = `node bench/processing/rules.ts [--rounds N]
 
-  Measures the overhead of each rule per message, with the method of bench/processing/hooks.ts: one process without sockets,
-  rounds of 1,000 JSON messages, alternating variants and the fastest rounds.
+  Measures the overhead of each rule per message, with the method of bench/processing/hooks.ts: one process
+  without sockets, rounds of 1,000 JSON messages, alternating variants and the fastest rounds.
 
   Two variants need additional packages. If they are missing, the command explains how to install them:
     JSONata, as other brokers and Node-RED use it, run on the same messages without a broker

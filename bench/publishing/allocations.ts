@@ -11,8 +11,8 @@ import type { Workload } from "../harness/workload.ts";
 const usage = `node bench/publishing/allocations.ts [--peer NAME] [--update]
 
   Measures the bytes allocated per delivered message, on V8's heap and for buffers, for each workload in
-  bench/publishing/allocations.json. Fails if a workload exceeds a budget three times in a row, because noise can only increase
-  the result. --update writes the median of three runs as the new heap budget.
+  bench/publishing/allocations.json. Fails if a workload exceeds a budget three times in a row, because noise can
+  only increase the result. --update writes the median of three runs as the new heap budget.
 `;
 
 const warmupMilliseconds = 1500;

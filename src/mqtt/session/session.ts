@@ -148,7 +148,7 @@ export class Session extends Mailbox implements Receiver {
     const qos = deliveryQos(publication.qos, subscription.qos, this.qosMin);
     if (this.permissions?.receiveGate !== undefined && !this.#passesGate(publication, subscription, retain, qos))
       return;
-    // QoS 1 and 2 are handled separately to keep this method small enough to inline (see bench/publishing/publish-path.ts).
+    // QoS 1 and 2 are separate, so that this method can be inlined; see bench/publishing/publish-path.ts.
     if (qos !== 0) {
       if (this.#queue !== null) this.#queue.deliver(publication, subscription, retain, qos);
       else if (!this.#deliversDormant(publication, subscription, retain, qos))

@@ -88,7 +88,7 @@ scenario(
   async () => {
     const [clients, waitingMax] = [400, 50];
     needDescriptors(clients);
-    // Cheap hashes, so that the test is over soon; bench/fleet/login-storm.ts measures the ones that are written by default.
+    // Cheap hashes, so that the test is over soon; bench/fleet/login-storm.ts measures the default hashes.
     await using users = await passwordFile(...stormUsers(clients, [128, 8, 1]));
     await using broker = await startRunningBroker({
       listeners: { mqtt: [{ addr: "127.0.0.1:0", allow_anonymous: true }] },
