@@ -1,5 +1,7 @@
 // A session that another user resumes, where a hook decides on the subscriptions.
 import assert from "node:assert/strict";
+import { join } from "node:path";
+import { importLines } from "../../../src/storage/archive/mod.ts";
 import { RawClient } from "../../kit/mod.ts";
 import { scenario } from "../kit/scenario.ts";
 import { ProblemSite } from "../problems/problem-site.ts";
@@ -48,4 +50,27 @@ scenario("a takeover by another user does not resend the messages of an ended su
   await other.subscribe("bob", { qos: 1 });
   await site.broker.publish({ topic: "bob", payload: "live", qos: 1 });
   assert.equal((await other.receive()).topic, "bob");
+});
+
+scenario("an anonymous client does not get an imported session whose subscription the hook denies", async () => {
+  await using site = new ProblemSite();
+  const [data_dir, clientId] = [join(site.folder, "imported"), "device"];
+  const lines = [
+    { kind: "akasa-export", version: 2 },
+    { kind: "session", clientId, expirySeconds: 0xffff_ffff, offlineSince: 0, sentTo: 0, receiveMaximum: 0 },
+    { kind: "subscription", clientId, filter: "ann", options: 1, identifier: 0 },
+    { kind: "end" },
+  ];
+  await importLines(
+    data_dir,
+    lines.map((line) => JSON.stringify(line)),
+  );
+  await site.start(
+    { shards: 1, durability: "local", data_dir },
+    { authorizeSubscribe: ({ filter }) => filter !== "ann" },
+  );
+  const stranger = await RawClient.connected(site, 4, { clientId, cleanStart: false });
+  await stranger.subscribe("public", { qos: 1 });
+  for (const topic of ["ann", "public"]) await site.broker.publish({ topic, payload: "live", qos: 1 });
+  assert.equal((await stranger.receive()).topic, "public");
 });

@@ -59,7 +59,10 @@ function isForeign(
   if (!outlivesConnection) return false;
   // A hook can tell clients apart without giving them names.
   if (identity.userName === null && context.dependencies.hooks.authenticate !== null) return true;
-  return (writer?.identity ?? decodeLastConnection(lastConnection)).userName !== identity.userName;
+  if (writer?.identity !== undefined) return writer.identity.userName !== identity.userName;
+  const { userName, listener } = decodeLastConnection(lastConnection);
+  // An imported or repaired session has no known connection, which does not make it anonymous.
+  return userName !== identity.userName || (userName === null && listener === null);
 }
 
 function requestsOf({ subscriptions, clientId, load }: Session): Request[] {
