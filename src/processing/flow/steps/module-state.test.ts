@@ -53,6 +53,15 @@ const sum = `let sum = 0;
   export const handOver = () => sum;
   export const takeOver = (state) => { sum = state; };`;
 
+const average = `export function open({ count }) {
+  let values = [];
+  const next = (message) => {
+    values = [...values, JSON.parse(message.payload).celsius].slice(-count);
+    return { ...message, payload: { celsius: values.reduce((sum, value) => sum + value) / values.length } };
+  };
+  return { run: (messages) => messages.map(next) };
+}`;
+
 const repeated = "flow module receives messages a second time; its state may count them twice";
 
 describe("a bad message does not change the results of its neighbors", () => {
@@ -61,8 +70,8 @@ describe("a bad message does not change the results of its neighbors", () => {
     assert.deepEqual(await run(steps, ['{"celsius":95}', "offline"]), ['{"celsius":95}']);
   });
 
-  it("in the average recipe", async () => {
-    const programs = new Programs({ "average.mjs": recipe("average.mjs") });
+  it("in a moving average", async () => {
+    const programs = new Programs({ "average.mjs": average });
     const steps = programs.open([{ module: "./average.mjs", options: { count: 3 } }]);
     const results = await run(steps, ['{"celsius":10}', '{"celsius":20}', "offline", '{"celsius":60}']);
     assert.deepEqual(results, ['{"celsius":10}', '{"celsius":15}', '{"celsius":30}']);
