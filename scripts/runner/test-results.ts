@@ -16,6 +16,8 @@ export class TestResults {
   /** The files without a result. The first of them is running. */
   readonly #files: string[];
   #counts = { tests: 0, failed: 0, skipped: 0 };
+  /** Tests provoke warnings, so a shared process shows its standard error only if it fails. */
+  #errorOutput = "";
   #wallSeconds = 0;
   #runningTest: string | undefined;
   #hasReportedFailure = false;
@@ -46,6 +48,7 @@ export class TestResults {
     if (!this.#success && !this.#hasReportedFailure) this.#fail(this.#label, "node:test reported no success");
     if (this.#files.length > 0 || this.#counts.failed > 0) this.#endFile(cost);
     if (this.#hasReportedFailure && this.#job.files.length > 1) {
+      this.#report.write(this.#errorOutput);
       this.#report.write(
         `  in one process: npm test -- ${withOptions(this.#job.files.join(" "), this.#job.variant)}\n`,
       );
@@ -72,8 +75,11 @@ export class TestResults {
         if (data.todo === undefined) this.#noteFailure(data);
         break;
       case "test:stdout":
-      case "test:stderr":
         this.#report.write(data.message);
+        break;
+      case "test:stderr":
+        if (this.#job.files.length === 1) this.#report.write(data.message);
+        else this.#errorOutput += data.message;
         break;
       case "test:diagnostic": {
         const [word, value] = data.message.split(" ");
