@@ -45,7 +45,11 @@ async function traceOf(workload: Workload): Promise<string> {
   };
   let trace = "";
   const onMark = (): void => void (trace = readFileSync(file, "utf8"));
-  await runGenerator({ workload: workload.generator, options, onMark }).finally(() => broker.stop());
+  try {
+    await runGenerator({ workload: workload.generator, options, onMark });
+  } finally {
+    await broker.stop();
+  }
   return trace;
 }
 
