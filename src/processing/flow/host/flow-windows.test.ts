@@ -161,6 +161,37 @@ describe("a window of a time", () => {
     assert.deepEqual(setup.results.map(String).toSorted(), ["0", "4000000000", "601,602,603", "9000"]);
   });
 
+  it("takes the real readings of a period that a time in the future has closed", async () => {
+    await using setup = new Setup(minutes, "size(window)");
+    await setup.wait(61 - ((setup.broker.clock.wallTime() / 1000) % 60));
+    const now = Math.floor(setup.broker.clock.wallTime() / 1000);
+    await setup.send([now + 120]);
+    await setup.wait(70);
+    await setup.send([now + 70]);
+    setup.flow.close();
+    setup.open(minutes, "size(window)");
+    await setup.wait(55);
+    await setup.send([now + 121, now + 122, now + 123]);
+    await setup.wait(70);
+    assert.deepEqual([setup.results, setup.flow.read().late], [[1, 1, 3], 0]);
+  });
+
+  it("skips the duplicate of a reading that arrived in the millisecond of its time", async () => {
+    const steps = [{ time: { from: "payload", unit: "ms" } }, { window: { seconds: 1, id: "payload" } }] as const;
+    await using setup = new Setup(steps, "size(window)");
+    const now = Math.floor(setup.broker.clock.wallTime());
+    await setup.send([now]);
+    await setup.send([now]);
+    await setup.wait(10);
+    assert.deepEqual(setup.results, [1]);
+  });
+
+  it("stays open if a live reading interrupts a backlog", async () => {
+    await using setup = new Setup(minutes);
+    await setup.send([1, 2, 3600, 3, 3601, 4, 70]);
+    assert.deepEqual(setup.results, [[1, 2, 3, 4]]);
+  });
+
   it("gives all rows for an hour that follows a newer reading, each with its own id", async () => {
     await using setup = new Setup(minutes, "size(window)");
     await setup.send([7200, 7201]);

@@ -528,7 +528,7 @@ function timed(
     const value = presentValue(from.evaluate(message.names), absent);
     // Without the optional field, `at` keeps its value.
     if (value === absent) return message.at(message.source.time ?? new Date(message.receivedAt));
-    return message.at(reader.read(value, message.receivedAt));
+    return message.at(reader.read(value, message.receivedAt), { isTimeParsed: !(value instanceof Date) });
   } catch (error) {
     fail(new Failure("time", from, error).of(message));
     return null;

@@ -229,6 +229,8 @@ export interface StepSource {
   readonly path?: readonly number[];
   /** The result of the last `time` step. Unlike other variables, it outlasts modules. */
   readonly time?: Date | undefined;
+  /** True if `time` was read from a number or a string, so that it can equal the arrival only by chance. */
+  readonly isTimeParsed?: boolean;
   /** For a retried dead letter: the only parts that the remaining `for_each` steps may produce. */
   readonly retried?: readonly PartAddress[];
   /** The windows that the message has completed since the last module. See `RetryPoint`. */
@@ -363,8 +365,13 @@ export class StepMessage {
   }
 
   /** The same message with another value of `at`. */
-  at(time: Date): StepMessage {
-    return new StepMessage({ ...this.source, time }, this.id, this.#publication, withTime(this.#scope, time));
+  at(time: Date, { isTimeParsed } = { isTimeParsed: false }): StepMessage {
+    return new StepMessage(
+      { ...this.source, time, isTimeParsed },
+      this.id,
+      this.#publication,
+      withTime(this.#scope, time),
+    );
   }
 
   /** Arrival time, in milliseconds since 1970. */

@@ -16,7 +16,8 @@ export interface Period {
 /** `head` is present for the first readings of a period. */
 export type PeriodChange =
   | readonly [action: "add", index: number, at: number, skew: number, readings: string, head?: string]
-  | readonly [action: "close", first: number, last: number];
+  | readonly [action: "close", first: number, last: number]
+  | readonly [action: "reopen", after: number];
 
 const chunkCharacters = 500;
 
@@ -41,12 +42,17 @@ export class Periods implements WindowContent {
     return this.#closed.some(([first, last]) => index >= first && index <= last);
   }
 
+  hasClosedAfter(index: number): boolean {
+    return (this.#closed.at(-1)?.[1] ?? index) > index;
+  }
+
   find(index: number): Period | undefined {
     return this.open.findLast((period) => period.index === index);
   }
 
   apply(change: PeriodChange): void {
     if (change[0] === "close") return this.#close(change[1], change[2]);
+    if (change[0] === "reopen") return this.#reopenAfter(change[1]);
     const [, index, at, skew, readings, head = ""] = change;
     const period = this.find(index) ?? { index, head, chunks: [""], at, time: at };
     if (period !== this.open.at(-1)) this.open = this.open.filter((other) => other !== period).concat(period);
@@ -71,6 +77,11 @@ export class Periods implements WindowContent {
         ({ index, at, time, chunks, head }) => ["add", index, at, time - at, chunks.join(","), head] as const,
       ),
     ];
+  }
+
+  #reopenAfter(index: number): void {
+    this.#closed = this.#closed.filter(([first]) => first <= index);
+    for (const range of this.#closed) range[1] = Math.min(range[1], index);
   }
 
   #close(first: number, last: number): void {

@@ -74,13 +74,20 @@ export class TimeWindows implements WindowKind<Periods> {
     const index = Math.floor(time / milliseconds);
     const known = this.step.windows.get(key);
     if (known !== undefined) {
-      // A time in the future may be a glitch, so it counts only as far as the previous reading confirms it.
+      // A time in the future may be a glitch, and a jump may be a live reading within a backlog. Both count only
+      // as far as the previous reading confirms them.
       const previous = known.content.open.at(-1)?.time ?? time;
-      const progress = time > at + graceMilliseconds ? Math.min(time, previous) : time;
+      const isAhead = time > at + graceMilliseconds;
+      const progress =
+        isAhead || time - previous > 2 * milliseconds + graceMilliseconds ? Math.min(time, previous) : time;
       this.#closeIf(
         known,
         (period) => this.#endOf(period) + graceMilliseconds <= progress || this.#deadlineOf(period) <= at,
       );
+      // Only a wrong time closes a period that has not begun. A retry has an old arrival, which is not the present.
+      const present = Math.floor(at / milliseconds);
+      if (!isAhead && at >= known.at && known.content.hasClosedAfter(present))
+        this.#table.change(known, ["reopen", present]);
     }
     const isOpen = known?.content.find(index) !== undefined;
     if (!isOpen && known?.content.isClosed(index) === true) return "late";

@@ -170,7 +170,8 @@ export class WindowStep {
     const id = this.#id === null ? "null" : jsonOf(this.#id, message, nameCharactersMax);
     const at = Math.floor(receivedAt);
     // A time that is only the arrival differs for each copy.
-    const time = source.time === undefined || source.time.getTime() === at ? "" : source.time.getTime();
+    const stated = source.time?.getTime() ?? at;
+    const time = stated === at && source.isTimeParsed !== true ? "" : stated;
     const reading = {
       key: qualified(tenant, jsonOf(this.#key, message, nameCharactersMax)),
       value,
