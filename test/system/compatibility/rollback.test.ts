@@ -74,7 +74,7 @@ describe("after today's broker has written data", { skip }, () => {
 
   for (const release of sameFormat) {
     describe(`and ${release} has opened the same directory`, () => {
-      const known = featuresOf(release);
+      const known = featuresOf(release).filter(({ isUpgradeOnly }) => isUpgradeOnly !== true);
       let site: Site;
 
       before(async () => {

@@ -95,7 +95,7 @@ const streamPosition: Feature = {
 };
 
 const windows: Feature = {
-  name: "a flow continues the window of each topic, and still recognizes a duplicate",
+  name: "a flow continues its window",
   since: "beddbc68",
   needsApi: true,
   flowFiles: () => ({
@@ -128,10 +128,29 @@ const windows: Feature = {
   async verify(site) {
     const client = await site.connect("trends");
     await client.subscribe("trends", { qos: 1 });
-    await publish(site, "trend/a", ["3", "4"]);
     await publish(site, "trend/b", ["30"]);
-    assert.deepEqual(textsOf(await receive(client, 2)), ['{"all":[2,3,4]}', '{"all":[10,20,30]}']);
+    assert.deepEqual(textsOf(await receive(client, 1)), ['{"all":[10,20,30]}']);
   },
 };
 
-export const flowFeatures: readonly Feature[] = [webhook, outgoingBridge, incomingBridge, streamPosition, windows];
+const windowIds: Feature = {
+  name: "a window recognizes the duplicate of a stored reading",
+  since: "beddbc68",
+  // Today's broker stores a digest of the id and the value, which 0.6.0 cannot compare with an id.
+  isUpgradeOnly: true,
+  async verify(site) {
+    const client = await site.connect("duplicates");
+    await client.subscribe("trends", { qos: 1 });
+    await publish(site, "trend/a", ["3", "4"]);
+    assert.deepEqual(textsOf(await receive(client, 1)), ['{"all":[2,3,4]}']);
+  },
+};
+
+export const flowFeatures: readonly Feature[] = [
+  webhook,
+  outgoingBridge,
+  incomingBridge,
+  streamPosition,
+  windows,
+  windowIds,
+];

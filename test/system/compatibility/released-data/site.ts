@@ -21,6 +21,8 @@ export interface Feature {
   readonly name: string;
   /** The first release with the feature. */
   readonly since: Release;
+  /** True if the upgrade guide says that a rollback loses this feature's data. */
+  readonly isUpgradeOnly?: boolean;
   readonly needsApi?: true;
   /** Keys of the configuration. */
   readonly settings?: object;
