@@ -365,7 +365,7 @@ export class StepMessage {
   }
 
   /** The same message with another value of `at`. */
-  at(time: Date, { isTimeParsed } = { isTimeParsed: false }): StepMessage {
+  at(time: Date, { isTimeParsed = false }: { readonly isTimeParsed?: boolean } = {}): StepMessage {
     return new StepMessage(
       { ...this.source, time, isTimeParsed },
       this.id,
