@@ -1,6 +1,8 @@
 // A session that another user resumes, where a hook decides on the subscriptions.
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { Readable } from "node:stream";
+import { ReasonCode, refuse } from "../../../src/mod.ts";
 import { importLines } from "../../../src/storage/archive/mod.ts";
 import { RawClient } from "../../kit/mod.ts";
 import { scenario } from "../kit/scenario.ts";
@@ -61,13 +63,10 @@ scenario("an anonymous client does not get an imported session whose subscriptio
     { kind: "subscription", clientId, filter: "ann", options: 1, identifier: 0 },
     { kind: "end" },
   ];
-  await importLines(
-    data_dir,
-    lines.map((line) => JSON.stringify(line)),
-  );
+  await importLines(data_dir, Readable.from(lines.map((line) => JSON.stringify(line))));
   await site.start(
     { shards: 1, durability: "local", data_dir },
-    { authorizeSubscribe: ({ filter }) => filter !== "ann" },
+    { authorizeSubscribe: ({ filter }) => (filter === "ann" ? refuse(ReasonCode.notAuthorized) : undefined) },
   );
   const stranger = await RawClient.connected(site, 4, { clientId, cleanStart: false });
   await stranger.subscribe("public", { qos: 1 });
