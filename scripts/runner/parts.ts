@@ -52,7 +52,7 @@ const checkoutGroups: readonly TestGroup[] = ["unit", "conformance", "system", "
 /** The inputs of {@link jobsOfPart}. */
 export interface PartContext extends TestOptions {
   readonly report: Report;
-  /** Selects the checks to run, such as those of a tier or an area. */
+  /** Selects the checks to run, for example by tier or by area. */
   readonly includes: (check: Check) => boolean;
   /** The environment of scripts, which lacks the broker settings for tests. */
   readonly env: NodeJS.ProcessEnv;

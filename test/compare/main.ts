@@ -101,7 +101,7 @@ function provideReferences(names: readonly string[]): Version[] {
   });
 }
 
-/** Builds all versions, and returns a function that lists those of a scenario, with the candidate first. */
+/** Builds all versions, and returns a function that lists a scenario's versions, with the candidate first. */
 function provideVersions(scenarios: readonly Scenario[]): (scenario: Scenario) => Version[] {
   const usual = [provideVersion(values.candidate), ...provideReferences(values.against.split(","))];
   if (usual.length === 1) throw new Error("there is no broker to compare with");

@@ -5,7 +5,7 @@ import type { Broker } from "../../../server/broker/mod.ts";
 
 /** The query parameter of an upload. */
 export const forceParameter: TOptional<TBoolean> = Type.Optional(
-  Type.Boolean({ description: "Accept a model whose inputs or outputs differ from those of the active model." }),
+  Type.Boolean({ description: "Accept a model with other inputs or outputs than the active model." }),
 );
 
 /** Runs an upload, during which `model` need not fit the version that it replaces. */

@@ -26,7 +26,7 @@ interface Entry {
   readonly lasts?: () => boolean;
 }
 
-/** A few of the clients that make such a mistake now, each with its first mistake. */
+/** A few of the clients that currently have such an error, each with its first error. */
 export class ClientMistakes {
   readonly #tenants = new Map<string | undefined, Map<string, Entry>>();
 
