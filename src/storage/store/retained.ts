@@ -129,10 +129,7 @@ export class RetainedStore {
   lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
   /** Always empty with one shard. */
   readonly undelivered: UndeliveredChanges = new UndeliveredChanges({
-    current: (topic) => {
-      const level = this.#cachedLevel(topic);
-      return { message: level?.message ?? null, number: level?.number ?? 0, waiting: 0 };
-    },
+    current: (topic) => this.#cachedLevel(topic),
     hold: (change) => this.hold(change),
     renumber: (topic) => {
       const level = this.#cachedLevel(topic);
@@ -505,8 +502,8 @@ class LevelCursor implements RetainedCursor {
     const held = this.nextHeld(steps);
     if (held === null) return null;
     const message = unpacked(held, this.#slab);
-    const delivered = this.undelivered?.lastDelivered(message.topic.name);
-    if (delivered === undefined) return message;
+    const delivered = this.undelivered?.lastDelivered(message.topic.name) ?? null;
+    if (delivered === null) return message;
     this.isNewer = delivered.number > this.#lastNumber;
     return delivered.message === null ? null : unpacked(delivered.message, this.#slab);
   }

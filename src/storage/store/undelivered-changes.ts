@@ -1,3 +1,4 @@
+import { hashOf, type Linked, LinkedTable } from "../../foundation/base/mod.ts";
 import { hasWildcard, type TopicFilter, topicMatches, type TopicName } from "../../foundation/protocol/mod.ts";
 import type { Publication } from "./publication.ts";
 import type { HeldMessage } from "./held-message.ts";
@@ -7,13 +8,29 @@ import type { RetainedTopic } from "./retained.ts";
 export interface NumberedMessage {
   message: HeldMessage | null;
   number: number;
+}
+
+/** The last delivered message of a topic. */
+class LastDelivered implements NumberedMessage, Linked<LastDelivered> {
+  readonly topic: TopicName;
+  readonly hash: number;
+  next: LastDelivered | null = null;
+  message: HeldMessage | null;
+  number: number;
   /** The number of later changes whose delivery waits. */
-  waiting: number;
+  waiting = 0;
+
+  constructor(topic: TopicName, hash: number, current: NumberedMessage | null) {
+    this.topic = topic;
+    this.hash = hash;
+    this.message = current?.message ?? null;
+    this.number = current?.number ?? 0;
+  }
 }
 
 /** What {@link UndeliveredChanges} needs from the retained store. */
 export interface NumberedTopics {
-  current(topic: RetainedTopic): NumberedMessage;
+  current(topic: RetainedTopic): NumberedMessage | null;
   hold(change: Publication): HeldMessage | null;
   /** Gives the topic's message, if any, the next sequence number. Returns that number. */
   renumber(topic: RetainedTopic): number;
@@ -28,7 +45,7 @@ const searchedTopicsMax = 256;
  */
 export class UndeliveredChanges {
   readonly #store: NumberedTopics;
-  readonly #topics = new Map<string, NumberedMessage>();
+  readonly #topics = new LinkedTable<LastDelivered>(({ topic }) => topic);
 
   constructor(store: NumberedTopics) {
     this.#store = store;
@@ -40,37 +57,37 @@ export class UndeliveredChanges {
 
   /** Call before applying a change whose delivery waits. */
   add(topic: RetainedTopic): void {
-    const known = this.#topics.get(topic.name) ?? this.#store.current(topic);
-    if (known.waiting++ === 0) this.#topics.set(topic.name, known);
+    const hash = hashOf(topic.name);
+    const known = this.#topics.get(topic.name, hash) ?? new LastDelivered(topic.name, hash, this.#store.current(topic));
+    if (known.waiting++ === 0) this.#topics.add(known);
   }
 
   /** Call once for each {@link add}, when the change is delivered. */
   delivered(topic: RetainedTopic, change: HeldMessage | null): void {
-    const known = this.#topics.get(topic.name) as NumberedMessage;
+    const known = this.#topics.get(topic.name, hashOf(topic.name)) as LastDelivered;
     known.number = this.#store.renumber(topic);
-    // A deleted entry can stay reachable from a discarded table of the map, and must not keep its message alive.
-    known.message = --known.waiting === 0 ? null : change;
-    if (known.waiting === 0) this.#topics.delete(topic.name);
+    known.message = change;
+    if (--known.waiting === 0) this.#topics.delete(known);
   }
 
   /** Call for a change that is delivered without waiting. */
   overtakenBy(topic: RetainedTopic, change: Publication): void {
     const known = this.lastDelivered(topic.name);
-    if (known === undefined) return;
+    if (known === null) return;
     known.message = this.#store.hold(change);
     known.number = this.#store.renumber(topic);
   }
 
-  /** Returns undefined if all changes of the topic are delivered. */
-  lastDelivered(topic: TopicName): NumberedMessage | undefined {
-    return this.#topics.size === 0 ? undefined : this.#topics.get(topic);
+  /** Returns null if all changes of the topic are delivered. */
+  lastDelivered(topic: TopicName): NumberedMessage | null {
+    return this.#topics.size === 0 ? null : this.#topics.get(topic, hashOf(topic));
   }
 
   /** Returns false if the filter matches no topic with an undelivered change. */
   mayMatch(filter: TopicFilter): boolean {
-    if (!hasWildcard(filter)) return this.#topics.has(filter);
+    if (!hasWildcard(filter)) return this.#topics.get(filter, hashOf(filter)) !== null;
     if (this.#topics.size > searchedTopicsMax) return true;
-    for (const topic of this.#topics.keys()) if (topicMatches(filter, topic as TopicName)) return true;
+    for (const { topic } of this.#topics) if (topicMatches(filter, topic)) return true;
     return false;
   }
 }

@@ -25,6 +25,9 @@ export function hashOf(text: string): number {
  * is looked up, which costs a copy, an entry in the string table and work in every garbage collection. A growing Map
  * also rehashes all its entries in a single pause.
  *
+ * It also suits a small table whose entries come and go with each message. A long-lived Map then keeps replacing its
+ * storage in the old generation, and the discarded storage keeps deleted entries alive until a full collection.
+ *
  * Here an entry is itself the link of its bucket, and the table grows and shrinks by one bucket at a time (linear
  * hashing): bucket 5 is split off bucket 1 when there are more entries than buckets, then bucket 6 off bucket 2.
  *

@@ -1,3 +1,4 @@
+import { hashOf, type Linked, LinkedTable } from "../../../foundation/base/mod.ts";
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
 import type {
   CommittedChange,
@@ -17,13 +18,22 @@ export interface CommitOrderDependencies {
 }
 
 /** A topic whose message in memory is a change that this shard has not seen committed. */
-interface Preview {
+class Preview implements Linked<Preview> {
+  readonly topic: TopicName;
+  readonly hash: number;
+  next: Preview | null = null;
   /** Mesh clock timestamp of the change, which also identifies the shard that made it. */
-  timestamp: number;
+  timestamp = -1;
   /** The latest committed message, which returns if the change is never committed. */
   committed: HeldMessage | null;
   /** The tick at which the preview is withdrawn. */
-  deadline: number;
+  deadline = 0;
+
+  constructor(topic: TopicName, hash: number, committed: HeldMessage | null) {
+    this.topic = topic;
+    this.hash = hash;
+    this.committed = committed;
+  }
 }
 
 /** Ticks for which another shard's change is shown without a commit. A slow disk or an election takes less time. */
@@ -44,7 +54,7 @@ const ticksPerCheck = 5;
  */
 export class CommitOrder implements RetainedListener {
   readonly #dependencies: CommitOrderDependencies;
-  readonly #previews = new Map<TopicName, Preview>();
+  readonly #previews = new LinkedTable<Preview>(({ topic }) => topic);
   /** By shard: the timestamp of its latest committed change. Previews up to that timestamp are late. */
   readonly #committedUpTo = new Map<number, number>();
   /** The topics that the running snapshot has reported; null if no snapshot is running. */
@@ -78,11 +88,9 @@ export class CommitOrder implements RetainedListener {
 
   /** Returns false if a later change is shown. */
   #show(topic: TopicName, timestamp: number, previous: HeldMessage | null, deadline: number): boolean {
-    const shown = this.#previews.get(topic);
-    if (shown === undefined) {
-      this.#previews.set(topic, { timestamp, committed: previous, deadline });
-      return true;
-    }
+    const hash = hashOf(topic);
+    let shown = this.#previews.get(topic, hash);
+    if (shown === null) this.#previews.add((shown = new Preview(topic, hash, previous)));
     if (timestamp <= shown.timestamp) return false;
     shown.timestamp = timestamp;
     shown.deadline = deadline;
@@ -91,16 +99,15 @@ export class CommitOrder implements RetainedListener {
 
   committed(change: CommittedChange): void {
     const { topic, preview: timestamp } = change;
-    const shown = this.#previews.get(topic);
-    if (shown === undefined && !this.#dependencies.isDurable(topic)) return;
+    const shown = this.#previews.get(topic, hashOf(topic));
+    if (shown === null && !this.#dependencies.isDurable(topic)) return;
     if (timestamp > 0) this.#committedUpTo.set(timestamp % shardsMax, timestamp);
     this.#reported?.add(topic);
-    if (shown !== undefined) {
-      // A deleted preview can stay reachable from a discarded table of the map, and must not keep a message alive.
+    if (shown !== null) {
       const message = timestamp < shown.timestamp ? change.read() : null;
       shown.committed = message === null ? null : this.#dependencies.retained.hold(message);
       // A preview that is dropped here returns with its commit.
-      if (timestamp >= shown.timestamp) this.#previews.delete(topic);
+      if (timestamp >= shown.timestamp) this.#previews.delete(shown);
       if (timestamp <= shown.timestamp) return;
     }
     const message = change.read()?.keep() ?? null;
@@ -110,9 +117,9 @@ export class CommitOrder implements RetainedListener {
 
   rejected(topic: TopicName, timestamp: number): void {
     this.#committedUpTo.set(timestamp % shardsMax, timestamp);
-    const shown = this.#previews.get(topic);
+    const shown = this.#previews.get(topic, hashOf(topic));
     if (shown?.timestamp !== timestamp) return;
-    this.#previews.delete(topic);
+    this.#previews.delete(shown);
     this.#put(topic, shown.committed);
   }
 
@@ -123,7 +130,7 @@ export class CommitOrder implements RetainedListener {
 
   snapshotBegan(): void {
     // The commits of these previews may be among the missed changes.
-    this.#previews.clear();
+    for (const preview of Array.from(this.#previews)) this.#previews.delete(preview);
     this.#reported = new Set();
   }
 
@@ -132,9 +139,9 @@ export class CommitOrder implements RetainedListener {
     const reported = this.#reported;
     this.#reported = null;
     if (reported === null) return;
-    for (const [topic, preview] of this.#previews) {
-      if (!reported.has(topic)) preview.committed = null;
-      reported.add(topic);
+    for (const preview of this.#previews) {
+      if (!reported.has(preview.topic)) preview.committed = null;
+      reported.add(preview.topic);
     }
     for (const cursor = retained.all(); !cursor.done;) {
       const topic = cursor.next(1)?.topic.name;
@@ -149,7 +156,7 @@ export class CommitOrder implements RetainedListener {
 
   /** Schedules the withdrawal of the changes that a shard did not commit before it ended. */
   gone(shard: number): void {
-    for (const preview of this.#previews.values()) {
+    for (const preview of this.#previews) {
       if (preview.timestamp % shardsMax === shard) preview.deadline = this.#ticks + orphanTicks;
     }
   }
@@ -157,10 +164,10 @@ export class CommitOrder implements RetainedListener {
   /** Withdraws overdue previews. Call ten times per second while the store accepts writes. */
   onTick(): void {
     if (++this.#ticks % ticksPerCheck > 0) return;
-    for (const [topic, { deadline, committed }] of this.#previews) {
-      if (deadline > this.#ticks) continue;
-      this.#previews.delete(topic);
-      this.#put(topic, committed);
+    for (const preview of Array.from(this.#previews)) {
+      if (preview.deadline > this.#ticks) continue;
+      this.#previews.delete(preview);
+      this.#put(preview.topic, preview.committed);
     }
   }
 

@@ -1,27 +1,27 @@
-import { equalsRange } from "../../../foundation/base/mod.ts";
-
-/** Cache size. On most brokers, fewer publishers than this are active within one second. */
-const slotCount = 4096;
-
-interface KnownName {
-  readonly bytes: Buffer;
-  readonly name: string;
-}
+/** Cache size. On most brokers, far fewer publishers than this are active within one second. */
+const slotCount = 16_384;
 
 /** A direct-mapped cache of client IDs and user names from other shards. It avoids allocating a string per message. */
 export class PublisherNames {
-  readonly #slots: (KnownName | undefined)[] = new Array<KnownName | undefined>(slotCount);
+  readonly #names = new Array<string>(slotCount).fill("");
+  /** The UTF-8 bytes of each name, one per character. For ASCII, this is the name itself. */
+  readonly #encoded = new Array<string>(slotCount).fill("");
 
   /** Returns the name encoded in `bytes[start..end)`. */
   find(bytes: Buffer, start: number, end: number): string {
-    if (start === end) return "";
     let hash = 0x811c9dc5;
     for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
     const slot = (hash ^ (hash >>> 15)) & (slotCount - 1);
-    const known = this.#slots[slot];
-    if (known !== undefined && equalsRange(known.bytes, bytes, start, end)) return known.name;
+    if (hasBytes(this.#encoded[slot] as string, bytes, start, end)) return this.#names[slot] as string;
     const name = bytes.toString("utf8", start, end);
-    this.#slots[slot] = { bytes: Buffer.from(bytes.subarray(start, end)), name };
+    this.#names[slot] = name;
+    this.#encoded[slot] = name.length === end - start ? name : bytes.toString("latin1", start, end);
     return name;
   }
+}
+
+function hasBytes(encoded: string, bytes: Buffer, start: number, end: number): boolean {
+  if (encoded.length !== end - start) return false;
+  for (let at = start; at < end; at++) if (encoded.charCodeAt(at - start) !== bytes[at]) return false;
+  return true;
 }

@@ -1,4 +1,4 @@
-import { assert } from "../../../foundation/base/mod.ts";
+import { assert, hashOf, type Linked, LinkedTable } from "../../../foundation/base/mod.ts";
 
 /** A mesh record that waits for an inbox entry of the same sender. */
 export interface WaitingRecord {
@@ -8,6 +8,33 @@ export interface WaitingRecord {
   readonly publisherId: string | null;
   readonly bytes: number;
   readonly run: () => void;
+}
+
+/** A copy of a {@link WaitingRecord}, in the list of its entry and in the table of publishers. */
+class ListedRecord implements WaitingRecord, Linked<ListedRecord> {
+  readonly after: number;
+  readonly publisherId: string | null;
+  readonly bytes: number;
+  readonly run: () => void;
+  readonly hash: number;
+  next: ListedRecord | null = null;
+  /** The next record that waits for the same entry. */
+  later: ListedRecord | null = null;
+  /** In the first record of a list: its last record. */
+  last: ListedRecord = this;
+
+  constructor({ after, publisherId, bytes, run }: WaitingRecord) {
+    this.after = after;
+    this.publisherId = publisherId;
+    this.bytes = bytes;
+    this.run = run;
+    this.hash = hashOf(publisherId ?? "");
+  }
+
+  append(record: ListedRecord): void {
+    this.last.later = record;
+    this.last = record;
+  }
 }
 
 /**
@@ -27,46 +54,62 @@ export class ReorderBuffer {
   #delivered = 0;
   /** The last entry that has really arrived. */
   #arrived = 0;
-  /** The waiting records by entry, each list in the order of arrival. */
-  readonly #records = new Map<number, WaitingRecord[]>();
-  /** The keys of `#records` from the index `#head` on, ascending. */
-  readonly #awaited: number[] = [];
+  /** From the index `#head` on: the first record that waits for each entry, by ascending entry. */
+  readonly #lists: (ListedRecord | null)[] = [];
   #head = 0;
   /** The last waiting message of each publisher. */
-  readonly #lastOf = new Map<string, WaitingRecord>();
+  readonly #lastOf = new LinkedTable<ListedRecord>(({ publisherId }) => publisherId ?? "");
 
   get isEmpty(): boolean {
-    return this.#records.size === 0;
+    return this.#head === this.#lists.length;
   }
 
   /** Returns true if a record that follows this entry must be passed to {@link add}. */
   mustWait(after: number, publisherId: string | null): boolean {
     if (this.#lastOf.size > 0 && publisherId !== null) {
-      const earlier = this.#lastOf.get(publisherId)?.after ?? 0;
+      const earlier = this.#lastOf.get(publisherId, hashOf(publisherId))?.after ?? 0;
       assert(after >= earlier, "nothing overtakes an earlier message of the same publisher");
     }
     return after > this.#delivered;
   }
 
-  add(record: WaitingRecord): void {
+  add(waiting: WaitingRecord): void {
+    const record = new ListedRecord(waiting);
     const { after, publisherId } = record;
     assert(after > this.#delivered, "a record waits only for an entry that has not arrived");
     this.bytes += record.bytes;
     this.position++;
-    if (publisherId !== null) this.#lastOf.set(publisherId, record);
-    const records = this.#records.get(after);
-    if (records !== undefined) return void records.push(record);
+    if (publisherId !== null) {
+      const earlier = this.#lastOf.get(publisherId, record.hash);
+      if (earlier !== null) this.#lastOf.delete(earlier);
+      this.#lastOf.add(record);
+    }
     if (this.isEmpty) this.idleTicks = 0;
-    this.#records.set(after, [record]);
-    let index = this.#awaited.length;
-    while (index > this.#head && (this.#awaited[index - 1] as number) > after) index--;
-    return void this.#awaited.splice(index, 0, after);
+    const index = this.#indexOf(after);
+    if (index === this.#lists.length) this.#lists.push(record);
+    else if (this.#listAt(index).after === after) this.#listAt(index).append(record);
+    else this.#lists.splice(index, 0, record);
+  }
+
+  #listAt(index: number): ListedRecord {
+    return this.#lists[index] as ListedRecord;
+  }
+
+  /** Returns the index of the first list that waits for this entry or a later one. */
+  #indexOf(after: number): number {
+    let low = this.#head;
+    for (let high = this.#lists.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if (this.#listAt(middle).after < after) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 
   /** Calls `run` after all messages that are waiting now. */
   afterWaiting(run: () => void): void {
     if (this.#lastOf.size === 0) run();
-    else this.#records.get(this.#awaited.at(-1) as number)?.push({ after: 0, publisherId: null, bytes: 0, run });
+    else this.#lists.at(-1)?.append(new ListedRecord({ after: 0, publisherId: null, bytes: 0, run }));
   }
 
   /** Releases the records that wait for the entries up to a number. The numbers of one inbox have gaps. */
@@ -88,20 +131,17 @@ export class ReorderBuffer {
   }
 
   #release(): void {
-    const awaited = this.#awaited;
     this.idleTicks = 0;
-    for (; this.#head < awaited.length && (awaited[this.#head] as number) <= this.#delivered; this.#head++) {
-      const after = awaited[this.#head] as number;
-      for (const record of this.#records.get(after) ?? []) {
-        const { publisherId } = record;
-        if (publisherId !== null && this.#lastOf.get(publisherId) === record) this.#lastOf.delete(publisherId);
+    while (!this.isEmpty && this.#listAt(this.#head).after <= this.#delivered) {
+      for (let record: ListedRecord | null = this.#listAt(this.#head); record !== null; record = record.later) {
+        this.#lastOf.delete(record);
         this.bytes -= record.bytes;
         record.run();
       }
-      this.#records.delete(after);
+      this.#lists[this.#head++] = null;
     }
-    if (this.#head * 2 < awaited.length) return;
-    awaited.splice(0, this.#head);
+    if (this.#head * 2 < this.#lists.length) return;
+    this.#lists.splice(0, this.#head);
     this.#head = 0;
   }
 }
