@@ -213,16 +213,25 @@ export class WillOrder implements WillPeers {
 
   /** Stops waiting for the wills of a shard that has ended. Its successor announces the stored wills again. */
   gone(shard: number): void {
-    const { sessions, peers, shard: own } = this.#mesh;
+    const { peers, shard: own } = this.#mesh;
     const unfenced = [peers.slotOf(shard)];
-    for (const [clientId, { timestamp }] of this.#remote.get(shard) ?? []) {
+    const clients = this.#remote.get(shard);
+    for (const [clientId, { timestamp }] of clients ?? []) {
       // The will may still be stored, so the client's next connection is treated as if its claim had no response.
       const hasPublished = this.#isPublishingHere({ clientId, timestamp });
       this.unanswered.add({ clientId, timestamp: timestamp + 1, shard: own, hasPublished, unfenced });
-      sessions.wills.gate.open(clientId);
     }
+    if (clients !== undefined) void this.#openAfterInbox(clients.keys());
     this.#remote.delete(shard);
     this.unanswered.gone(shard);
+  }
+
+  /** A shard that has ended may have committed wills that this shard has not read yet. */
+  async #openAfterInbox(clientIds: Iterable<string>): Promise<void> {
+    const { sharedJournal, sessions, loop } = this.#mesh;
+    await sharedJournal?.caughtUp();
+    loop.wake();
+    for (const clientId of clientIds) sessions.wills.gate.open(clientId);
   }
 
   #broadcast(record: Record, name: ClaimName): void {

@@ -74,6 +74,7 @@ export class SharedJournal extends EventJournal {
   #batches: { readonly last: number; readonly count: number }[] = [];
   /** True while a page is requested. Also true initially, so that no page arrives before the shard is ready. */
   #asking = true;
+  #nextPage: PromiseWithResolvers<void> | null = null;
   #hasSteps = false;
   readonly #shardIndex: number;
   readonly #topics = new LastTopic();
@@ -176,6 +177,13 @@ export class SharedJournal extends EventJournal {
   ownerOf(clientId: string, consistency: "current" | "local"): Promise<SessionOwner> {
     const isCurrent = consistency === "current";
     return this.#lookups.call((id) => this.#port.send({ kind: "owner", id, clientId, isCurrent }));
+  }
+
+  /** Resolves when this shard has processed the inbox entries of all commits so far, which needs a quorum. */
+  async caughtUp(): Promise<void> {
+    await this.ownerOf("", "current");
+    const last = this.#waiting;
+    while (this.#taken < Math.min(last, this.#waiting)) await (this.#nextPage ??= Promise.withResolvers()).promise;
   }
 
   /** Starts receiving messages forwarded from other shards. */
@@ -325,6 +333,8 @@ export class SharedJournal extends EventJournal {
     this.#batches = this.#batches.filter(({ last }) => last > this.#taken);
     this.#askForMore();
     this.#takeLivePages();
+    this.#nextPage?.resolve();
+    this.#nextPage = null;
   }
 
   #restoreInbox(page: ForwardedPage, visitor: StoreVisitor): void {
