@@ -417,6 +417,7 @@ export class Connection implements ChannelOwner, ClientWriter {
 
   /** Acknowledges a duplicate or late packet once all earlier records are committed. */
   acknowledgeAgain(type: PacketType, packetId: number, reasonCode: number): void {
+    this.#session?.durable?.awaitsResume();
     const ticket = this.context.dependencies.journal.pending;
     this.respond(new PlainAck(ticket, type, packetId, reasonCode));
   }

@@ -267,7 +267,10 @@ export function refusePublish(
   if (!v5 && refusedPublishV3 === "disconnect") throw new ProtocolError(reasonCode, "MQTT-3.3.5-2", reason);
   if (qos === 0 || connection.leftover !== null || (!v5 && refusedPublishV3 === "ignore")) return;
   const type = qos === 1 ? "puback" : "pubrec";
-  if (v5 && !connection.acksWait)
+  // A refusal frees the identifier, under which another node may have stored this message.
+  if (v5 && qos === 2 && connection.session?.durable?.awaitsResume() === true)
+    connection.acknowledgeAgain(PacketType.pubrec, packetId, reasonCode);
+  else if (v5 && !connection.acksWait)
     sendPacket(connection, { type, packetId, reasonCode, properties: { reasonString: reason } });
   else connection.acknowledge(PacketType[type], packetId, v5 ? reasonCode : ReasonCode.success);
 }

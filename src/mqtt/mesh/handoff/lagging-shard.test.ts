@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DurableCluster } from "../../../../test/fixtures/shard/durable-cluster.ts";
+import type { MemoryClient } from "../../../../test/fixtures/shard/memory-client.ts";
 import { testFolder } from "../../../../test/fixtures/store/journal-kind.ts";
 
 const persistent = { cleanStart: false, properties: { sessionExpiryInterval: 1000 } } as const;
@@ -90,5 +91,52 @@ for (const milliseconds of [400, 2500]) {
     healthy.publish("b", "later", { qos: 1 });
     while (moved.inbox.length < 2) await elapse(cluster, 100);
     assert.deepEqual(moved.words(), ["connack present", "later qos1 #1"]);
+  });
+}
+
+test("a client's new status follows its will even if the will's shard ends first", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const watcher = await cluster.persistent(0, "watcher");
+  watcher.subscribe("status", { qos: 1 });
+  const will = { topic: "status", payload: Buffer.from("offline"), qos: 1, retain: false, properties: {} } as const;
+  cluster.stream(1).connect("device", { will });
+  await cluster.settled();
+  watcher.take();
+  {
+    using _ = lag(cluster);
+    const device = cluster.stream(0);
+    device.connect("device");
+    device.publish("status", "online", { qos: 1 });
+    await elapse(cluster, 3000);
+    cluster.crash(1);
+    await elapse(cluster, 1000);
+  }
+  await cluster.settled();
+  assert.deepEqual(watcher.words(), ["offline qos1 #1", "online qos1 #2"]);
+});
+
+const exchanges: Readonly<Record<string, (client: MemoryClient) => unknown>> = {
+  "pubrec #1": (client) => client.publish("a", "perhaps new", { qos: 2 }),
+  "pubrec #7 0x87": (client) => client.publish("$SYS/a", "refused", { qos: 2, packetId: 7 }),
+  "pubcomp #7 0x92": (client) => client.answer("pubrel", 7),
+};
+
+for (const [response, send] of Object.entries(exchanges)) {
+  test(`a resumed session gets "${response}" only after its connection is committed`, async () => {
+    using folder = testFolder();
+    await using cluster = await start(folder.path);
+    (await cluster.persistent(0, "c")).publish("a", "unreleased", { qos: 2 });
+    await cluster.settled();
+    const resumed = cluster.stream(0);
+    {
+      using _ = lag(cluster);
+      resumed.connect("c", persistent);
+      send(resumed);
+      await elapse(cluster, 1000);
+      assert.deepEqual(resumed.words(), ["connack present"]);
+    }
+    await cluster.settled();
+    assert.deepEqual(resumed.words(), [response]);
   });
 }

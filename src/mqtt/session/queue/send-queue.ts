@@ -333,11 +333,8 @@ export class SendQueue {
     return this.#yieldsToStreams(writer, outbox) ? "blocked" : this.#sendFirst(writer, outbox, position);
   }
 
-  /** An evicted node may resume a session whose messages its successor has delivered, but it cannot commit that. */
   #awaitsResume(): boolean {
-    const { durable } = this.mailbox;
-    if (durable === null || this.#context.journal.isSafe(durable.resumedAt)) return false;
-    durable.log.hasten(durable.resumedAt);
+    if (this.mailbox.durable?.awaitsResume() !== true) return false;
     this.#context.pumpWhenCommitted(this.mailbox);
     return true;
   }

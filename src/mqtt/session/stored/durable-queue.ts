@@ -112,6 +112,16 @@ export class DurableQueue {
     return Object.assign(queue, cursors);
   }
 
+  /**
+   * Returns true, and hastens the commit, while the resumption of the session is uncommitted. An evicted node may
+   * resume an outdated copy of a session, but it cannot commit that. QoS 2 packets must not rely on such a copy.
+   */
+  awaitsResume(): boolean {
+    if (this.#journal.isSafe(this.resumedAt)) return false;
+    this.log.hasten(this.resumedAt);
+    return true;
+  }
+
   /** @param quota the messages that may have been in flight; `reserved` if `usedTo` came from {@link reserve} */
   restorePresence(usedTo: number, quota: number | "reserved"): void {
     this.lastSequence = usedTo;
