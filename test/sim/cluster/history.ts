@@ -1,4 +1,5 @@
 import type { TopicName } from "../../../src/foundation/protocol/mod.ts";
+import { isKept } from "../../../src/mqtt/session/groups/reservation.ts";
 import type { PersistentClient } from "../crash/crash-clients.ts";
 import { differencesOf, movesIn, sessionsIn } from "../../fixtures/store/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
@@ -263,7 +264,7 @@ class History {
   #broken(): string[] {
     const replicas = this.#world.nodes.map(({ disk }) => disk.entries);
     // First, because the other checks are too expensive to repeat while sessions wait to expire.
-    const stored = sessionsIn(replicas[0] ?? new Map());
+    const stored = sessionsIn(replicas[0] ?? new Map()) - this.#reservedQueues();
     if (stored !== this.#wires.size) return [`the store has ${stored} sessions for ${this.#wires.size} clients`];
     const wrong = [
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
@@ -294,6 +295,14 @@ class History {
       if (Number(kept.split(" ")[1] ?? -1) < last) wrong.push(`${topic} retains "${kept}" instead of ${last}`);
     }
     return wrong;
+  }
+
+  /** Counts the stored queues of groups whose last member has unsubscribed while jobs were waiting. */
+  #reservedQueues(): number {
+    const reserved = this.#shards().flatMap(({ sessions, router }) =>
+      [...sessions.groups.backlogs.all.values()].filter(({ name, hasMembers }) => !hasMembers && isKept(router, name)),
+    );
+    return reserved.flatMap(({ queues }) => queues).filter(({ queued, persistent }) => queued > 0 && persistent).length;
   }
 
   #shards() {
