@@ -46,6 +46,7 @@ export function describeConnection(connection: Connection): LastConnection {
     bytesIn,
     messagesOut,
     bytesOut,
+    ...(connection.inherited === null ? null : { hasInherited: true }),
   };
 }
 

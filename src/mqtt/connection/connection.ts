@@ -36,6 +36,7 @@ import type { SentAliases } from "./output/sent-aliases.ts";
 import type { Consumers } from "./subscribe/stream-subscriptions.ts";
 import type { Namespace } from "./tenants/namespace.ts";
 import { ConnectionInput } from "./input/connection-input.ts";
+import type { InheritedMessages } from "./access/inherited-messages.ts";
 import { completeIdentity, permissionsOf } from "./access/principal.ts";
 
 /** For this long, QoS 0 is written beyond the output limit. Written messages delay a PINGRESP. */
@@ -79,6 +80,8 @@ export class Connection implements ChannelOwner, ClientWriter {
   pendingRetained: PendingRetained[] | null = null;
   /** Null until the client subscribes to a stream or queue. */
   consumers: Consumers | null = null;
+  /** Null unless the session may have messages that were queued for another user. */
+  inherited: InheritedMessages | null = null;
   readonly listener: ListenerContext;
   /** Null without rate limits. */
   meter: ClientMeter | null = null;

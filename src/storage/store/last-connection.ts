@@ -39,6 +39,8 @@ export interface LastConnection {
   readonly bytesOut: number;
   /** Present if an operator has released the session since: its new user, or empty for any user. */
   readonly releasedTo?: string;
+  /** Present if the session may have messages that were queued for another user. */
+  readonly hasInherited?: true;
 }
 
 /** The last connection of a session that an older version stored, or that was imported. */
@@ -82,6 +84,7 @@ export function encodeLastConnection(last: LastConnection): string {
     last.messagesOut,
     last.bytesOut,
     ...(last.releasedTo === undefined ? [] : [last.releasedTo]),
+    ...(last.hasInherited === undefined ? [] : [true]),
   ]);
 }
 
@@ -114,6 +117,7 @@ export function decodeLastConnection(encoded: string): LastConnection {
     messagesOut: number(13) ?? 0,
     bytesOut: number(14) ?? 0,
     ...(typeof fields[15] === "string" ? { releasedTo: fields[15] } : {}),
+    ...(fields.includes(true, 15) ? { hasInherited: true } : {}),
   };
 }
 

@@ -1,10 +1,11 @@
 // A session that another user resumes, where a hook decides on the subscriptions.
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { ReasonCode, refuse } from "../../../src/mod.ts";
 import { importLines } from "../../../src/storage/archive/mod.ts";
-import { RawClient } from "../../kit/mod.ts";
+import { type ConfigOverrides, RawClient } from "../../kit/mod.ts";
 import { scenario } from "../kit/scenario.ts";
 import { ProblemSite } from "../problems/problem-site.ts";
 
@@ -72,4 +73,50 @@ scenario("an anonymous client does not get an imported session whose subscriptio
   await stranger.subscribe("public", { qos: 1 });
   for (const topic of ["ann", "public"]) await site.broker.publish({ topic, payload: "live", qos: 1 });
   assert.equal((await stranger.receive()).topic, "public");
+});
+
+/** Every user may subscribe to `news`. The hook has an outage for `ann` while the file `outage` exists. */
+function settingsOf(site: ProblemSite, shards: number): ConfigOverrides {
+  const hook = `import { existsSync } from "node:fs";
+    export const hooks = { authorizeSubscribe };
+    async function authorizeSubscribe({ client, filter }) {
+      if (filter === "ann" && existsSync(import.meta.dirname + "/outage")) throw new Error("outage");
+      return filter === "news" || client.userName.startsWith(filter);
+    }`;
+  const listeners = { mqtt: { addr: "127.0.0.1:0", trust_user_name: true } };
+  return { shards, listeners, durability: "local", max_inflight_client: 1, hooks: [site.write("hook.mjs", hook)] };
+}
+
+/** Leaves a message for each topic, the first in flight, and only the subscription to `news`. */
+async function leaveEnded(site: ProblemSite, topics: readonly string[]): Promise<void> {
+  const owner = await connect(site, "ann-1");
+  for (const filter of ["ann", "news"]) await owner.subscribe(filter, { qos: 1 });
+  for (const topic of topics) await site.broker.publish({ topic, payload: "queued", qos: 1 });
+  await owner.take("publish");
+  await owner.unsubscribe("ann");
+}
+
+for (const shards of [1, 2]) {
+  scenario(`another user never gets the messages of an ended subscription (shards: ${shards})`, async () => {
+    await using site = new ProblemSite();
+    await site.start(settingsOf(site, shards));
+    await leaveEnded(site, ["ann", "news", "ann", "news"]);
+    for (let login = 0; login < 6; login++)
+      assert.equal((await (await connect(site, "bob-1")).take("publish")).topic, "news");
+    await site.broker.stop();
+    await site.start(settingsOf(site, shards));
+    const other = await connect(site, "bob-1");
+    assert.deepEqual([(await other.receive()).topic, (await other.receive()).topic], ["news", "news"]);
+  });
+}
+
+scenario("a device with a new user name keeps the messages of an ended subscription through an outage", async () => {
+  await using site = new ProblemSite();
+  await site.start(settingsOf(site, 1));
+  await leaveEnded(site, ["ann", "news"]);
+  const outage = site.write("outage", "");
+  const device = await connect(site, "ann-2");
+  await device.subscribe("news", { qos: 1 });
+  rmSync(outage);
+  assert.equal((await device.receive()).topic, "ann");
 });

@@ -13,6 +13,7 @@ import { isReservation, type Session } from "../../session/mod.ts";
 import { ConnectRefused } from "../close.ts";
 import type { Connection } from "../connection.ts";
 import { decideSubscribe } from "./access-chain.ts";
+import { InheritedMessages } from "./inherited-messages.ts";
 import { type PacketSteps, resultOf } from "../input/packet-steps.ts";
 
 type Request = readonly [target: FilterTarget, qos: Qos];
@@ -29,8 +30,8 @@ export function* checkResume(
   clientId: string,
   reclaim: () => PacketSteps,
 ): PacketSteps<boolean> {
-  const { hooks, sessions } = connection.context.dependencies;
-  if (hooks.authorizeSubscribe === null && connection.identity.externalAccess?.defers === undefined) return true;
+  const { sessions } = connection.context.dependencies;
+  if (!needsConsent(connection)) return true;
   const granted = new Set<string>();
   for (;;) {
     const session = sessions.get(clientId);
@@ -52,6 +53,19 @@ export function* checkResume(
   }
 }
 
+/** Returns the check for the messages that another user may have left in the session; null if there are none. */
+export function inheritedMessagesOf(connection: Connection, session: Session | null): InheritedMessages | null {
+  if (session === null || session.load === 0 || !needsConsent(connection)) return null;
+  const { writer, lastConnection } = session;
+  // Otherwise the new user would only have to connect twice.
+  const wasInherited = Boolean(writer?.inherited ?? decodeLastConnection(lastConnection).hasInherited);
+  return wasInherited || isForeign(session, connection) ? new InheritedMessages(connection) : null;
+}
+
+function needsConsent({ context, identity }: Connection): boolean {
+  return context.dependencies.hooks.authorizeSubscribe !== null || identity.externalAccess?.defers !== undefined;
+}
+
 function isForeign(
   { writer, lastConnection, outlivesConnection }: Session,
   { identity, context }: Connection,
@@ -65,11 +79,9 @@ function isForeign(
   return userName !== identity.userName || (userName === null && listener === null);
 }
 
-function requestsOf({ subscriptions, clientId, load }: Session): Request[] {
-  const requests = Array.from(subscriptions, ({ node, group, qos }): Request => {
+function requestsOf({ subscriptions, clientId }: Session): Request[] {
+  return Array.from(subscriptions, ({ node, group, qos }): Request => {
     const filter = node.filter === lostFilterOf(clientId) ? everything : localName(node.filter);
     return [{ filter, shareName: group?.shareName ?? null }, qos];
   }).filter(([{ filter }]) => !isReservation(filter));
-  // Messages that have outlasted all subscriptions may have any topic.
-  return requests.length === 0 && load > 0 ? [[{ filter: everything, shareName: null }, 1]] : requests;
 }

@@ -58,7 +58,7 @@ import { checkTenantLock } from "../tenants/locked-tenants.ts";
 import { isOvertaken, withRetries } from "../publish/temporary-refusals.ts";
 import { checkTenantWill } from "../tenants/tenant-quotas.ts";
 import { sendPacket } from "../output/send-packet.ts";
-import { checkResume } from "../access/resume-rights.ts";
+import { checkResume, inheritedMessagesOf } from "../access/resume-rights.ts";
 
 /** The result of a session claim. */
 interface Claimed {
@@ -333,6 +333,7 @@ function openSession(
   connection.claimed = null;
   const isStored = terms.expirySeconds > 0 && journal.log !== null;
   sessions.get(terms.clientId)?.writer?.beforeTakeover?.({ cleanStart: terms.cleanStart, isLate: false });
+  if (!terms.cleanStart) connection.inherited = inheritedMessagesOf(connection, sessions.get(terms.clientId));
   const { session, present, promises } = sessions.open({
     clientId: terms.clientId,
     cleanStart: terms.cleanStart,

@@ -181,6 +181,8 @@ export class Mailbox {
 
   /** Returns whether a message may be sent, or null until the receive gate has decided and pumps the writer. */
   maySend(writer: ClientWriter, { accessTopic }: Publication, qos: Qos): boolean | null {
+    const inherited = writer.inherited?.decide(accessTopic, qos);
+    if (inherited === false || inherited === null) return inherited;
     const gate = this.permissions?.receiveGate;
     if (gate === undefined) return this.mayReceive(accessTopic);
     // QoS 0 does not wait for a source of rights that is unavailable.
