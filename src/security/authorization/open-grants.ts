@@ -1,54 +1,71 @@
 import { forbidRank, type Rule } from "./rule.ts";
 import { tokensOf } from "./rule-line.ts";
+import type { Conditions } from "./subject.ts";
 
-const levelsMax = 1000;
+/** Each deny rule is compared with this many allow rules at most. */
+const grantsMax = 32;
+
+interface TopicRule {
+  readonly rule: Rule;
+  readonly levels: readonly string[];
+}
 
 /**
- * Finds the allow rules that restrict nothing under a default of allow, because no deny rule for their topics follows.
- * It compares only the first level of the topics and the depth of a placeholder, so it can miss a rule.
+ * Finds the allow rules that restrict nothing under a default of allow, because no deny rule for their actions, topics
+ * and clients follows. It can miss a rule in a long file.
  */
 export class OpenGrants {
-  /** The line of the first such rule, by its first level, and then by the depth of its first placeholder. */
-  readonly #lines = new Map<string, Map<number, number>>();
+  #grants: TopicRule[] = [];
   #isDecided = false;
 
   /** The line of the first such rule; null if there is none. */
   get firstLine(): number | null {
-    let first = Infinity;
-    for (const byDepth of this.#lines.values()) for (const line of byDepth.values()) first = Math.min(first, line);
-    return this.#isDecided || first === Infinity ? null : first;
+    return this.#isDecided ? null : (this.#grants[0]?.rule.line ?? null);
   }
 
   /** Call for each rule in the order of the file. */
-  add({ effect, topics, rank, text, line }: Rule): void {
-    if (topics === null || this.#isDecided) return;
-    const [, actions, filter = "", condition] = tokensOf(text) ?? [];
+  add(rule: Rule): void {
+    if (rule.topics === null || this.#isDecided) return;
+    const [, actions, filter = "", condition] = tokensOf(rule.text) ?? [];
     this.#isDecided = actions === "all" && filter === "#" && condition === undefined;
-    const [first = ""] = filter.split("/", 1);
-    const level = /[+#%]/.test(first) ? "+" : first;
-    if (rank === forbidRank) return;
-    if (effect === "allow") this.#open(level, depthOf(filter, /%[cu]/), line);
-    else if (level === "+") this.#lines.clear();
-    else for (const closed of [level, "+"]) this.#close(closed, depthOf(filter, /[+#%]/));
-  }
-
-  #open(level: string, depth: number, line: number): void {
-    const byDepth = this.#lines.get(level) ?? new Map<number, number>();
-    if (!byDepth.has(depth)) byDepth.set(depth, line);
-    if (this.#lines.size < levelsMax) this.#lines.set(level, byDepth);
-  }
-
-  /** A denial with a fixed name in the place of a placeholder leaves the topics of all other clients open. */
-  #close(level: string, wildcardDepth: number): void {
-    const byDepth = this.#lines.get(level);
-    if (byDepth === undefined) return;
-    for (const depth of byDepth.keys()) if (wildcardDepth <= depth) byDepth.delete(depth);
-    if (byDepth.size === 0) this.#lines.delete(level);
+    if (rule.rank === forbidRank) return;
+    const added = { rule, levels: filter.split("/") };
+    if (rule.effect === "deny") this.#grants = this.#grants.filter((grant) => !closes(added, grant));
+    else if (this.#grants.length < grantsMax) this.#grants.push(added);
   }
 }
 
-/** Returns the index of the first level that contains the pattern; Infinity if there is none. */
-function depthOf(filter: string, pattern: RegExp): number {
-  const index = filter.split("/").findIndex((level) => pattern.test(level));
-  return index === -1 ? Infinity : index;
+function closes(denial: TopicRule, grant: TopicRule): boolean {
+  return (
+    (denial.rule.actions & grant.rule.actions) !== 0 &&
+    reachesClients(denial.rule.who, grant) &&
+    reachesTopics(denial, grant)
+  );
+}
+
+/** A grant with a placeholder is for a fleet, which a denial for single clients leaves open. */
+function reachesClients(denied: Conditions, { rule: { who }, levels }: TopicRule): boolean {
+  if (denied.users !== null && who.users !== null) return !denied.users.isDisjointFrom(who.users);
+  if (denied.anonymous && who.users !== null) return false;
+  return !isNarrow(denied) || isNarrow(who) || !levels.some(hasPlaceholder);
+}
+
+function isNarrow({ users, clients, addresses, anonymous }: Conditions): boolean {
+  return anonymous || users !== null || addresses !== null || clients?.every((id) => !id.endsWith("*")) === true;
+}
+
+/** Only a wildcard in the place of a placeholder reaches the topics of all other clients. */
+function reachesTopics(denial: TopicRule, grant: TopicRule): boolean {
+  for (const [index, granted] of grant.levels.entries()) {
+    const denied = denial.levels[index];
+    if (denied === "#" || granted === "#") return true;
+    if (denied === "+") continue;
+    if (denied === undefined || hasPlaceholder(granted)) return false;
+    if (granted !== "+" && granted !== denied && !hasPlaceholder(denied)) return false;
+  }
+  return (denial.levels[grant.levels.length] ?? "#") === "#";
+}
+
+function hasPlaceholder(level: string): boolean {
+  return /%[cu]/.test(level);
 }

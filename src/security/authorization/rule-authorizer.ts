@@ -35,6 +35,8 @@ export interface RuleAuthorizerOptions {
   readonly isStrict?: boolean;
   /** The authenticators whose rights override `deny` rules, for a warning. Default: none. */
   readonly overriddenBy?: readonly string[];
+  /** True if all clients have external rights, so that a `fallback` of allow opens nothing. */
+  readonly isFallbackUnused?: boolean;
 }
 
 interface Services {
@@ -63,6 +65,7 @@ export class RuleAuthorizer implements Authorizer {
   readonly #fallback: Fallback;
   /** True if clients without any rules may do everything. */
   readonly #open: boolean;
+  readonly #isFallbackUsed: boolean;
   readonly #allowsSlash: boolean;
   readonly #services: Services;
   readonly #source: RuleSource;
@@ -84,6 +87,7 @@ export class RuleAuthorizer implements Authorizer {
     this.#path = options.file;
     this.#fallback = fallback;
     this.#open = file === null && wanted !== "deny";
+    this.#isFallbackUsed = options.isFallbackUnused !== true;
     this.#allowsSlash = options.allowsSlash ?? false;
     this.#services = services;
     this.#source = {
@@ -229,7 +233,7 @@ export class RuleAuthorizer implements Authorizer {
 
   /** The files in use whose allow rules restrict nothing. */
   get faults(): Fault[] {
-    const line = this.#fallback === "allow" ? (this.#file?.content.openLine ?? null) : null;
+    const line = this.#fallback === "allow" && this.#isFallbackUsed ? (this.#file?.content.openLine ?? null) : null;
     const ofListeners = [...this.#byListener.values()].flatMap(({ faults }) => faults);
     return line === null ? ofListeners : [{ kind: "accessOpen", subject: `${this.#path}:${line}` }, ...ofListeners];
   }

@@ -33,6 +33,8 @@ export interface RuleFile {
   readonly path: string;
   readonly format: RuleFormat;
   readonly fallback: Fallback | null;
+  /** True if all clients have external rights, which replace the fallback. */
+  readonly isFallbackUnused?: boolean;
 }
 
 /** The {@link TaggedText.tag} values of the versions that may be replaced. Null: any version. */
@@ -143,8 +145,8 @@ export function hiddenRules(file: RuleFile): HiddenRules & Pick<Preview, "openLi
   return { ...findHiddenRules(rules), openLine: openLineOf(rules, file) };
 }
 
-function openLineOf({ openLine }: RuleSet, { fallback }: RuleFile): number | undefined {
-  return fallback === "allow" ? (openLine ?? undefined) : undefined;
+function openLineOf({ openLine }: RuleSet, { fallback, isFallbackUnused }: RuleFile): number | undefined {
+  return fallback === "allow" && isFallbackUnused !== true ? (openLine ?? undefined) : undefined;
 }
 
 /** True if the rules let the user publish to some topic. */

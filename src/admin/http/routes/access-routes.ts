@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import type { AccessQuestion } from "../../../security/authentication/mod.ts";
-import { clientListeners } from "../../../foundation/config/mod.ts";
+import { clientListeners, replacesAclDefault } from "../../../foundation/config/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../../../foundation/protocol/mod.ts";
 import {
   changingFile,
@@ -347,7 +347,9 @@ function questionOf({ action, topic = "" }: Static<typeof clientRequest>): Acces
 
 /** @throws Problem if `acl.file` is not configured */
 function ruleFileOf(files: ConfiguredFiles): RuleFile {
-  const { file, format, default: fallback } = configOf(files).acl;
+  const current = configOf(files);
+  const { file, format, default: fallback } = current.acl;
   if (file === null) throw notConfigured(missingSetting(files, "acl.file", "access"));
-  return { path: file, format, fallback };
+  const listeners = clientListeners(current.listeners).filter(({ settings }) => settings.acl === null);
+  return { path: file, format, fallback, isFallbackUnused: replacesAclDefault(current, listeners) };
 }

@@ -5,18 +5,28 @@ import {
   clientListeners,
   type Config,
   namedAuthenticators,
+  replacesAclDefault,
+  type RulesConfig,
 } from "../../../foundation/config/mod.ts";
 
 /** Returns the options for the top-level access rules. */
 export function brokerRuleOptions(config: Config): RuleAuthorizerOptions {
   const listeners = clientListeners(config.listeners).filter(({ settings }) => settings.acl === null);
-  return { ...ruleOptionsOf(config.acl), overriddenBy: ruleSuppliersOf(config, listeners) };
+  return optionsFor(config.acl, config, listeners);
 }
 
 /** Returns the options for a listener's own access rules, or null if it has none. */
 export function listenerRuleOptions(config: Config, listener: ClientListener): RuleAuthorizerOptions | null {
   const { acl } = listener.settings;
-  return acl === null ? null : { ...ruleOptionsOf(acl), overriddenBy: ruleSuppliersOf(config, [listener]) };
+  return acl === null ? null : optionsFor(acl, config, [listener]);
+}
+
+function optionsFor(acl: RulesConfig, config: Config, listeners: readonly ClientListener[]): RuleAuthorizerOptions {
+  return {
+    ...ruleOptionsOf(acl),
+    overriddenBy: ruleSuppliersOf(config, listeners),
+    isFallbackUnused: replacesAclDefault(config, listeners),
+  };
 }
 
 /** Returns the names of the listeners' authenticators that can give a client access rights. */
