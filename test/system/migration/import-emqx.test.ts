@@ -210,3 +210,12 @@ scenario(
   },
   within,
 );
+
+scenario(
+  "an acl.conf with only a denial that has no translation names that denial",
+  async () => {
+    await using site = await startSite('{deny, {user, {re, "[0-9]+x"}}, publish, ["a"]}.');
+    assert.match((await site.importFile()).errors, /\[0-9\]\+x/);
+  },
+  within,
+);

@@ -36,6 +36,8 @@ interface Export {
   readonly hash?: string | undefined;
   readonly warnings?: readonly string[];
   readonly rest?: ExportRest;
+  /** True for `acl.conf`, which never has users. */
+  readonly isAccessFile?: true;
 }
 
 /** Parsing more would only use up memory. */
@@ -69,7 +71,7 @@ export async function readEmqxUsers(bytes: Buffer, source: string, given?: strin
     const found =
       bytes[0] === 0x1f && bytes[1] === 0x8b ? await readArchive(bytes) : readText(decodeText(bytes), source);
     if (found === null && given === undefined) return null;
-    if (found === null || (found.rows.length === 0 && !hasRestrictions(found)))
+    if (found === null || (found.rows.length === 0 && found.isAccessFile !== true && !hasRestrictions(found)))
       throw new RangeError("there are no users of EMQX's built-in database");
     const hash = given ?? found.hash;
     const rows = found.rows.map((row) => (isMapping(row) ? row : {}));
@@ -141,7 +143,7 @@ function readText(text: string, source: string): Export | null {
     restrictions.addFile(
       text.replaceAll(/(?<=["/])%([cu])(?=["/])/g, (_, short) => `\${${short === "c" ? "clientid" : "username"}}`),
     );
-    return { rows: [], rest: { restrictions, messages: [], others: [] } };
+    return { rows: [], isAccessFile: true, rest: { restrictions, messages: [], others: [] } };
   }
   if (!/^\s*[[{]/.test(text)) {
     const header = /^\s*(?:"?sep=.*\s+)?(.*)/.exec(text)?.[1] ?? "";
