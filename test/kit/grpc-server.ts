@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createServer, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
+import { createServer, type IncomingHttpHeaders, type ServerHttp2Session, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 
 /** A gRPC server of a test. */
@@ -11,14 +11,16 @@ export interface GrpcServer extends AsyncDisposable {
 const headBytes = 5;
 
 /** Starts a gRPC server that answers each call with one message, which may come late or never, and ends the call. */
-export async function startGrpcServer(answer: (request: Buffer) => Promise<Buffer>): Promise<GrpcServer> {
+export async function startGrpcServer(
+  answer: (request: Buffer, headers: IncomingHttpHeaders) => Promise<Buffer>,
+): Promise<GrpcServer> {
   const sessions = new Set<ServerHttp2Session>();
   const server = createServer();
   server.on("session", (session) => {
     sessions.add(session);
     session.on("close", () => sessions.delete(session));
   });
-  server.on("stream", (stream: ServerHttp2Stream) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     stream.on("error", () => {
       // The client has what it wanted.
     });
@@ -26,7 +28,7 @@ export async function startGrpcServer(answer: (request: Buffer) => Promise<Buffe
     stream.on("data", (chunk: Buffer) => {
       request = Buffer.concat([request, chunk]);
       if (request.length < headBytes || request.length < headBytes + request.readUInt32BE(1)) return;
-      void answer(request.subarray(headBytes)).then((message) => {
+      void answer(request.subarray(headBytes), headers).then((message) => {
         // The client has timed out or closed.
         if (stream.destroyed || stream.closed) return;
         const head = Buffer.alloc(headBytes);

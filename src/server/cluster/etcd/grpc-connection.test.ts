@@ -13,3 +13,16 @@ test("a connection with pending calls pings the server after a while", async (co
   assert.deepEqual(keepAlive.mock.calls.at(-1)?.arguments, [true, 5000]);
   connection.close();
 });
+
+test("a watch requires a leader, but a request for a member's status does not", async () => {
+  const required: unknown[] = [];
+  await using server = await startGrpcServer((request, headers) => {
+    required.push(headers["hasleader"]);
+    return Promise.resolve(request);
+  });
+  const connection = new GrpcConnection(server.url, null);
+  for (const method of ["etcdserverpb.Watch/Watch", "etcdserverpb.Maintenance/Status"])
+    await connection.call(method, [Buffer.of(1)], { onMessage: () => {} }).ended;
+  connection.close();
+  assert.deepEqual(required, ["true", undefined]);
+});
