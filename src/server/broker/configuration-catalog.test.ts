@@ -82,3 +82,9 @@ test("another node can create schemas only inside the managed directory", () => 
   for (const id of ["schemas/../a.proto", "schemas//a.proto", "schemas/passwords"])
     assert.equal(managed.creatable(id), null, id);
 });
+
+test("a node does not apply the file of a configured rule whose schema it lacks", () => {
+  const hooks = [{ module: "akasa:rule", options: { name: "guard", file: join(flows_dir, "guard.yaml") } }];
+  const file = new ConfigurationCatalog(createConfig({ hooks })).list().find(({ id }) => id === "rules/guard/file");
+  assert.match(String(file?.refusalOf?.(Buffer.from("decode: { protobuf: b.proto }"), null)), /there is no such file/);
+});

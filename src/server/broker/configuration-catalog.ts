@@ -220,7 +220,7 @@ function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
       let id = typeof name === "string" ? `rules/${name}/${key}` : `rules/${basename(file)}`;
       if (files.some((other) => other.id === id)) id = `${id}/${files.length}`;
       const path = resolve(from, file);
-      files.push(key === "file" ? definitionFile(id, path) : binaryFile(id, path, key));
+      files.push(key === "file" ? configuredRule(id, path) : binaryFile(id, path, key));
     }
   }
   return files;
@@ -238,6 +238,10 @@ function flowFile(id: string, path: string): DocumentFile {
   const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
     foreignFlowProblem(content, current) ?? schemaProblem(content, dirname(path));
   return { ...definitionFile(id, path), isRemovable: true, isFlow: true, refusalOf };
+}
+
+function configuredRule(id: string, path: string): DocumentFile {
+  return { ...definitionFile(id, path), refusalOf: (content) => schemaProblem(content, dirname(path)) };
 }
 
 function directoryRule(id: string, path: string): DocumentFile {
