@@ -81,6 +81,7 @@ export { StripedMap, type StripedPage } from "./collections/striped-map.ts";
 export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
 export {
   noteRead,
+  readRunningFiles,
   recordLoad,
   recordRemoval,
   replayedBytes,

@@ -48,3 +48,4 @@ export function loadSinkSuite(): Promise<typeof suite> {
   return import("./suite/delivery-contract.ts");
 }
 export { schemaProblem } from "./definition/schema-problem.ts";
+export { RunningFolder } from "./definition/running-folder.ts";

@@ -47,6 +47,11 @@ export async function withRunningFiles<Result>(start: () => Promise<Result>): Pr
   }
 }
 
+/** Runs a synchronous read on the running versions. Returns null outside a later shard. */
+export function readRunningFiles<Result>(read: () => Result): Result | null {
+  return thread?.isInherited === true ? thread.replay.run({ isActive: true }, read) : null;
+}
+
 /** The versions that replace the disk now; null outside {@link withRunningFiles}. */
 export function replayedFiles(): RunningFiles | null {
   return thread?.replay.getStore()?.isActive === true ? thread.files : null;

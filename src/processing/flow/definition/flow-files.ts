@@ -7,6 +7,7 @@ import {
   isMisspelling,
   withoutSystemEntries,
   isSystemEntry,
+  recordLoad,
 } from "../../../foundation/base/mod.ts";
 import { type FileDraft, readSettingsFile, settingsError } from "../../../foundation/config/mod.ts";
 import { isTopicFilter } from "../../../foundation/protocol/mod.ts";
@@ -60,7 +61,7 @@ export function readFlowFolder(directory: string): FlowFolder {
   const connections = readConnections(directory);
   const flows: FlowDefinition[] = [];
   for (const path of yamlFiles(directory)) {
-    const flow = orError(() => readFlow(path, connections));
+    const flow = orError(() => recordLoad(() => readFlow(path, connections)));
     if (flow instanceof Error) problems.set(parse(path).name, flow.message);
     else flows.push(flow);
   }
@@ -96,7 +97,10 @@ export function pathOfFlow(directory: string, name: string): string {
 
 function readConnections(directory: string): Connections {
   return new Map(
-    yamlFiles(join(directory, "connections")).map((path) => [parse(path).name, orError(() => readConnection(path))]),
+    yamlFiles(join(directory, "connections")).map((path) => [
+      parse(path).name,
+      orError(() => recordLoad(() => readConnection(path))),
+    ]),
   );
 }
 

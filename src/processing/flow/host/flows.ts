@@ -21,7 +21,8 @@ import type { FlowStatus } from "./flow-status.ts";
 import type { FlowTap } from "./flow-tap.ts";
 import type { FlowsDependencies } from "./flows-dependencies.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
-import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
+import { type FlowFolder, folderSignature, pathOfFlow } from "../definition/flow-files.ts";
+import { RunningFolder } from "../definition/running-folder.ts";
 import { decodesSparkplug, deletedTenantMarker } from "../steps/decode-step.ts";
 import { type FlowTrialMessage, publicationOf, type TriedMessage } from "../steps/flow-trial.ts";
 import { IncomingFlow, later, type SentMessage, type SentReport } from "./incoming-flow.ts";
@@ -87,6 +88,7 @@ export class Flows {
   readonly #dependencies: FlowsDependencies;
   readonly #flows = new FlowTable();
   readonly #directory: string | null;
+  readonly #files = new RunningFolder();
   /** The directory as it was last read. */
   #folder: FlowFolder = { flows: [], problems: new Map(), connections: new Map() };
   #problems: ReadonlyMap<string, string> = new Map();
@@ -286,6 +288,11 @@ export class Flows {
     await this.#dependencies.share?.settled();
   }
 
+  /** The flows of this node's directory, wherever they run. */
+  get definitions(): readonly FlowDefinition[] {
+    return this.#folder.flows;
+  }
+
   /** Errors of invalid flow files, by flow name. */
   get problems(): ReadonlyMap<string, string> {
     return this.#problems;
@@ -417,7 +424,7 @@ export class Flows {
     const signature = folderSignature(this.#directory);
     if (signature === this.#signature || this.#stopping) return;
     this.#signature = signature;
-    this.#folder = readFlowFolder(this.#directory);
+    this.#folder = this.#files.read(this.#directory);
     this.reselect();
   }
 
@@ -434,7 +441,8 @@ export class Flows {
     this.#connections = connections;
     for (const [flow, problem] of problems) {
       if (this.#problems.get(flow) === problem) continue;
-      const stays = this.#flows.running(flow) ? "running the previous version" : "not running; messages stay queued";
+      const hasVersion = this.#flows.running(flow) !== undefined || flows.some(({ name }) => name === flow);
+      const stays = hasVersion ? "running the previous version" : "not running; messages stay queued";
       logger.error("invalid flow file", { flow, problem, stays });
     }
     this.#problems = problems;

@@ -1,9 +1,10 @@
 // Connects the placement of flows in a cluster to a shard. Loaded on demand.
 import { readdirSync } from "node:fs";
-import { withoutSystemEntries } from "../../../foundation/base/mod.ts";
+import { pollFiles, type Timer, withoutSystemEntries } from "../../../foundation/base/mod.ts";
 import type {
   FlowAssignment,
   FlowRunner,
+  RunningFolder,
   FlowsDependencies,
   PlacementDependencies,
   SlotReport,
@@ -36,9 +37,10 @@ export async function coordinateFlows(
   return () => coordinator.stop();
 }
 
-/** Lets another slot run flows. The flow code is loaded with the first assigned flow. Returns the stop function. */
+/** Lets another slot run flows. The flow code is loaded with the first flow file. Returns the stop function. */
 export function acceptFlows(shard: Shard, dependencies: FlowsDependencies, node: ShardNode): () => Promise<void> {
   let runner: Promise<FlowRunner> | null = null;
+  const watch = watchFlowFiles(shard, dependencies);
   const open = async (): Promise<FlowRunner> => {
     const opened = new (await import("../../../processing/flow/mod.ts")).FlowRunner(
       placementOf(shard, dependencies, node),
@@ -53,8 +55,28 @@ export function acceptFlows(shard: Shard, dependencies: FlowsDependencies, node:
   };
   return async () => {
     shard.actions.operations.onFlowAssignment = null;
+    watch.cancel();
     await (await runner)?.stop();
   };
+}
+
+/** A node that runs no flows reads their files too, so that it has their last valid versions for a failover. */
+function watchFlowFiles(shard: Shard, { directory, clock }: FlowsDependencies): Timer {
+  let folder: RunningFolder | null = null;
+  let lastSignature = "";
+  return pollFiles(clock, async () => {
+    if (directory === null || (folder === null && flowFilesIn(directory).length === 0)) return;
+    try {
+      const loaded = await import("../../../processing/flow/mod.ts");
+      const signature = loaded.folderSignature(directory);
+      if (signature === lastSignature) return;
+      folder ??= new loaded.RunningFolder();
+      shard.standbyFlows = folder.read(directory).flows;
+      lastSignature = signature;
+    } catch {
+      // The next poll tries again, and a node that runs flows reports an unreadable directory.
+    }
+  });
 }
 
 function placementOf(shard: Shard, dependencies: FlowsDependencies, node: ShardNode | null): PlacementDependencies {
