@@ -631,7 +631,16 @@ groups:
           problem: destinationMissing
         annotations:
           summary: A client has subscribed to a queue or a stream that does not exist.
-          description: Correct the client's filter, or run `akasa queues create` or `akasa streams create`.
+          description: Correct the client's filter, or run `akasa queues create` or `akasa streams create`. In a shell, write `'$queue/NAME'` in single quotes.
+      - alert: AkasaTopicMisspelled
+        expr: akasa_problems{problem="topicMisspelled"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: topicMisspelled
+        annotations:
+          summary: Messages have no receiver, and their topic nearly matches a flow, a stream or a queue.
+          description: Correct the client's topic, or the filter. Then publish the messages again.
       - alert: AkasaClientIdConflict
         expr: akasa_problems{problem="clientIdConflict"} > 0
         for: 10m

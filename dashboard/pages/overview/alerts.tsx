@@ -1,8 +1,9 @@
 import { ArrowRight } from "lucide-preact";
 import { useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/admin/http/api-types.ts";
-import { isLimitedToTenant, mayAdminister } from "../../api/client.ts";
+import { call, isLimitedToTenant, mayAdminister } from "../../api/client.ts";
 import { dropText } from "../../api/explanations.ts";
+import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { Code } from "../../ui/code.tsx";
@@ -28,6 +29,9 @@ const settingKeys: Readonly<Partial<Record<Alert["kind"], string>>> = {
   certificateMissing: "acme",
   acmeOrderFailed: "acme",
   acmeSyncFailed: "acme",
+  certificateRenewalFailed: "cert_file",
+  hookErrors: "hooks",
+  pluginProblem: "plugins",
 };
 
 /** The broker's current problems, each with links to its cause. */
@@ -87,7 +91,7 @@ function AlertItem({ alert }: { alert: Alert }) {
       <Notice tone={severity === "critical" ? "danger" : "warning"}>
         <div class="overview-alert">
           <p>
-            <strong>{title}</strong>{" "}
+            <strong>{title}</strong> {kind === "connectionsRefused" && <LastRefused />}
             {subject !== "" &&
               (kind === "messagesDropped" ? labels.reason(dropText(subject)) : <Code isTruncated>{subject}</Code>)}{" "}
             {/* A screen reader would announce every new count. */}
@@ -107,6 +111,13 @@ function AlertItem({ alert }: { alert: Alert }) {
       </Notice>
     </li>
   );
+}
+
+/** The problem is one counter for all clients, so it has no subject. */
+function LastRefused() {
+  const { data } = usePoll(() => call<{ items: ApiSchemas["RefusedClient"][] }>("refused-clients?limit=1"), 5000);
+  const last = data?.items[0];
+  return last === undefined ? null : <Code isTruncated>{last.clientId || last.userName || last.address}</Code>;
 }
 
 function causesOf({ kind, subject, tenant }: Alert): Cause[] {
@@ -141,6 +152,11 @@ function causesOf({ kind, subject, tenant }: Alert): Cause[] {
       return [[causes.destinations, links.streams()]];
     case "groupFailing":
       return [[causes.stream, links.stream(subject.split("/")[0] ?? "", owner)]];
+    case "topicMisspelled":
+      return [subject.includes("; flow ") ? [causes.flow, links.flows()] : [causes.destinations, links.streams()]];
+    case "reloadFailed":
+      return mayAdminister() ? [fileCause(subject), log] : [log];
+    case "clientsAwaitMemory":
     case "memoryBudgetLow":
       return [[causes.queues, links.clients({ view: "queues" })]];
     case "clientIdConflict":
@@ -153,6 +169,13 @@ function causesOf({ kind, subject, tenant }: Alert): Cause[] {
         ? [[causes.setting, links.settings({ q: settingKeys[kind] })], log]
         : [log];
   }
+}
+
+/** The page on which a file is corrected or reloaded. */
+function fileCause(file: string): Cause {
+  const { causes } = texts();
+  if (file === "access file") return [causes.access, links.access("rules")];
+  return file === "rule file" ? [causes.rule, links.rules()] : [causes.reload, links.administration("reload")];
 }
 
 /** The views that show the cause of a drop even after the drops have stopped. */

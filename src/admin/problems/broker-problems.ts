@@ -1,6 +1,7 @@
 import { isIntendedDrop, MemoryUse } from "../../foundation/base/mod.ts";
 import { dropReasonNames } from "../../mqtt/session/mod.ts";
 import { faultsOf, type ProblemRows, when } from "./definition.ts";
+import { misspelledTopics } from "./misspelled-topics.ts";
 
 const lateMilliseconds = 100;
 /** Event loop delay is ignored during startup, when the broker is loading code. */
@@ -24,6 +25,7 @@ type Name =
   | "memoryBudgetLow"
   | "clientsAwaitMemory"
   | "destinationMissing"
+  | "topicMisspelled"
   | "clientIdConflict"
   | "connectionsRefused";
 
@@ -140,9 +142,19 @@ export const brokerProblems: ProblemRows<Name> = {
   destinationMissing: {
     severity: "warning",
     summary: "A client has subscribed to a queue or a stream that does not exist.",
-    remedy: "Correct the client's filter, or run `akasa queues create` or `akasa streams create`.",
+    remedy:
+      "Correct the client's filter, or run `akasa queues create` or `akasa streams create`. " +
+      "In a shell, write `'$queue/NAME'` in single quotes.",
     alert: { forMinutes: 5 },
     find: faultsOf("destinationMissing"),
+  },
+  topicMisspelled: {
+    severity: "warning",
+    summary: "Messages have no receiver, and their topic nearly matches a flow, a stream or a queue.",
+    remedy: "Correct the client's topic, or the filter. Then publish the messages again.",
+    message: (subject) => `messages have no receiver: ${subject}`,
+    alert: { forMinutes: 5 },
+    find: misspelledTopics,
   },
   clientIdConflict: {
     severity: "warning",

@@ -73,6 +73,22 @@ export class ClientSubscriptions implements StreamSubscriptions {
     return this.#resolve(connection, filter) !== null;
   }
 
+  lacksPrefix(connection: Connection, filter: TopicFilter): boolean {
+    const mountPoint = connection.namespace?.mountPoint ?? "";
+    if (filter[mountPoint.length] !== "/") return false;
+    return ["$queue", "$stream"].some((prefix) => {
+      const known = this.#resolve(connection, mountPoint + prefix + filter.slice(mountPoint.length))?.known;
+      return known !== undefined && !filtersOf(known).some((own) => localName(own).startsWith(`${mountPoint}/`));
+    });
+  }
+
+  filters(): ReturnType<StreamSubscriptions["filters"]> {
+    return [...this.#streams.destinations.all.values()].flatMap((known) => {
+      const { kind, name } = known.destination.definition;
+      return filtersOf(known).map((filter) => ({ kind, name, filter }));
+    });
+  }
+
   extend(connection: Connection, topic: TopicName): boolean {
     const resolved = this.#resolve(connection, topic);
     if (resolved?.address.position !== "extend") return false;
@@ -367,4 +383,8 @@ function qosMinOf({ destination: { definition } }: KnownDestination): number {
 
 function invalid(reason: string): PreparedFilter {
   return { ok: false, code: ReasonCode.topicFilterInvalid, reason };
+}
+
+function filtersOf({ destination: { definition } }: KnownDestination): TopicFilter[] {
+  return [definition.filter, ...(definition.extraFilters ?? [])];
 }

@@ -14,6 +14,7 @@ describe("a shard that starts while all files on disk are invalid", () => {
   const files = {
     "access.acl": "",
     passwords: "",
+    "flows/copy.yaml": `{ from: [in], to: { topic: "'out'" } }`,
     "hook.mjs": 'import { topic } from "./topic.mjs"; export default { authorizePublish: (it) => it.topic !== topic };',
     "topic.mjs": 'export const topic = "hook";',
     "hook.cjs":
@@ -32,7 +33,7 @@ describe("a shard that starts while all files on disk are invalid", () => {
   before(async () => {
     using authority = new TestAuthority();
     const { certFile: cert_file, keyFile: key_file } = authority.server();
-    mkdirSync(at("rules"));
+    for (const name of ["rules", "flows"]) mkdirSync(at(name));
     for (const [name, text] of Object.entries(files)) writeFileSync(at(name), text);
     writeFileSync(at("rules/removed.yaml"), "{ filter: removed, refuse_unless: 'false' }");
     const config = createConfig({
@@ -41,6 +42,7 @@ describe("a shard that starts while all files on disk are invalid", () => {
       auth: { enable: true, allow_anonymous: true, password_file: at("passwords") },
       acl: { file: at("access.acl"), default: "allow" },
       bans_file: at("bans"),
+      flows_dir: at("flows"),
       rules_dir: at("rules"),
       hooks: [at("hook.mjs"), at("hook.cjs")],
     });
@@ -67,6 +69,12 @@ describe("a shard that starts while all files on disk are invalid", () => {
   it("accepts the messages that the running rule accepts", async () => assert.ok(await isAccepted("rule", "\b\u0001")));
 
   it("does not bring back a removed rule", async () => assert.ok(await isAccepted("removed")));
+
+  it("runs the previous version of a flow, and reports its file", async () => {
+    const [flow] = (await broker.read()).flows;
+    assert.equal(flow?.state, "running");
+    assert.match(flow.fileError ?? "", /copy\.yaml/);
+  });
 
   it("reports the invalid files", async () => {
     const subjects = (await broker.read()).gauges.faults?.map(({ subject }) => subject);

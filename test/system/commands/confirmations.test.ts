@@ -97,3 +97,13 @@ scenario("a user file stays unchanged if the user declines to replace its users"
   }
   assert.equal(readFileSync(path, "utf8"), before);
 });
+
+scenario("on a terminal, pub notes that its message has no receiver", async () => {
+  await using api = await startTestApi();
+  const { exitCode, output } = await onTerminal(
+    `pub -h ${api.admin.host} -p ${api.admin.port} -t a -n -q 1`.split(" "),
+    "",
+  );
+  assert.match(output, /no subscriber, queue or flow matches/);
+  assert.equal(exitCode, 0);
+});

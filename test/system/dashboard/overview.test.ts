@@ -51,6 +51,8 @@ scenario("the overview shows every problem with its remedy, until the problems e
   for (const [index, { summary, remedy }] of alerts.entries()) {
     assert.ok(shown[index]?.startsWith(summary) && shown[index].includes(remedy.replaceAll("`", "")), summary);
   }
+  for (const kind of ["clientsAwaitMemory", "topicMisspelled"] as const)
+    assert.doesNotMatch(shown[problemNames.indexOf(kind)] ?? "", /Open the log/);
   const loss = alerts.find(({ kind }) => kind === "messagesDropped");
   Object.assign(json, { alerts: [], recentAlerts: [{ ...loss, count: 4464, until: "2026-01-01T00:01:00Z" }] });
   await page.getByText("All systems healthy.").waitFor();
@@ -67,6 +69,7 @@ scenario(
     await using dashboard = await browser.open(demo.loginLink());
     const { page } = dashboard;
     await page.getByRole("status").getByText("Connections are being refused.").waitFor();
+    await page.locator(".overview-alerts").getByText(scene.wrongPassword.clientId).waitFor();
     await page.getByRole("status").getByText(scene.conflict.clientId).waitFor();
     await page.getByRole("link", { name: "denied by access rules" }).waitFor();
     assert.equal(await page.getByText("Messages are being dropped").count(), 0);

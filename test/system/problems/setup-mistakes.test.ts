@@ -1,5 +1,7 @@
 // The commands warn at once of mistakes that would leave access open.
 import assert from "node:assert/strict";
+import { startHttpServer } from "../../kit/http-server.ts";
+import { RawClient } from "../../kit/mod.ts";
 import { CommandFolder } from "../kit/command-folder.ts";
 import { MqttJs } from "../kit/mqttjs-client.ts";
 import { scenario } from "../kit/scenario.ts";
@@ -44,3 +46,40 @@ scenario(
   },
   { within: 120_000 },
 );
+
+for (const allow_anonymous of [false, true]) {
+  scenario(`with rights from a service, a rule is open only to anonymous clients (${allow_anonymous})`, async () => {
+    await using service = await startHttpServer(() => ({ status: 403, body: "" }));
+    await using site = new ProblemSite();
+    const authenticators = [{ go_auth_http: { user_url: service.url, acl_url: service.url } }];
+    await site.start({ managed_files: true, auth: { enable: true, allow_anonymous }, authenticators });
+    assert.equal((await warningsOf(site, "access add allow all m/%c")).includes("restricts nothing"), allow_anonymous);
+    assert.equal((await statusOf(site)).includes("accessOpen"), allow_anonymous);
+  });
+}
+
+async function statusOf(site: ProblemSite): Promise<string> {
+  return JSON.stringify(((await (await site.request("GET", "/status")).json()) as { alerts: unknown }).alerts);
+}
+
+scenario("a topic that nearly matches a flow is reported from every shard", async () => {
+  await using site = new ProblemSite();
+  site.write("flows/readings.yaml", { from: ["plant/+/reading"], to: { topic: "'out'" } });
+  await site.start({ shards: 2 });
+  for (const clientId of ["a", "b", "c", "d"]) {
+    await (await RawClient.connected(site, 4, { clientId })).publishAcked(`plant/${clientId}/readings`, "1");
+    assert.match(await statusOf(site), new RegExp(`client ${clientId} publishes to .*; flow readings takes plant`));
+  }
+});
+
+scenario("a worker whose shell has removed $queue is reported until it unsubscribes", async () => {
+  await using site = new ProblemSite();
+  await site.start({ queues: { jobs: { filter: "jobs/#" } }, streams: { events: { filter: "/events/#" } } });
+  const worker = await RawClient.connected(site, 4);
+  await worker.subscribe("/events/#");
+  assert.doesNotMatch(await statusOf(site), /destinationMissing/);
+  await worker.subscribe("/jobs");
+  assert.match(await statusOf(site), /destinationMissing.*single quotes/);
+  await worker.unsubscribe("/jobs");
+  assert.doesNotMatch(await statusOf(site), /destinationMissing/);
+});

@@ -6,7 +6,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import type { MqttClient } from "mqtt";
 
 import { pause, systemClock, AkasaError, parseQuantity } from "../../../foundation/base/mod.ts";
-import { isTopicName } from "../../../foundation/protocol/mod.ts";
+import { isTopicName, ReasonCode } from "../../../foundation/protocol/mod.ts";
 import { addClientOptions, type ClientOptions, propertiesOf } from "../client-options.ts";
 import { connectClient, connectionEnd, disconnect, keepReconnecting, unlessQuiet, unreachable } from "../client.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -74,6 +74,8 @@ async function publish(options: PublishOptions): Promise<void> {
   }
   const messages = await messagesOf(options);
   const client = await connectClient(options);
+  // A script may treat any output as a failure.
+  if (process.stderr.isTTY && options.retain !== true && options.quiet !== true) noteUnmatched(client);
   try {
     // A series continues after an outage. A single message fails instead, so that a script can decide.
     const series = options.stdinLine === true || options.repeat > 1 ? new SeriesPublisher(client) : null;
@@ -86,6 +88,14 @@ async function publish(options: PublishOptions): Promise<void> {
     client.end(true);
     throw error instanceof AkasaError ? error : unreachable(options, error);
   }
+}
+
+function noteUnmatched(client: MqttClient): void {
+  client.on("packetreceive", function check(packet) {
+    if (packet.cmd !== "puback" || packet.reasonCode !== ReasonCode.noMatchingSubscribers) return;
+    client.off("packetreceive", check);
+    process.stderr.write("akasa: published, but no subscriber, queue or flow matches the topic\n");
+  });
 }
 
 interface PublishJob {

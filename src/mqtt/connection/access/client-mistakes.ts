@@ -1,10 +1,11 @@
 // The mistakes that MQTT cannot report to a client, so that only an operator can notice them.
 import { type Fault, safeText } from "../../../foundation/base/mod.ts";
 import {
+  type FilterTarget,
   isAnnouncement,
   localName,
   type Qos,
-  type TopicFilter,
+  qualified,
   type TopicName,
 } from "../../../foundation/protocol/mod.ts";
 import type { Decision } from "../../../security/authentication/mod.ts";
@@ -45,14 +46,17 @@ export class ClientMistakes {
       });
   }
 
-  /** Reports a subscription to a missing stream or queue, until that exists or the client has left. */
-  noteMissingDestination(connection: Connection, filter: TopicFilter): void {
+  /** Reports a subscription to a missing stream or queue, until that exists or the client has left or unsubscribed. */
+  noteMissingDestination(connection: Connection, { filter, shareName }: FilterTarget): void {
     const { clientId, namespace, context } = connection;
     const tenant = namespace?.tenant;
+    const routed = { filter: qualified(tenant, filter), shareName };
     this.#withRoom(tenant)?.set(clientId, {
       fault: { kind: "destinationMissing", subject: `${shown(filter)} (client ${shown(localName(clientId))})`, tenant },
       lastAt: context.turn.now,
-      lasts: () => !connection.isOver && context.streams?.addresses(connection, filter) !== true,
+      lasts: () =>
+        (connection.session?.subscriptions.get(routed) ?? null) !== null &&
+        context.streams?.addresses(connection, filter) !== true,
     });
   }
 

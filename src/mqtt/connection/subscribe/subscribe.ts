@@ -102,7 +102,7 @@ export function subscribe(
   const subscription = subscribeSession(session, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);
   if (isConsumer) streams.subscribed(connection, session, subscription, start);
-  else if (isNew) warnOfMissingDestination(connection, local.filter);
+  else if (isNew) warnOfMissingDestination(connection, local);
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]; section 4.8.2: shared subscriptions get no retained messages.
   const wantsRetained = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
   if (wantsRetained && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter)) {
@@ -115,11 +115,13 @@ export function subscribe(
 }
 
 /** Such a filter is valid MQTT, but is most likely a typo, or a shared subscription in the syntax of EMQX. */
-function warnOfMissingDestination(connection: Connection, mounted: TopicFilter): void {
+function warnOfMissingDestination(connection: Connection, target: FilterTarget): void {
+  const mounted = target.filter;
   const { context, namespace, clientId } = connection;
   const start = namespace?.mountPoint.length ?? 0;
-  if (mounted.charCodeAt(start) !== 0x24 || parseAddress(mounted.slice(start)) === null) return;
-  context.mistakes.noteMissingDestination(connection, mounted);
+  const isAddress = mounted.charCodeAt(start) === 0x24 && parseAddress(mounted.slice(start)) !== null;
+  if (!isAddress && context.streams?.lacksPrefix(connection, mounted) !== true) return;
+  context.mistakes.noteMissingDestination(connection, target);
   if (context.turn.now - context.missingDestinationWarnedAt < warningMilliseconds) return;
   context.missingDestinationWarnedAt = context.turn.now;
   const message = "subscription names no existing stream or queue; treating it as an ordinary topic filter";

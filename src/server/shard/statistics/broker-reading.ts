@@ -80,6 +80,8 @@ export interface ShardStats {
 
 /** A snapshot of a running broker's statistics, summed over its shards. */
 export interface BrokerStats {
+  /** Internal: the input of the problem `topicMisspelled`. */
+  readonly routing?: RoutingSample;
   /** Absent while the broker has no tenants. In a cluster, the counts cover this node. */
   readonly tenants?: {
     readonly reports: readonly TenantReport[];
@@ -136,4 +138,10 @@ export function withDeprecatedAliases(reading: BrokerStats): EmbeddedStats {
     gauges: { ...gauges, doors: gauges.listeners },
     statistics: { ...statistics, strangerBytes: statistics.pendingConnectBytes },
   };
+}
+
+/** Recent topics without a receiver, and the filters of flows, streams and queues. Names are qualified. */
+export interface RoutingSample {
+  readonly unmatched: readonly { readonly topic: string; readonly clientId: string }[];
+  readonly filters: readonly { readonly kind: string; readonly name: string; readonly filter: string }[];
 }
