@@ -37,11 +37,19 @@ static uint64_t due_time(const struct publisher *publisher, uint64_t sequence) {
   return tick_after(flow.started + turn * 1000000000u / (uint64_t)flow.options->rate);
 }
 
+/* Each publisher then rotates through up to 100 topics, which differ in their last two characters. */
+static bool has_many_states(void) { return flow.options->retain && flow.options->qos > 0 && flow.options->topics > 1; }
+
 static void send_one(struct publisher *publisher, uint64_t stamp) {
   const struct template *template = publisher->sent == 0 ? &publisher->first : &publisher->message;
   uint8_t *out = connection_reserve(&publisher->connection, template->length);
   memcpy(out, template->bytes, template->length);
   if (template->packet_id_offset) wire_put16(out + template->packet_id_offset, (uint32_t)(publisher->sent % 65535) + 1);
+  if (has_many_states()) {
+    uint64_t state = publisher->sent % (uint64_t)flow.options->topics;
+    out[template->packet_id_offset - 2] = (uint8_t)('0' + state / 10);
+    out[template->packet_id_offset - 1] = (uint8_t)('0' + state % 10);
+  }
   memcpy(out + template->payload_offset + PAYLOAD_STAMP, &stamp, sizeof stamp);
   memcpy(out + template->payload_offset + PAYLOAD_SEQUENCE, &publisher->sent, sizeof publisher->sent);
   publisher->connection.out_length += template->length;
@@ -178,6 +186,7 @@ static void connect_all(void) {
   connection_open_all(flow.subscribers, &plan);
   for (uint32_t i = 0; i < subscribers; i++) {
     topic_of(topic, sizeof topic, i);
+    if (has_many_states()) strcpy(strrchr(topic, '/'), "/+");
     const char *filter = options->shared ? "$share/backend/bench/flow/+/temperature" : topic;
     connection_subscribe(&flow.subscribers[i], options->queue ? "$queue/jobs" : filter, options->qos);
     if (options->serial) loop_until(&loop.subscribed, i + 1, "subscriptions");

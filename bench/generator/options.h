@@ -23,7 +23,7 @@ struct options {
   long warmup;           /* milliseconds before the measured ones */
   long ack_delay;        /* milliseconds before a subscriber sends each acknowledgement */
   long linger;           /* milliseconds for which stream readers continue after the measurement */
-  long topics;           /* distinct topics in a stream or queue */
+  long topics;           /* distinct topics in a stream or queue; with `retain`, of each publisher */
   long count;            /* connections, topics, subscriptions or messages, as the workload says */
   long frozen;           /* subscribers that stop reading */
   long bulk;             /* 64 KB messages per second to the first subscriber */

@@ -1,5 +1,6 @@
 /* A fleet after a network outage: `count` devices lose their connections, reconnect and subscribe again, in rounds.
- * After the last round each device must receive one message, which proves that its subscription works. */
+ * After the last round each device must receive one message, which proves that its subscription works.
+ * With `retain`, each subscription also fetches the device's retained configuration. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,12 +14,14 @@ static struct {
   struct connection *devices;
   bool resumes; /* the broker must report an existing session */
   uint64_t received;
+  uint64_t configured; /* retained messages received */
   struct load load;
 } fleet;
 
 static void on_packet(struct connection *connection, const struct packet *packet) {
   char filter[64];
-  if (packet->type == PUBLISH) fleet.received++;
+  if (packet->type == PUBLISH && packet->flags & 1) fleet.configured++;
+  else if (packet->type == PUBLISH) fleet.received++;
   if (packet->type != CONNACK) return;
   if (fleet.resumes && !(packet->body[0] & 1)) fatal("the session of device %u was lost", connection->index);
   snprintf(filter, sizeof filter, "fleet/%u/commands", connection->index);
@@ -34,6 +37,7 @@ static uint64_t reconnect_until(uint64_t end, const struct options *options) {
     for (uint32_t i = 0; i < plan.count; i++) connection_close(&fleet.devices[i]);
     connection_open_all(fleet.devices, &plan);
     loop_until(&loop.subscribed, goal, "subscriptions");
+    if (options->retain) loop_until(&fleet.configured, goal, "configurations");
     fleet.resumes = !options->clean;
   } while (clock_now() < end);
   return loop.subscribed - before;
@@ -46,11 +50,22 @@ static void send_commands(uint64_t count) {
   while (fleet.received < count && clock_now() < deadline) loop_turn(10000000);
 }
 
+/* The configurations have QoS 0, so that a session has nothing to redeliver. The last PUBACK follows them all. */
+static void retain_configurations(uint64_t count) {
+  struct load_plan plan = {
+      .topic = "fleet/%u/commands", .count = count, .window = (uint32_t)count, .payload = 64, .retain = true};
+  load_start(&fleet.load, &plan);
+  loop_until(&fleet.load.sent, count, "configurations");
+  load_start(&fleet.load, &(struct load_plan){.topic = "end/%u", .count = 1, .window = 1, .payload = 64, .qos = 1});
+  loop_until(&fleet.load.done, 1, "configurations");
+}
+
 void reconnect_storm_run(const struct options *options) {
   uint64_t count = (uint64_t)options->count;
   fleet.devices = calloc(count, sizeof *fleet.devices);
   if (!fleet.devices) fatal("out of memory");
   for (uint64_t i = 0; i < count; i++) fleet.devices[i].on_packet = on_packet;
+  if (options->retain) retain_configurations(count);
   reconnect_until(clock_now() + (uint64_t)options->warmup * 1000000, options);
   measure_mark("begin");
   struct usage from = measure_usage();

@@ -49,6 +49,8 @@ const persistentWorkloads: readonly Workload[] = [
   }),
 ];
 
+const states = { publishers: 2000, subscribers: 2000, window: 1, qos: 1, retain: 1, clean: 0, ...roundTrip };
+
 /** Devices that each publish their retained state at a fixed interval. */
 function retainedStates(name: string, rate: number, pairs: number): Workload {
   const title = `${pairs} pairs, ${rate} retained messages per second, QoS 1, persistent subscribers, 30 ms acks`;
@@ -59,15 +61,12 @@ function retainedStates(name: string, rate: number, pairs: number): Workload {
 /** Loads that are typical of deployments: persistent sessions, moderate rates, fleets of devices, and no traffic. */
 export const deploymentWorkloads: readonly Workload[] = [
   ...persistentWorkloads.flatMap((workload) => [workload, withRoundTrip(workload)]),
-  flow("retained-30ms", "2,000 pairs, one retained message under way each, QoS 1, persistent subscribers, 30 ms acks", {
-    publishers: 2000,
-    subscribers: 2000,
-    window: 1,
-    qos: 1,
-    retain: 1,
-    clean: 0,
-    ...roundTrip,
-  }),
+  flow(
+    "retained-30ms",
+    "2,000 pairs, one retained message under way each, QoS 1, persistent subscribers, 30 ms acks",
+    states,
+  ),
+  flow("retained-topics", "like retained-30ms, with 100,000 topics", { ...states, topics: 50 }),
   retainedStates("retained-5000", 5000, 2000),
   retainedStates("retained-500", 500, 200),
   retainedStates("retained-gateways", 5000, 50),
@@ -101,6 +100,15 @@ export const deploymentWorkloads: readonly Workload[] = [
     title: "5,000 devices with persistent sessions lose their connections, reconnect and subscribe",
     generator: "reconnect-storm",
     options: { count: 5000, clean: 0 },
+    protocol: 4,
+    unit: "connection",
+    byDefault: false,
+  },
+  {
+    name: "reconnect-retained",
+    title: "like reconnect-storm, and each device fetches its retained configuration",
+    generator: "reconnect-storm",
+    options: { count: 5000, clean: 0, retain: 1 },
     protocol: 4,
     unit: "connection",
     byDefault: false,
