@@ -69,15 +69,18 @@ function dispatch(
   const receivers = origin.qos === 1 ? dispatcher.storeAdmission.unstoredReceiversOf(publication, topic) : null;
   if (receivers !== null) return publishUnstored(connection, origin, publication, topic, receivers);
   const log = origin.qos === 1 ? journal.log : null;
+  // A retained message always needs a commit, and its path to another shard depends on the publisher's pace.
+  const { retain } = publication;
   if (log !== null) {
     log.resendable = publication;
-    log.allowedDelayMilliseconds = commitDelayMillisecondsMax;
+    log.allowedDelayMilliseconds = retain ? connection.allowedCommitDelay() : commitDelayMillisecondsMax;
   }
   const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   if (log !== null) {
     log.resendable = null;
     log.allowedDelayMilliseconds = 0;
-    if (log.ticket !== 0) log.delayMilliseconds = Math.min(log.delayMilliseconds, connection.allowedCommitDelay());
+    if (log.ticket !== 0 && !retain)
+      log.delayMilliseconds = Math.min(log.delayMilliseconds, connection.allowedCommitDelay());
   }
   const { broadcasts } = dispatcher;
   const broadcast = broadcasts.count > 0 && origin.qos === 1 ? broadcasts.pendingOf(publication.publisherId) : null;

@@ -31,6 +31,8 @@ async function play(seed: number) {
     const device = devices[random.below(devices.length)] ?? assert.fail();
     const change = async (count: number): Promise<void> => {
       for (let left = count; left > 0; left--) {
+        // After a pause, a change is forwarded live.
+        if (random.below(2) === 0) cluster.clock.advance(200);
         device.client.publish(device.topic, `${++device.sent}`, { qos: 1, retain: true });
         for (let passes = 2 ** random.below(8) - 1; passes > 0; passes--) await cluster.pass();
       }

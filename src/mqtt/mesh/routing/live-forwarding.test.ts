@@ -115,6 +115,22 @@ it("written messages move from an inbox to a queue in one commit, and survive a 
   assert.deepEqual(await afterKill(folder.path, ["subscriber"]), [payloads]);
 });
 
+it("a device's retained state is forwarded live, and is durable at its PUBACK", async (context) => {
+  using folder = testFolder();
+  await using test = await start(folder.path);
+  const { cluster, pace, publisher, subscriber } = test;
+  const forwardedLive = context.mock.method(cluster.journals[0]?.log ?? assert.fail(), "forwardedLive");
+  subscriber.disconnect();
+  for (const payload of ["one", "two"]) {
+    await cluster.advance(1);
+    pace.advance(1000);
+    publisher.publish("t/a", payload, { qos: 1, retain: true });
+    await next(cluster, publisher);
+  }
+  assert.equal(forwardedLive.mock.callCount(), 1);
+  assert.deepEqual(await afterKill(folder.path, ["subscriber"]), [["one", "two"]]);
+});
+
 it("a QoS 2 message from an inbox does not wait for the commit delay", async () => {
   using folder = testFolder();
   await using test = await start(folder.path);

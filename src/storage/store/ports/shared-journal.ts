@@ -213,13 +213,15 @@ export class SharedJournal extends EventJournal {
   forward(shardIndexes: readonly number[], content: ForwardedContent): void {
     const { log } = this;
     const { publication } = content;
-    const isResendable = publication === log.resendable && publication?.qos === 1 && !publication.retain;
+    const isResendable = publication === log.resendable && publication?.qos === 1;
+    // A live retained message needs a commit of each shard, which would slow a publisher that waits for its PUBACKs.
+    const mayBeLive = isResendable && log.allowedDelayMilliseconds >= commitDelayMillisecondsMax;
     // Only events in the log count against the room of a small disk.
     const hasRoom =
       this.admit("add") === "admitted" &&
       this.#sink.condition.roomBytes === roomBytesMax &&
       this.#live?.isFull === false;
-    if (this.#live === null || !isResendable || !hasRoom || log.forwards) log.forwarded(shardIndexes, content);
+    if (this.#live === null || !mayBeLive || !hasRoom || log.forwards) log.forwarded(shardIndexes, content);
     else log.forwardedLive(this.#live.events, shardIndexes, content);
   }
 
