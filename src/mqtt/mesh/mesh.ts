@@ -342,7 +342,7 @@ export class Mesh implements SessionClaims {
         if (isCommitted) this.buffers.of(from)?.waitAgain(after);
         record = reader.byte() as Record;
       }
-      hasOnlyMessages &&= record === Record.forward;
+      hasOnlyMessages &&= record === Record.forward || record === Record.retained;
       this.#record(record, link, reader, after);
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.

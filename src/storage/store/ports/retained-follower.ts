@@ -1,3 +1,4 @@
+import { freeBuffer } from "../../../foundation/base/mod.ts";
 import type { TopicName } from "../../../foundation/protocol/mod.ts";
 import { eventHead, EventType, messageLayout } from "../events/event-type.ts";
 import { LastTopic, type MessageReadOptions, readMessage } from "../events/message-bytes.ts";
@@ -92,6 +93,8 @@ export class RetainedFollower {
       if (will !== null) listener.rejected(will.topic as TopicName, bytes.readDoubleBE(end + eventHead));
       else if (bytes[at] !== EventType.previewed) listener.committed(change.moveTo(at, end));
     }
+    // A page from another node may be a part of a larger frame.
+    if (events.length === events.buffer.byteLength) freeBuffer(events.buffer);
     if (snapshot === "ends") listener.snapshotEnded();
     if (isCurrent) this.#current.resolve();
   }
