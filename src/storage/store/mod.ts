@@ -73,8 +73,8 @@ export {
   Publication,
   type PublicationTopic,
 } from "./publication.ts";
+export type { RetainedCursor } from "./retained-tree.ts";
 export {
-  type RetainedCursor,
   type RetainedTopic,
   type RetainedLimits,
   type RetainedPage,

@@ -4,7 +4,8 @@ import fc from "fast-check";
 import { collectGarbage } from "../../../test/kit/collect-garbage.ts";
 import { type TopicFilter, topicMatches, topicName } from "../../foundation/protocol/mod.ts";
 import { messageMemoryBytes, Publication } from "./publication.ts";
-import { levelBytes, RetainedStore, packedFromCount, type RetainedCursor } from "./retained.ts";
+import { levelBytes, RetainedStore, packedFromCount } from "./retained.ts";
+import type { RetainedCursor } from "./retained-tree.ts";
 
 const unlimited = { messagesMax: Infinity, bytesMax: Infinity };
 
