@@ -61,7 +61,7 @@ export {
 export { type ArmedWill, bytesOf as willBytesOf } from "./wills/will.ts";
 export type { RemovedUserCheck, WillCheck } from "./wills/will-publisher.ts";
 export { recordHandoff, recordLeave, recordOpen, willGraceMilliseconds } from "./lifecycle/session-records.ts";
-export { isReservation } from "./groups/reservation.ts";
+export { isKept, isReservation } from "./groups/reservation.ts";
 export { releaseSession, sessionUser } from "./lifecycle/session-user.ts";
 export { AckTracker } from "./queue/ack-tracker.ts";
 export type { UnstoredPeers } from "./limits/store-admission.ts";

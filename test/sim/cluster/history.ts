@@ -1,5 +1,5 @@
 import type { TopicName } from "../../../src/foundation/protocol/mod.ts";
-import { isKept } from "../../../src/mqtt/session/groups/reservation.ts";
+import { isKept } from "../../../src/mqtt/session/mod.ts";
 import type { PersistentClient } from "../crash/crash-clients.ts";
 import { differencesOf, movesIn, sessionsIn } from "../../fixtures/store/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
