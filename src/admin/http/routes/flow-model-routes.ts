@@ -1,13 +1,15 @@
 // Replaces the model and the definition of a flow together, for a model that needs another window or other constants.
-import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+// Two files cannot be replaced atomically, so the new definition first uses a staged copy of the model. After each
+// write, the definition and the model that it names belong together.
+import { existsSync, readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { type Static, Type } from "typebox";
-import { AkasaError, decodeText } from "../../../foundation/base/mod.ts";
+import { AkasaError, decodeText, randomToken } from "../../../foundation/base/mod.ts";
+import { isMapping, patchYaml, readYaml } from "../../../foundation/config/mod.ts";
 import type { FlowDefinition } from "../../../processing/flow/mod.ts";
 import type { FlowChange } from "../../../server/broker/mod.ts";
-import { definitionBytesMax } from "../definitions/definition-file.ts";
+import { definitionBytesMax, swapModuleFile } from "../definitions/definition-file.ts";
 import { flowLayer, policyOf } from "../definitions/definition-kinds.ts";
 import { withForcedModel } from "../definitions/forced-model.ts";
 import type { ConfiguredFiles } from "../files/configured-files.ts";
@@ -35,7 +37,7 @@ export function addFlowModelRoute(
         summary: "Replace a flow's model and definition together",
         description:
           "The body is the flow's YAML with one model step, directly followed by the ONNX file. " +
-          "The flow queues its messages during the change.",
+          "After a crash, the flow has either both old files or both new files.",
         params: Type.Object({ flow: Type.String({ description: "Name of the flow." }) }),
         querystring: Query,
         response: { 204: Type.Null({ description: "Done." }) },
@@ -52,24 +54,27 @@ export function addFlowModelRoute(
       const path = resolve(directory, draft.steps[step ?? 0]?.model ?? "");
       if (step === undefined || other !== undefined || !existsSync(path))
         throw new Problem("flow-unchanged", "expected one model step, which names the flow's current model file");
-      const before = await readFile(path);
-      // The old steps must not use the new model.
-      let mustResume = status.state !== "paused";
-      if (mustResume) await broker.call("setFlowPaused", { flow, paused: true });
+      const name = `${flow}.staged-${randomToken()}.model`;
+      const [staged, text] = [{ noun: "flow", path: resolve(directory, name) } as const, decodeText(yaml)];
+      const { values } = readYaml(text);
+      const steps = [values["steps"]].flat().filter(isMapping);
+      const interim = patchYaml(text, { ...values, steps: steps.with(step, { ...steps[step], model: name }) });
+      const { flowDocumentsIn, foreignFlowProblem, isStagedModel } = await flowLayer();
+      if (broker.clusterFiles && foreignFlowProblem(yaml, Buffer.from(interim)) !== null)
+        throw new Problem("flow-unchanged", "in a cluster, expected an .onnx or .model file in the flows directory");
       try {
+        await swapModuleFile(broker, staged, content);
+        await change(flow, { step: null, action: "replace", content: Buffer.from(interim) }, reply);
         await withForcedModel(broker, content, async () => {
           await change(flow, { step, draft, action: "replace", content }, reply);
-          try {
-            await change(flow, { step: null, action: "replace", content: yaml }, reply);
-          } catch (error) {
-            const undo = { step: null, action: "replace", content: before } as const;
-            await withForcedModel(broker, before, () => change(flow, undo, reply));
-            throw error;
-          }
+          await change(flow, { step: null, draft, action: "replace", content: yaml }, reply);
         });
-        if (draft.paused) mustResume = false;
       } finally {
-        if (mustResume) await broker.call("setFlowPaused", { flow, paused: false });
+        const used = flowDocumentsIn(directory).map((file) => file.path);
+        // An interrupted update may have left a copy too.
+        const copies = readdirSync(directory).filter((file) => isStagedModel(flow, file));
+        for (const copy of copies.map((file) => resolve(directory, file)))
+          if (!used.includes(copy)) await swapModuleFile(broker, { noun: "flow", path: copy }, null);
       }
       return reply.code(204).send();
     },

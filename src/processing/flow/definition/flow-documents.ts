@@ -29,6 +29,11 @@ export function flowDocumentsIn(directory: string): readonly FlowDocument[] {
   return [...flows, ...named("connection", join(directory, "connections")), ...modules];
 }
 
+/** True for the name of the copy that a flow uses while its model and its definition are replaced together. */
+export function isStagedModel(flow: string, file: string): boolean {
+  return /^(.+)\.staged-[\w-]{22}\.model$/.exec(file)?.[1] === flow;
+}
+
 /** The path for a flow, whose file need not exist. Null if the name is invalid. */
 export function flowPathFor(directory: string, name: string): string | null {
   return isFlowName(name) ? pathOfFlow(directory, name) : null;

@@ -8,6 +8,7 @@ import { AkasaError } from "../../../foundation/base/mod.ts";
 import { type Config, withDefaults } from "../../../foundation/config/mod.ts";
 import { protoFilesOf } from "../../rules/mod.ts";
 import type { ConnectionDefinition, FlowDefinition, Settings } from "../definition/flow-definition.ts";
+import { isStagedModel } from "../definition/flow-documents.ts";
 import { connectionSchema } from "../sinks/mod.ts";
 import { protoProblemOf } from "../steps/decode-step.ts";
 import { leavesOf } from "./connection-values.ts";
@@ -159,7 +160,9 @@ export function checkModules({ name, steps }: FlowDefinition, before: FlowDefini
   const protoFiles = new Set(before?.steps.flatMap(({ decode }) => protoFilesOf(decode)));
   for (const [index, { decode, wasm, module, model, shadow }] of steps.entries()) {
     if (model !== undefined) {
-      const added = [model, shadow].find((path) => path !== undefined && !models.has(path));
+      const added = [model, shadow].find(
+        (path) => path !== undefined && !models.has(path) && !isStagedModel(name, path),
+      );
       if (added === undefined) continue;
       const remedy = `name it ${name}.model, and upload it with \`akasa flows create --model\``;
       throw new AkasaError(

@@ -9,6 +9,7 @@ import {
 } from "../../../foundation/base/mod.ts";
 import { changeVersion, LiveGuest, type ReplaceableFile, type VersionedFiles } from "../../rules/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { isStagedModel } from "../definition/flow-documents.ts";
 import { isFlowName, pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
 import { checkModules } from "../editing/remote-policy.ts";
 import { guestOptions } from "../steps/wasm-step.ts";
@@ -18,7 +19,7 @@ import type { ModelChecker } from "../steps/check-model.ts";
 export type FlowChange = {
   /** Zero-based index of the `wasm` or `model` step whose file changes. Null: the flow file, or its only model. */
   readonly step: number | null;
-  /** The definition that a new model must fit, because it is saved next. Absent: the current definition. */
+  /** The validated definition that the change must fit, and is part of. Absent: the current definition. */
   readonly draft?: FlowDefinition;
 } & (
   | { readonly action: "replace"; readonly content: Uint8Array }
@@ -53,7 +54,7 @@ export async function changeFlow(
     return changeVersion(filesOfStep({ ...flow, definition: change.draft ?? definition }, change.step), change, write);
   const check = async (candidate: string): Promise<void> => {
     const draft = { ...readFlowFile(candidate, directory), name };
-    checkModules(draft, definition, directory);
+    checkModules(draft, change.draft ?? definition, directory);
     await checkModels(draft, directory, checkModel);
   };
   const file = { path: pathOfFlow(directory, name), check };
@@ -71,6 +72,10 @@ export async function changeFlow(
 export async function checkModels(draft: FlowDefinition, directory: string, checkModel: ModelChecker): Promise<void> {
   for (const [index, { model }] of draft.steps.entries()) {
     if (model === undefined) continue;
+    if (isStagedModel(draft.name, model) && !existsSync(resolve(directory, model))) {
+      const remedy = "to undo `akasa flows update --model`, run it with the old files";
+      throw new AkasaError("config_invalid", `steps.${index}.model: ${model} no longer exists; ${remedy}`);
+    }
     const { module, shadow } = filesOfStep({ directory, name: draft.name, definition: draft, checkModel }, index);
     for (const file of [module, shadow]) {
       // An operator may supply a local file later, while the flow queues its messages.
