@@ -3,7 +3,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
-import { manualText } from "../../../../test/kit/manual.ts";
 import { temporaryFolder } from "../../../../test/kit/temporary-folder.ts";
 import { type Logger, ManualClock, silentLogger } from "../../../foundation/base/mod.ts";
 import { textModule } from "../../../../test/fixtures/rules/text-module.ts";
@@ -42,10 +41,9 @@ async function run(steps: FlowSteps, payloads: readonly string[], first = 1): Pr
   return Array.from(rows.keys(), ({ values }) => values["text"]);
 }
 
-function recipe(name: string): string {
-  const page = manualText("recipes.md");
-  return page.split(`// flows/${name}\n`)[1]?.split("```")[0] ?? assert.fail(`no recipe has ${name}`);
-}
+const once = `const hot = new Set();
+  export const run = (messages) =>
+    messages.filter(({ topic, payload }) => JSON.parse(payload).celsius > 80 && !hot.has(topic) && hot.add(topic));`;
 
 const sum = `let sum = 0;
   export const run = (messages) =>
@@ -65,8 +63,8 @@ const average = `export function open({ count }) {
 const repeated = "flow module receives messages a second time; its state may count them twice";
 
 describe("a bad message does not change the results of its neighbors", () => {
-  it("in the alarm recipe", async () => {
-    const steps = new Programs({ "once.mjs": recipe("once.mjs") }).open([{ module: "./once.mjs" }]);
+  it("in an alarm that is raised once", async () => {
+    const steps = new Programs({ "once.mjs": once }).open([{ module: "./once.mjs" }]);
     assert.deepEqual(await run(steps, ['{"celsius":95}', "offline"]), ['{"celsius":95}']);
   });
 
