@@ -92,6 +92,10 @@ class Setup implements AsyncDisposable {
 describe("a window of a length", () => {
   for (const [result, readings, expected, deadLetters] of [
     ["mean(window)", [1, null, "3", 3, {}, 5], [2, 4], 2],
+    ["median(window)", [1, [100, 200], [], 3], [2], 2],
+    ["sum(window.map(x, x.v))", [{ v: 1 }, { v: [100] }, { v: 3 }], [4], 1],
+    ["sum(window)", [[1], [2, 3]], [6], 0],
+    ["sum(window.map(x, x * qos))", [1, null, "2", {}, 3], [4], 2],
     ["max(window)", [1, "high", true, null, 3], [3], 2],
     ["payload.v - mean(window.map(x, x.v))", [{ v: 1, note: null }, { v: null }, {}, { v: 3 }], [1], 1],
     ["sum(window.map(x, x[1]))", [[0, 1], [0], [0, null], [null, 2]], [3], 1],
@@ -105,6 +109,23 @@ describe("a window of a length", () => {
       assert.deepEqual([setup.results, setup.flow.read().deadLetters], [expected, deadLetters]);
     });
   }
+
+  for (const result of ["mean(all)", "mean(payload.all)", "mean(all.map(x, x * factor))"]) {
+    it(`takes only the readings that ${result} can use after a select`, async () => {
+      await using setup = new Setup([{ window: { length: 2 } }, { select: { all: "window", factor: "qos" } }], result);
+      await setup.send([1, null, "2", [9], 3]);
+      assert.deepEqual([setup.results, setup.flow.read().deadLetters], [[2], 2]);
+    });
+  }
+
+  it("takes a reading whose message fails for another field", async () => {
+    await using setup = new Setup([{ window: { length: 2, value: "payload[0]" } }], "window[0] * payload[1]");
+    await setup.send([
+      [2, "x"],
+      [3, 10],
+    ]);
+    assert.deepEqual(setup.results, [20]);
+  });
 
   it("takes a repeated id with another value or part", async () => {
     await using setup = new Setup([
@@ -128,7 +149,7 @@ describe("a window of a length", () => {
       ])
       .retryDeadLetters(3);
     await setup.send([6]);
-    assert.deepEqual([setup.results.join(" "), setup.flow.read().late], ["1,3 3,4 4,5 5,6", 1]);
+    assert.deepEqual([setup.results.join(" "), setup.flow.read().deadLetters], ["1,3 3,4 4,5 5,6", 1]);
   });
 });
 
@@ -173,7 +194,7 @@ describe("a window of a time", () => {
     await setup.wait(55);
     await setup.send([now + 121, now + 122, now + 123]);
     await setup.wait(70);
-    assert.deepEqual([setup.results, setup.flow.read().late], [[1, 1, 3], 0]);
+    assert.deepEqual([setup.results, setup.flow.read().late], [[1, 1, 4], 0]);
   });
 
   it("skips the duplicate of a reading that arrived in the millisecond of its time", async () => {
@@ -186,9 +207,9 @@ describe("a window of a time", () => {
     assert.deepEqual(setup.results, [1]);
   });
 
-  it("stays open if a live reading interrupts a backlog", async () => {
+  it("stays open if live readings interrupt a backlog", async () => {
     await using setup = new Setup(minutes);
-    await setup.send([1, 2, 3600, 3, 3601, 4, 70]);
+    await setup.send([1, 2, 3600, 3601, 3, 3602, 4, 70]);
     assert.deepEqual(setup.results, [[1, 2, 3, 4]]);
   });
 
@@ -202,7 +223,7 @@ describe("a window of a time", () => {
   });
 
   for (const [clock, steps, expected] of [
-    ["the device", minutes, "1,2,3,4,5,6"],
+    ["the device", minutes, "1,2,3,4,5,6 1,2,3,4,5,6,7"],
     ["the broker", [{ window: { seconds: 60 } }], "1,2,3,4,5,6 7"],
   ] as const) {
     it(`by the time of ${clock} has the same results with and without a backlog`, async () => {
@@ -232,6 +253,81 @@ describe("a window of a time", () => {
     await setup.send([2, 71]);
     await setup.wait(70);
     assert.equal(setup.results.join(" "), "1 70,71");
+  });
+
+  for (const live of [[], [3600, 3601]]) {
+    it(`is written again, whole and with a new id, if a backlog continues it after ${live.length} live readings`, async () => {
+      await using setup = new Setup(minutes);
+      await setup.send([10, 20]);
+      await setup.wait(70);
+      setup.flow.close();
+      setup.open(minutes);
+      await setup.send([...live, 15, 30, 40, 70]);
+      assert.deepEqual([setup.results.join(" "), setup.flow.read().late], ["10,20 10,20,30,40", 1]);
+      assert.notEqual(setup.rows[0]?.id, setup.rows[1]?.id);
+    });
+  }
+
+  it("takes the end of a backlog after live readings have left that period", async () => {
+    await using setup = new Setup(minutes);
+    await setup.send([10, 178, 188, 40, 100, 130, 160, 198]);
+    assert.equal(setup.results.join(" "), "178 10,40 100 178,130,160");
+  });
+
+  it("takes the backlog of a short gap after many longer gaps", async () => {
+    await using setup = new Setup(minutes);
+    await setup.send([...Array.from({ length: 20 }, (_, hour) => 3600 * hour), 90_000, 90_070, 90_300, 90_370]);
+    await setup.wait(70);
+    await setup.send([90_130, 90_190]);
+    assert.deepEqual([setup.results.at(-1), setup.flow.read().late], [[90_130], 0]);
+  });
+
+  it("takes all readings of a device whose clock is corrected", async () => {
+    await using setup = new Setup(minutes, "size(window)");
+    await setup.wait(61 - ((setup.broker.clock.wallTime() / 1000) % 60));
+    const now = Math.floor(setup.broker.clock.wallTime() / 1000);
+    await setup.send([now + 50, now + 70, now + 80, now, now + 1]);
+    await setup.wait(70);
+    assert.deepEqual([setup.results, setup.flow.read().late], [[1, 2, 3], 0]);
+  });
+
+  for (const seconds of [8 * 3600, -30, -0.005]) {
+    it(`has each reading once if the broker's clock jumps by ${seconds} s`, async () => {
+      await using setup = new Setup([{ window: { seconds: 10 } }]);
+      const { clock } = setup.broker;
+      for (const reading of [1, 2, 3, 4, 5, 6]) {
+        if (reading === 5) clock.setWallTime(clock.wallTime() + 1000 * seconds);
+        await setup.send([reading]);
+        await setup.wait(10);
+      }
+      await setup.wait(40);
+      assert.equal(setup.results.map(String).toSorted().join(" "), "1 2 3 4 5 6");
+    });
+  }
+
+  for (const [edit, expected] of [
+    [{ value: "double(payload)" }, "1,2,3"],
+    [{ key: "'all'" }, "1,2 3"],
+    [{ seconds: 30 }, "1,2,3"],
+  ] as const) {
+    it(`keeps its readings through an edit of ${Object.keys(edit).join()}`, async () => {
+      await using setup = new Setup(minutes);
+      await setup.send([1, 2]);
+      setup.flow.close();
+      setup.open([minutes[0], { window: { seconds: 60, ...edit } }]);
+      await setup.send([3]);
+      await setup.wait(70);
+      assert.equal(setup.results.join(" "), expected);
+    });
+  }
+
+  it("leaves a retried reading in the dead letters if it is late", async () => {
+    await using setup = new Setup(minutes, "sum(window)");
+    await setup.send([1, "2", 70]);
+    setup.flow.close();
+    await setup.open(minutes).retryDeadLetters(1);
+    await setup.wait(0);
+    assert.deepEqual([setup.results, setup.flow.read().deadLetters], [[1], 1]);
   });
 
   it("is retried whole as a dead letter", async () => {

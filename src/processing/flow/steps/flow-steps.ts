@@ -154,13 +154,13 @@ export class FlowSteps {
     let expressions = new Expressions({ unavailable, limit });
     /** The step whose outputs are variables. */
     let model: ModelStep | null = null;
-    /** The step that has defined the variable `window`. */
-    let windowed: { readonly step: WindowStep; readonly replacesPayload: boolean } | null = null;
+    /** The step on whose window the variables depend. `payload` says what has last replaced the payload. */
+    let windowed: { readonly step: WindowStep; readonly payload: "reading" | "window" | "select" } | null = null;
     const compile = (place: string, text: ExpressionText, type?: "bool"): Expression => {
       const expression = located(place, () => expressions.compile(String(text), type));
       model?.readers.push([place, expression]);
-      windowed?.step.check.addReader(expression);
-      if (windowed?.replacesPayload === true) located(place, () => checkAfterTimeWindow(expression));
+      windowed?.step.check.addReader(expression, expressions);
+      if (windowed?.payload === "window") located(place, () => checkAfterTimeWindow(expression));
       return expression;
     };
     const compileAll = (place: string, texts: Readonly<Record<string, ExpressionText>>): Fields =>
@@ -173,7 +173,6 @@ export class FlowSteps {
     let kept: readonly string[] = [];
     const define = (...variables: readonly string[]): void => {
       names = [...new Set(variables)];
-      if (!names.includes("window")) windowed = null;
       expressions = new Expressions({ names, unavailable, limit });
     };
     this.#steps = steps.flatMap((step, index): Step | Step[] => {
@@ -188,6 +187,7 @@ export class FlowSteps {
           place,
           () => new DecodeStep(step, steps.slice(0, index), dependencies, options?.live ?? null),
         );
+        windowed = null;
         define(...kept);
         return { place, kind: "decode", decode };
       }
@@ -219,8 +219,8 @@ export class FlowSteps {
           position: position + 1,
           compile: (key, text) => compile(`${place}.${key}`, text),
         });
-        windowed = { step: window, replacesPayload: step.window.seconds !== undefined };
-        if (!windowed.replacesPayload) {
+        windowed = { step: window, payload: step.window.seconds === undefined ? "reading" : "window" };
+        if (windowed.payload === "reading") {
           define(...names, "window");
           return { place, kind: "window", window };
         }
@@ -239,13 +239,14 @@ export class FlowSteps {
           { input: compiled, earlier: steps.slice(0, index) },
           dependenciesOf(options, index),
         );
-        windowed?.step.check.models.push(model);
+        if (windowed?.payload !== "select") windowed?.step.check.models.push(model);
         define(...names, ...outputVariables);
         return { place: `steps.${index}.model`, kind: "model", model };
       }
       if (step.select === undefined) {
         // A module can return any payload, so earlier selected names are no longer valid.
         kept = kept.filter((name) => name === "at");
+        windowed = null;
         define(...kept);
         const kind = step.wasm === undefined ? "module" : "wasm";
         const number = (modules.get(kind) ?? 0) + 1;
@@ -256,7 +257,8 @@ export class FlowSteps {
       }
       const place = `steps.${index}.select`;
       const fields = compileAll(place, step.select);
-      [model, windowed] = [null, null];
+      windowed?.step.check.addSelect(fields);
+      [model, windowed] = [null, windowed && { step: windowed.step, payload: "select" }];
       define(...kept, ...fields.map(([name]) => name));
       return { place, kind: "select", fields };
     });

@@ -19,7 +19,7 @@ export interface ClosedWindow {
 
 type Head = readonly [id: string, topic: string, publisherId: string, userName: string | null, properties: string];
 
-/** What a window keeps of its first reading. That reading is in no other window, so its id is unique. */
+/** What a window keeps of its first new reading. That reading begins no other result, so its id is unique. */
 export function headOf({ id, publication }: StepMessage): string {
   const { topic, publisherId, userName, bytes, propertiesStart, propertiesEnd } = publication;
   const properties = bytes.toString("base64", propertiesStart, propertiesEnd);

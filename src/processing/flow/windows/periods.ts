@@ -1,11 +1,12 @@
-// The open and the closed time windows of one key. A period's `index` counts the periods since 1970.
+// The time windows of one key, and the times for which it has had windows. Times are in milliseconds since 1970.
 import { bytesOf, type WindowContent } from "./window-content.ts";
 
-/** An open time window. Its times are in milliseconds since 1970. */
+/** A time window that still has its readings. */
 export interface Period {
-  readonly index: number;
-  /** What the result takes from the first reading, in JSON. */
-  readonly head: string;
+  readonly start: number;
+  end: number;
+  /** What the result takes from its first new reading, in JSON. Null while the window is suspended. */
+  head: string | null;
   /** The readings in JSON. A chunk joins many short readings, because each string has an overhead. */
   readonly chunks: string[];
   /** The arrival and the time of the latest reading. */
@@ -13,99 +14,110 @@ export interface Period {
   time: number;
 }
 
-/** `head` is present for the first readings of a period. */
+/** A suspended window has had a result, but can open again. A closed window is final. */
 export type PeriodChange =
-  | readonly [action: "add", index: number, at: number, skew: number, readings: string, head?: string]
-  | readonly [action: "close", first: number, last: number]
-  | readonly [action: "reopen", after: number];
+  | readonly [action: "open", start: number, milliseconds: number, head: string | null]
+  | readonly [action: "add", start: number, at: number, sinceStart: number, readings: string]
+  | readonly [action: "suspend", start: number]
+  | readonly [action: "close", start: number, milliseconds: number]
+  | readonly [action: "forget", after: number];
 
 const chunkCharacters = 500;
 
-/** Beyond this, the shortest gap between closed periods counts as closed too. */
+/** Older ranges are forgotten. To join them instead would make the readings between them late. */
 const closedRangesMax = 8;
 
 const overheadBytes = { period: 100, range: 32 } as const;
 
 /** The content of a key in a step with `seconds`. */
 export class Periods implements WindowContent {
-  /** The period of the latest reading is last. */
-  open: readonly Period[] = [];
-  /** Ascending. Unlike a single watermark, they let neither a wrong time nor a live reading exclude earlier periods. */
-  #closed: [first: number, last: number][] = [];
-  #openBytes = 0;
+  /** The open and the suspended windows. The window of the latest reading is last. */
+  all: readonly Period[] = [];
+  /** Most recent last. Unlike a watermark, they let neither a wrong time nor a live reading exclude earlier periods. */
+  #closed: readonly (readonly [start: number, end: number])[] = [];
+  #periodBytes = 0;
 
   get bytes(): number {
-    return this.#openBytes + this.#closed.length * overheadBytes.range;
+    return this.#periodBytes + this.#closed.length * overheadBytes.range;
   }
 
-  isClosed(index: number): boolean {
-    return this.#closed.some(([first, last]) => index >= first && index <= last);
+  get latest(): string | undefined {
+    return this.all.at(-1)?.chunks.at(-1);
   }
 
-  hasClosedAfter(index: number): boolean {
-    return (this.#closed.at(-1)?.[1] ?? index) > index;
+  isClosed(time: number): boolean {
+    return this.#closed.some(([start, end]) => time >= start && time < end);
   }
 
-  find(index: number): Period | undefined {
-    return this.open.findLast((period) => period.index === index);
+  hasClosedAfter(time: number): boolean {
+    return this.#closed.some(([, end]) => end > time);
+  }
+
+  find(start: number): Period | undefined {
+    return this.all.findLast((period) => period.start === start);
   }
 
   apply(change: PeriodChange): void {
-    if (change[0] === "close") return this.#close(change[1], change[2]);
-    if (change[0] === "reopen") return this.#reopenAfter(change[1]);
-    const [, index, at, skew, readings, head = ""] = change;
-    const period = this.find(index) ?? { index, head, chunks: [""], at, time: at };
-    if (period !== this.open.at(-1)) this.open = this.open.filter((other) => other !== period).concat(period);
-    period.at = at;
-    period.time = at + skew;
+    const start = change[1];
+    if (change[0] === "forget") return this.#forgetAfter(start);
+    if (change[0] === "close") return this.#close(start, start + change[2]);
+    const period = this.find(start) ?? this.#create(start);
+    if (change[0] === "add") return this.#add(period, change[2], start + change[3], change[4]);
+    const head = change[0] === "open" ? change[3] : null;
+    this.#periodBytes += bytesOf(head ?? "") - bytesOf(period.head ?? "");
+    period.head = head;
+    if (change[0] === "open") period.end = start + change[2];
+  }
+
+  snapshot(): readonly PeriodChange[] {
+    const changes = this.#closed.map(([start, end]): PeriodChange => ["close", start, end - start]);
+    for (const { start, end, at, time, chunks, head } of this.all)
+      changes.push(["open", start, end - start, head], ["add", start, at, time - start, chunks.join(",")]);
+    return changes;
+  }
+
+  #create(start: number): Period {
+    const period = { start, end: start, head: null, chunks: [""], at: -Infinity, time: start };
+    this.all = this.all.concat(period);
+    this.#periodBytes += bytesOfPeriod(period);
+    return period;
+  }
+
+  #add(period: Period, at: number, time: number, readings: string): void {
+    if (period !== this.all.at(-1)) this.all = this.all.filter((other) => other !== period).concat(period);
+    // A retried reading has an old arrival.
+    period.at = Math.max(period.at, at);
+    period.time = time;
     const { chunks } = period;
     const last = chunks.at(-1) ?? "";
-    if (last === "") this.#openBytes += bytesOfPeriod(period);
     if (last.length >= chunkCharacters) chunks.push(readings);
     else {
       // Unlike `+`, `join` returns a flat string.
       chunks[chunks.length - 1] = last === "" ? readings : [last, readings].join(",");
-      this.#openBytes -= bytesOf(last);
+      this.#periodBytes -= bytesOf(last);
     }
-    this.#openBytes += bytesOf(chunks.at(-1) ?? "");
+    this.#periodBytes += bytesOf(chunks.at(-1) ?? "");
   }
 
-  snapshot(): readonly PeriodChange[] {
-    return [
-      ...this.#closed.map(([first, last]) => ["close", first, last] as const),
-      ...this.open.map(
-        ({ index, at, time, chunks, head }) => ["add", index, at, time - at, chunks.join(","), head] as const,
-      ),
-    ];
+  #forgetAfter(time: number): void {
+    this.#closed = this.#closed.filter(([start]) => start < time).map(([start, end]) => [start, Math.min(end, time)]);
   }
 
-  #reopenAfter(index: number): void {
-    this.#closed = this.#closed.filter(([first]) => first <= index);
-    for (const range of this.#closed) range[1] = Math.min(range[1], index);
-  }
-
-  #close(first: number, last: number): void {
-    const period = this.find(first);
-    if (period !== undefined) this.#openBytes -= bytesOfPeriod(period);
-    this.open = this.open.filter((other) => other !== period);
-    if (this.isClosed(first)) return;
-    let ranges = this.#closed.concat([[first, last]]).toSorted(([one], [other]) => one - other);
-    for (;;) {
-      const gaps = gapsOf(ranges);
-      const shortest = Math.min(...gaps);
-      if (shortest > 0 && ranges.length <= closedRangesMax) break;
-      const at = gaps.indexOf(shortest);
-      ranges = ranges.toSpliced(at, 2, [ranges[at]?.[0] ?? first, ranges[at + 1]?.[1] ?? last]);
+  #close(start: number, end: number): void {
+    const period = this.find(start);
+    if (period !== undefined) this.#periodBytes -= bytesOfPeriod(period);
+    this.all = this.all.filter((other) => other !== period);
+    let joined = [start, end] as const;
+    const ranges = [];
+    for (const range of this.#closed) {
+      if (range[1] < start || range[0] > end) ranges.push(range);
+      else joined = [Math.min(joined[0], range[0]), Math.max(joined[1], range[1])];
     }
-    this.#closed = ranges;
+    ranges.push(joined);
+    this.#closed = ranges.slice(-closedRangesMax);
   }
-}
-
-/** The number of periods between each range and the next range. */
-function gapsOf(ranges: readonly (readonly [number, number])[]): number[] {
-  return ranges.map(([, last], at) => (ranges[at + 1]?.[0] ?? Infinity) - last - 1);
 }
 
 function bytesOfPeriod({ head, chunks }: Period): number {
-  return chunks.reduce((sum, chunk) => sum + bytesOf(chunk), overheadBytes.period + bytesOf(head));
+  return chunks.reduce((sum, chunk) => sum + bytesOf(chunk), overheadBytes.period + bytesOf(head ?? ""));
 }

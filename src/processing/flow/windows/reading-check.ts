@@ -1,11 +1,12 @@
 // A reading that the later steps cannot use would fail every window that contains it. Before a reading of a new form
 // enters, the expressions that read `window` are therefore tried on a sample window with copies of that reading.
-import { parseJson } from "../../../foundation/base/mod.ts";
+import { parseJson, withSummary } from "../../../foundation/base/mod.ts";
 import {
   childrenOf,
   type Expression,
   Expressions,
   isWrongType,
+  type MessageNames,
   namesOfMessage,
   nodesOf,
   variablesOf,
@@ -13,6 +14,8 @@ import {
 import type { ModelStep } from "../steps/model-step.ts";
 import type { StepMessage } from "../steps/step-message.ts";
 import { codeOf } from "../steps/unparsable.ts";
+
+type Syntax = Expression["syntax"];
 
 /** Bounds the memory for the forms. */
 const formCharactersMax = 1_000_000;
@@ -32,36 +35,75 @@ interface Form {
   readonly numeric: string;
   readings: number;
   /** The last attempt. A failure holds only for the same value, because it may depend on a number. */
-  tried: { readonly isMixed: boolean; readonly value: string; readonly error: unknown } | null;
+  tried: { readonly isUnusual: boolean; readonly value: string; readonly error: unknown } | null;
+}
+
+const aggregates: ReadonlySet<string> = new Set(["sum", "min", "max", "mean", "median"]);
+
+/** The expressions up to and including a `select`. */
+interface Stage {
+  /** The variables that depend on the window. */
+  readonly derived: readonly string[];
+  /** Compiles only the expressions that depend on nothing else. */
+  readonly pure: Expressions;
+  readonly parts: Part[];
+  selected: readonly (readonly [name: string, value: Expression])[];
+}
+
+/** A `pure` part depends only on the window, and a `mixed` part on the message too. An aggregate reads an `operand`. */
+interface Part {
+  readonly kind: "pure" | "mixed" | "operand";
+  readonly expression: Expression;
 }
 
 /** Decides whether the steps after a window can use a reading. */
 export class ReadingCheck {
   readonly models: ModelStep[] = [];
-  readonly #length: number;
-  readonly #expressions = new Expressions({ names: ["window"], unavailable: namesOfMessage });
-  /** The largest parts of the later expressions that read nothing but `window`. */
-  readonly #parts: Expression[] = [];
+  readonly #length: number | null;
+  #stage = stageOf(["window"], ["window"]);
+  readonly #stages = [this.#stage];
+  #hasParts = false;
   /** By the JSON of a reading, with 0 for each number. */
   readonly #forms = new Map<string, Form>();
+  /** The most frequent form that the steps can use. */
+  #usual: Form | null = null;
   #formCharacters = 0;
   #modelDigests = "";
 
-  /** @param length of the sample window */
-  constructor(length: number) {
+  /** @param length null for a time window */
+  constructor(length: number | null) {
     this.#length = length;
   }
 
-  /** Call for each expression in which `window` is this step's window. */
-  addReader(reader: Expression, node: Expression["syntax"] = reader.syntax): void {
-    if (node.op === "id" || !variablesOf(node).includes("window")) return;
-    try {
-      this.#parts.push(this.#expressions.compile(reader.text.slice(node.range.start, node.range.end)));
-    } catch {
-      // The part reads other variables too. These may decide that a branch does not apply to a key.
-      const isBranching = ["?:", "&&", "||"].includes(node.op);
-      for (const child of childrenOf(node).slice(0, isBranching ? 1 : Infinity)) this.addReader(reader, child);
-    }
+  /** Call for each later expression. @param scope has compiled the expression */
+  addReader({ text, syntax }: Expression, scope: Expressions): void {
+    const { derived, pure, parts } = this.#stage;
+    const isDerived = (node: Syntax): boolean => variablesOf(node).some((name) => derived.includes(name));
+    const add = (kind: Part["kind"], { range }: Syntax): boolean => {
+      const expression = compiledIn(kind === "pure" ? pure : scope, text.slice(range.start, range.end));
+      if (expression !== null) parts.push({ kind, expression });
+      return expression !== null;
+    };
+    const visit = (node: Syntax): void => {
+      if (node.op === "id" || !isDerived(node) || add("pure", node)) return;
+      // Other variables may decide that a branch does not apply to a key.
+      if (!nodesOf(node).some(isBranching)) add("mixed", node);
+      for (const child of childrenOf(node).slice(0, isBranching(node) ? 1 : Infinity)) visit(child);
+    };
+    visit(syntax);
+    for (const node of nodesOf(syntax).filter((each) => each.op === "call" && aggregates.has(each.args[0])))
+      for (const operand of childrenOf(node)) if (operand.op !== "list" && isDerived(operand)) add("operand", operand);
+    this.#hasParts ||= parts.length > 0;
+  }
+
+  /** Call for each later `select`, after {@link addReader} for its fields. */
+  addSelect(fields: Stage["selected"]): void {
+    const stage = this.#stage;
+    const derived = fields.filter(([, { variables }]) => variables.some((name) => stage.derived.includes(name)));
+    const pure = derived.filter(([, { text }]) => compiledIn(stage.pure, text) !== null).map(([name]) => name);
+    stage.selected = fields;
+    this.#stage = stageOf(["payload", ...derived.map(([name]) => name)], pure);
+    this.#stages.push(this.#stage);
   }
 
   beginBatch(): void {
@@ -72,18 +114,48 @@ export class ReadingCheck {
 
   /** Returns the error that a reading would cause, or null. @param value in JSON */
   errorOf(value: string, message: StepMessage): unknown {
-    if (this.#parts.length + this.models.length === 0) return null;
+    if (!this.#hasParts && this.models.length === 0) return null;
     const form = this.#formOf(/^-?\d/.test(value) ? "0" : value.replaceAll(numbers, "0"));
     // `max` accepts strings, but not among the numbers that the devices usually send.
-    const isUnusual = this.#length > 1 && (this.#forms.get(form.numeric)?.readings ?? 0) > form.readings;
+    const isUnusual = this.#length !== 1 && (this.#forms.get(form.numeric)?.readings ?? 0) > form.readings;
     const { tried } = form;
     form.readings++;
-    if (tried?.isMixed === isUnusual && (tried.error === null || tried.value === value)) return tried.error;
-    const copies = Array.from({ length: this.#length }).fill(parseJson(value));
-    const error = this.#try(isUnusual ? copies.with(0, parseJson(numericOf(value))) : copies, message);
-    form.tried = { isMixed: isUnusual, value, error };
+    if (tried?.error === null && form.readings > (this.#usual?.readings ?? 0)) this.#usual = form;
+    if (tried?.isUnusual === isUnusual && (tried.error === null || tried.value === value)) return tried.error;
+    const copies = this.#copiesOf(value);
+    const window = isUnusual ? copies.with(0, parseJson(numericOf(value))) : copies;
+    const error = this.#errorIn("pure", window, message) ?? this.#modelErrorOf(window, message);
+    const mixed = error === null ? this.#errorIn("mixed", window, message) : null;
+    if (mixed !== null) {
+      // The reading is the cause only if the same message works with another reading.
+      const others = [this.#usual?.tried?.value ?? "0", numericOf(value).replaceAll(/\bnull\b/g, "0")];
+      return others.some((other) => this.#errorIn("mixed", this.#copiesOf(other), message) === null) ? mixed : null;
+    }
+    form.tried = { isUnusual, value, error };
     if (tried === null) this.#formCharacters += value.length + (error === null ? 0 : errorCharacters);
     return error;
+  }
+
+  /**
+   * Aggregates accept nested lists, so a list in place of a number would change their result without an error.
+   * @param latest see `WindowContent.latest`
+   * @throws TypeError if the reading is such a list
+   */
+  checkNesting(value: string, latest: string | undefined, message: StepMessage): void {
+    if (!this.#hasParts || this.#length === 1 || !value.includes("[")) return;
+    const usual = this.#usual?.tried?.value;
+    const earlier = latest ?? (this.#length === null ? usual : undefined);
+    if (earlier === undefined || value.split("[").length === usual?.split("[").length) return;
+    const window = this.#copiesOf(value).with(0, (parseJson(`[${earlier}]`) as unknown[]).at(-1));
+    for (const [expression, names] of this.#partsOn("operand", window, message)) {
+      const list = valueOf(expression, names);
+      if (Array.isArray(list) && typeof list[0] === "number" && Array.isArray(list.at(-1)))
+        throw withSummary(new TypeError("expected a number as in the earlier readings, got a list"));
+    }
+  }
+
+  #copiesOf(value: string): unknown[] {
+    return Array.from({ length: this.#length ?? 2 }).fill(parseJson(value));
   }
 
   #formOf(text: string): Form {
@@ -98,22 +170,69 @@ export class ReadingCheck {
 
   #forget(): void {
     this.#forms.clear();
+    this.#usual = null;
     this.#formCharacters = 0;
   }
 
-  #try(window: readonly unknown[], message: StepMessage): unknown {
-    const { names } = message.withVariables({ window });
+  /** Yields the parts of a kind, each with the variables that it would have for this window. */
+  *#partsOn(kind: Part["kind"], window: readonly unknown[], given: StepMessage): Generator<[Expression, MessageNames]> {
+    let message = given.withVariables({ window });
+    let failed: readonly string[] = [];
+    const hasValue = (name: string): boolean => !failed.includes(name);
+    for (const { parts, selected } of this.#stages) {
+      const { names } = message;
+      for (const { kind: own, expression } of parts)
+        if (own === kind && expression.variables.every(hasValue)) yield [expression, names];
+      const values = selected.map(([name, expression]) => [name, valueOf(expression, names)] as const);
+      failed = values.flatMap(([name, value]) => (value === undefined ? [name, "payload"] : []));
+      message = message.select(Object.fromEntries(values));
+    }
+  }
+
+  #errorIn(kind: Part["kind"], window: readonly unknown[], message: StepMessage): unknown {
     // A sample may differ from a real window in its length, but not in the length of a reading.
     const codes = Array.isArray(window[0]) ? ["no_such_key", "list_lengths_differ"] : ["no_such_key"];
-    for (const part of this.#parts) {
+    for (const [part, names] of this.#partsOn(kind, window, message)) {
       try {
         part.evaluate(names);
       } catch (error) {
         // Other errors, such as a division by zero, come from the equal readings of the sample.
-        if (isWrongType(error) || codes.includes(codeOf(error)) || lacksElement(error, part, window)) return error;
+        if (isWrongType(error) || codes.includes(codeOf(error)) || lacksElement(error, part, window, names))
+          return error;
       }
     }
+    return null;
+  }
+
+  #modelErrorOf(window: readonly unknown[], message: StepMessage): Error | null {
+    const { names } = message.withVariables({ window });
     return this.models.map((model) => model.errorForWindow(names)).find((error) => error !== null) ?? null;
+  }
+}
+
+function stageOf(derived: readonly string[], pure: readonly string[]): Stage {
+  return { derived, pure: new Expressions({ names: pure, unavailable: namesOfMessage }), parts: [], selected: [] };
+}
+
+function isBranching({ op }: Syntax): boolean {
+  return ["?:", "&&", "||"].includes(op);
+}
+
+function compiledIn(scope: Expressions, text: string): Expression | null {
+  try {
+    return scope.compile(text);
+  } catch {
+    // The text reads a variable that the scope lacks.
+    return null;
+  }
+}
+
+function valueOf(expression: Expression, names: MessageNames): unknown {
+  try {
+    return expression.evaluate(names);
+  } catch {
+    // The parts of the expression decide whether the reading is the cause.
+    return undefined;
   }
 }
 
@@ -122,7 +241,14 @@ function numericOf(json: string): string {
 }
 
 /** True if an index beyond the end of a list can only mean that the reading is too short. */
-function lacksElement(error: unknown, { syntax }: Expression, [reading]: readonly unknown[]): boolean {
-  const indexesWindow = nodesOf(syntax).some((node) => node.op === "[]" && variablesOf(node).includes("window"));
+function lacksElement(
+  error: unknown,
+  { syntax }: Expression,
+  [reading]: readonly unknown[],
+  names: MessageNames,
+): boolean {
+  const indexesWindow = nodesOf(syntax).some(
+    (node) => node.op === "[]" && variablesOf(node).some((name) => name in names),
+  );
   return codeOf(error) === "index_out_of_bounds" && Array.isArray(reading) && !indexesWindow;
 }

@@ -1,5 +1,8 @@
 // Windows that close by time. Only the times and arrivals of a key's own readings decide what its windows contain, so
 // neither a backlog nor another device changes a result. `closeSilent` only anticipates the next reading.
+//
+// A window is final when its device has gone on to the next period. Silence proves less: the window gives its result,
+// but is only suspended. If the device continues it, it gives another result with all its readings.
 import { withSummary } from "../../../foundation/base/mod.ts";
 import { localName } from "../../../foundation/protocol/mod.ts";
 import type { StepMessage } from "../steps/step-message.ts";
@@ -25,8 +28,11 @@ export interface TimeWindowOptions extends WindowLimits {
 /** How long a device may take to reconnect, or to continue its backlog. A shorter window waits for its own length. */
 const patienceMillisecondsMax = 60_000;
 
+/** Per key. The windows within the grace period are open in addition. */
+const periodsMax = { open: 8, suspended: 2 } as const;
+
 /** The shard queues the closed windows of a batch in one turn. */
-const closedBytesMax = 1_000_000;
+const closedBytesMax = 2_000_000;
 
 /** The memory of a key's open windows and closed ranges, without the readings. */
 const typicalPeriodsBytes = 700;
@@ -41,12 +47,13 @@ export class TimeWindows implements WindowKind<Periods> {
   /** The memory of the readings that have arrived within one window and its grace period. */
   readonly #intake = { since: 0, bytes: 0, bytesMax: 0 };
 
-  constructor(table: WindowTable, identity: string, options: TimeWindowOptions) {
+  constructor(table: WindowTable, options: TimeWindowOptions) {
     const { milliseconds, graceMilliseconds, bytesMax, idsMax } = options;
     const idleMillisecondsMax = Math.max(options.idleMillisecondsMax, 2 * (milliseconds + graceMilliseconds));
     this.#table = table;
     this.#options = options;
-    this.step = table.addStep(identity, { bytesMax, idsMax, idleMillisecondsMax }, this);
+    // Each window has its own key and bounds, so it outlasts any edit of the step.
+    this.step = table.addStep("time", { bytesMax, idsMax, idleMillisecondsMax }, this);
   }
 
   /** No window closes by itself before this time, in milliseconds since 1970. */
@@ -59,7 +66,7 @@ export class TimeWindows implements WindowKind<Periods> {
   }
 
   release(window: Window<Periods>): void {
-    this.#closeIf(window, () => true);
+    for (const period of window.content.all) this.#close(window, period);
   }
 
   bytesFor(keys: number): number {
@@ -68,34 +75,28 @@ export class TimeWindows implements WindowKind<Periods> {
 
   /** @throws TypeError if the key's windows are too large */
   enter(reading: WindowReading, message: StepMessage): "entered" | "late" {
-    const { milliseconds, graceMilliseconds, keyBytesMax } = this.#options;
+    const { milliseconds, graceMilliseconds } = this.#options;
     const { key, value, at } = reading;
     const time = message.source.time?.getTime() ?? at;
-    const index = Math.floor(time / milliseconds);
+    const start = Math.floor(time / milliseconds) * milliseconds;
+    const end = start + milliseconds;
     const known = this.step.windows.get(key);
     if (known !== undefined) {
-      // A time in the future may be a glitch, and a jump may be a live reading within a backlog. Both count only
-      // as far as the previous reading confirms them.
-      const previous = known.content.open.at(-1)?.time ?? time;
-      const isAhead = time > at + graceMilliseconds;
-      const progress =
-        isAhead || time - previous > 2 * milliseconds + graceMilliseconds ? Math.min(time, previous) : time;
-      this.#closeIf(
-        known,
-        (period) => this.#endOf(period) + graceMilliseconds <= progress || this.#deadlineOf(period) <= at,
-      );
-      // Only a wrong time closes a period that has not begun. A retry has an old arrival, which is not the present.
-      const present = Math.floor(at / milliseconds);
-      if (!isAhead && at >= known.at && known.content.hasClosedAfter(present))
-        this.#table.change(known, ["reopen", present]);
+      this.#endSilent(known, at);
+      // Only a wrong clock closes a period that is not over. The arrival of a retry is not the present.
+      const isPlausible = !reading.isRetry && time <= at + graceMilliseconds;
+      const present = Math.floor(at / milliseconds) * milliseconds;
+      if (isPlausible && known.content.hasClosedAfter(present)) this.#table.change(known, ["forget", present]);
+      const own = known.content.find(start);
+      if (!(isPlausible && at < end) && this.#isLate(known.content, own, time)) return "late";
+      this.#endPassed(known, time, at);
+      this.#makeRoom(known, own, bytesOf(value));
     }
-    const isOpen = known?.content.find(index) !== undefined;
-    if (!isOpen && known?.content.isClosed(index) === true) return "late";
-    if ((known?.content.bytes ?? 0) + bytesOf(value) > keyBytesMax)
-      throw withSummary(new TypeError(`the open windows of its key would exceed ${keyBytesMax} bytes`));
-    const change = ["add", index, at, time - at, value] as const;
-    this.#table.enter(this.step, reading, isOpen ? change : [...change, headOf(message)]);
-    this.#dueAt = Math.min(this.#dueAt, this.#deadlineOf({ index, at, time }));
+    const period = known?.content.find(start);
+    const window = this.#table.enter(this.step, reading, ["add", start, at, time - start, value]);
+    if (period?.end !== end || period.head === null)
+      this.#table.change(window, ["open", start, milliseconds, period?.head ?? headOf(message)]);
+    this.#dueAt = Math.min(this.#dueAt, this.#deadlineOf({ end, at, time }));
     this.#measure(reading);
     return "entered";
   }
@@ -105,10 +106,10 @@ export class TimeWindows implements WindowKind<Periods> {
     let [dueAt, closedBytes] = [Infinity, 0];
     for (const window of this.step.windows.values()) {
       if (closedBytes > closedBytesMax) return;
-      const { bytes } = window;
-      this.#closeIf(window, (period) => this.#deadlineOf(period) <= time);
-      closedBytes += bytes - window.bytes;
-      for (const period of window.content.open) dueAt = Math.min(dueAt, this.#deadlineOf(period));
+      const [{ bytes }, results] = [window, this.#closed.length];
+      this.#endSilent(window, time);
+      if (this.#closed.length > results) closedBytes += bytes;
+      for (const period of window.content.all) if (isOpen(period)) dueAt = Math.min(dueAt, this.#deadlineOf(period));
     }
     this.#dueAt = dueAt;
   }
@@ -117,29 +118,79 @@ export class TimeWindows implements WindowKind<Periods> {
     return this.#closed.splice(0);
   }
 
-  #endOf({ index }: Pick<Period, "index">): number {
-    return (index + 1) * this.#options.milliseconds;
-  }
-
   /** The broker's time at which a window closes if it gets no further reading. */
-  #deadlineOf(period: Pick<Period, "index" | "at" | "time">): number {
+  #deadlineOf(period: Pick<Period, "end" | "at" | "time">): number {
     const { milliseconds, graceMilliseconds, startedAt } = this.#options;
     const { at, time } = period;
     const patience = Math.min(milliseconds, patienceMillisecondsMax);
-    const end = at + Math.max(this.#endOf(period) - time, this.#options.followsDevice ? patience : 0);
+    const end = at + Math.max(period.end - time, this.#options.followsDevice ? patience : 0);
     // The downtime of the broker is not silence of the device.
     return Math.max(end, at < startedAt ? startedAt + patience : end) + graceMilliseconds;
   }
 
-  #closeIf(window: Window<Periods>, isOver: (period: Period) => boolean): void {
-    const { open } = window.content;
-    if (!open.some(isOver)) return;
-    const { milliseconds, position } = this.#options;
-    for (const { index, head, chunks } of open.filter(isOver).toSorted((one, other) => one.index - other.index)) {
-      const payload = `{"key":${localName(window.key)},"window":[${chunks.join(",")}]}`;
-      this.#closed.push({ head, payload, start: index * milliseconds, position });
-      this.#table.change(window, ["close", index, index]);
+  /** A suspended window takes the readings that follow its own readings, or an open window directly before it. */
+  #isLate(content: Periods, own: Period | undefined, time: number): boolean {
+    if (own === undefined) return content.isClosed(time);
+    return !isOpen(own) && time < own.time && !content.all.some((other) => other.end === own.start && isOpen(other));
+  }
+
+  #endSilent(window: Window<Periods>, now: number): void {
+    for (const period of window.content.all) {
+      if (!isOpen(period) || this.#deadlineOf(period) > now) continue;
+      if (this.#options.followsDevice) this.#suspend(window, period);
+      else this.#close(window, period);
     }
+  }
+
+  /** Ends the windows that a reading directly follows. A larger jump may be a live reading before a backlog. */
+  #endPassed(window: Window<Periods>, time: number, at: number): void {
+    const { milliseconds, graceMilliseconds } = this.#options;
+    const { all } = window.content;
+    // A time in the future may be a glitch, so it counts only as far as the previous reading confirms it.
+    const progress = time > at + graceMilliseconds ? Math.min(time, all.at(-1)?.time ?? time) : time;
+    for (const period of all) {
+      const beyond = progress - period.end - graceMilliseconds;
+      if (!isOpen(period) || beyond < 0 || beyond >= milliseconds) continue;
+      const followsGap =
+        !window.content.isClosed(period.start - 1) &&
+        all.some(({ end }) => end < period.start) &&
+        all.every(({ end }) => end !== period.start);
+      // A backlog may still fill the gap, and a clock that is ahead may be set back into this period.
+      if (followsGap || at < period.end) this.#suspend(window, period);
+      else this.#close(window, period);
+    }
+  }
+
+  /** @param own the window that the reading will enter @throws TypeError if the key's windows are too large */
+  #makeRoom(window: Window<Periods>, own: Period | undefined, bytes: number): void {
+    const { milliseconds, graceMilliseconds, keyBytesMax } = this.#options;
+    const { content } = window;
+    if (own === undefined) {
+      const openMax = periodsMax.open + Math.ceil(graceMilliseconds / milliseconds);
+      for (const period of content.all.filter(isOpen).slice(0, -openMax)) this.#close(window, period);
+    }
+    if (content.bytes + bytes <= keyBytesMax) return;
+    for (const period of content.all) if (period !== own && !isOpen(period)) this.#close(window, period);
+    if (content.bytes + bytes > keyBytesMax)
+      throw withSummary(new TypeError(`the open windows of its key would exceed ${keyBytesMax} bytes`));
+  }
+
+  #suspend(window: Window<Periods>, period: Period): void {
+    this.#emit(window, period);
+    this.#table.change(window, ["suspend", period.start]);
+    const suspended = window.content.all.filter((other) => !isOpen(other));
+    for (const oldest of suspended.slice(0, -periodsMax.suspended)) this.#close(window, oldest);
+  }
+
+  #close(window: Window<Periods>, period: Period): void {
+    this.#emit(window, period);
+    this.#table.change(window, ["close", period.start, period.end - period.start]);
+  }
+
+  #emit({ key }: Window<Periods>, { start, head, chunks }: Period): void {
+    if (head === null) return;
+    const payload = `{"key":${localName(key)},"window":[${chunks.join(",")}]}`;
+    this.#closed.push({ head, payload, start, position: this.#options.position });
   }
 
   #measure({ at, value }: WindowReading): void {
@@ -151,4 +202,8 @@ export class TimeWindows implements WindowKind<Periods> {
     intake.bytes += 2 * value.length;
     intake.bytesMax = Math.max(intake.bytesMax, intake.bytes);
   }
+}
+
+function isOpen({ head }: Period): boolean {
+  return head !== null;
 }

@@ -4,6 +4,8 @@
 export interface WindowContent {
   /** An estimate of its memory, which is at least the length of its snapshot in JSON. */
   readonly bytes: number;
+  /** One or more of the latest readings in JSON, separated by commas. */
+  readonly latest: string | undefined;
   apply(change: never): void;
   /** The changes that lead from an empty content to this content. */
   snapshot(): readonly unknown[];
@@ -25,6 +27,10 @@ export class LastReadings implements WindowContent {
 
   constructor(length: number) {
     this.#length = length;
+  }
+
+  get latest(): string | undefined {
+    return this.#values.at(-1);
   }
 
   apply(value: string): void {

@@ -80,14 +80,14 @@ export class WindowStep {
     this.#id = id === undefined ? null : compile("id", id);
     const keyBytesMax = Math.floor(Math.min(windowCharactersMax, bytesMax / 4));
     this.#valueCharactersMax = Math.floor(keyBytesMax / length);
-    this.check = new ReadingCheck(definition.length ?? 2);
-    const identity = digestOf(JSON.stringify([key, value]).replaceAll(" ", "") + (seconds ?? ""));
+    this.check = new ReadingCheck(definition.length ?? null);
+    const identity = digestOf(JSON.stringify([key, value]).replaceAll(" ", ""));
     const idsMax = id === undefined ? 0 : Math.max(idsMin, length);
     const limits = { bytesMax, idsMax, idleMillisecondsMax: idleSeconds * 1000 };
     this.#windows =
       seconds === undefined
         ? new SlidingWindows(table, identity, { ...limits, length, stride })
-        : new TimeWindows(table, identity, {
+        : new TimeWindows(table, {
             ...limits,
             ...context,
             keyBytesMax,
@@ -178,19 +178,23 @@ export class WindowStep {
       digest: id === "null" ? "" : digestOf(`${id} ${source.path?.join(".") ?? ""} ${time} ${value}`),
       at,
       number: retry === undefined ? source.number : originOf(retry.id).number,
+      isRetry: isRetry(retry),
     };
     const known = this.#table.find(this.#step, reading);
     if (known !== null && isDuplicate(reading, id, known)) return null;
+    this.check.checkNesting(value, known?.content.latest, message);
     if (this.#windows instanceof TimeWindows) {
-      if (this.#windows.enter(reading, message) === "late") this.#countLate(message);
+      if (this.#windows.enter(reading, message) === "late") this.#rejectLate(reading, message);
       return null;
     }
-    if (known === null || !isRetry(retry) || !isOvertaken(reading, known)) return this.#windows.enter(reading);
-    this.#countLate(message);
+    if (known === null || !reading.isRetry || !isOvertaken(reading, known)) return this.#windows.enter(reading);
+    this.#rejectLate(reading, message);
     return null;
   }
 
-  #countLate(message: StepMessage): void {
+  /** @throws TypeError for a retry, which thus remains a dead letter */
+  #rejectLate(reading: WindowReading, message: StepMessage): void {
+    if (reading.isRetry === true) throw withSummary(new TypeError("the reading is too late for its window"));
     this.#late++;
     if (Math.abs(message.receivedAt - this.#warnedAt) < warningMilliseconds) return;
     this.#warnedAt = message.receivedAt;

@@ -80,6 +80,8 @@ export interface WindowReading extends Readonly<Pick<Window, "key" | "at" | "num
   readonly value: string;
   /** Empty if duplicates are not detected. */
   readonly digest: string;
+  /** True if newer messages may have overtaken the reading. */
+  readonly isRetry?: boolean;
 }
 
 interface LogRecord {
@@ -153,7 +155,7 @@ export class WindowTable {
     }
     this.#deleted = [...obsolete.values()];
     if (obsolete.size > 0)
-      this.#logger.warn("flow windows emptied: an edit has changed their key, value or seconds", {
+      this.#logger.warn("flow windows emptied: an edit has removed their step, or changed its key or value", {
         windows: obsolete.size,
       });
     for (const step of this.#steps.values()) {
