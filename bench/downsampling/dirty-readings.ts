@@ -28,7 +28,7 @@ export function dirtyReadings(seed: number, devices: number, minutes: number): D
       const time = clock + 10 * index;
       let celsius: unknown = (random.below(1200) - 200) / 10;
       if (happens(5.6)) celsius = null;
-      else if (happens(1)) celsius = [String(celsius), "error", true, undefined][random.below(4)];
+      else if (happens(1)) celsius = [String(celsius), "error", true, undefined, [celsius]][random.below(5)];
       const payload = JSON.stringify({ seq: seq++, time, celsius });
       for (let copies = happens(2) ? 2 : 1; copies > 0; copies--) (backlog ?? round).push([device, payload]);
       const key = `${device} ${time - (time % 60)}`;

@@ -15,7 +15,8 @@ const usage = `node bench/downsampling/downsampling.ts [options]
 
   --only LIST   any of:
                   window    a time window
-                  module    the same job in JavaScript, which loses each device's last minute
+                  cpu       a time window, until the queue is empty: each device's last minute is still open
+                  module    the same job in JavaScript, which loses that minute
                   kill      a time window, and two kill -9
                   failover  a time window on three nodes, and a kill -9 of the flow's node
                   quiet     the disk writes for ten readings per second, with and without a window
@@ -26,7 +27,7 @@ const usage = `node bench/downsampling/downsampling.ts [options]
 
 const { values: options } = parseArgs({
   options: {
-    only: { type: "string", default: "window,module,kill,failover,quiet" },
+    only: { type: "string", default: "window,cpu,module,kill,failover,quiet" },
     devices: { type: "string", default: "10000" },
     minutes: { type: "string", default: "5" },
     seed: { type: "string", default: "1" },
@@ -93,6 +94,8 @@ function gatewayOf(site: Site, index: number): MqttClient {
 async function replay(database: Postgresql, name: string): Promise<void> {
   const { rounds, expected } = dirtyReadings(Number(options.seed), Number(options.devices), Number(options.minutes));
   const table = `rows_${name}`;
+  const isComplete = name !== "module" && name !== "cpu";
+  await database.query(`DROP TABLE IF EXISTS ${table}`);
   const files = filesOf(database, table, name === "module" ? "module" : "time window");
   await using site = await (name === "failover" ? startCluster(files) : startSingle(files));
   await until(async () => (await site.flow())?.state === "running");
@@ -111,12 +114,12 @@ async function replay(database: Postgresql, name: string): Promise<void> {
   await Promise.all(gateways.map((gateway) => gateway.endAsync()));
   const count = async () =>
     Number((await database.query(`SELECT count(*) FROM ${table}`).catch(() => []))[0]?.["count"]);
-  if (name !== "module") await until(async () => (await count()) >= expected.size);
+  if (isComplete) await until(async () => (await count()) >= expected.size);
   await until(async () => (await site.flow())?.queuedMessages === 0);
   const rows = await database.query(`SELECT *, device || ' ' || extract(epoch FROM at)::bigint AS key FROM ${table}`);
   const equal = new Set(rows.filter((row) => isEqual(row, expected.get(String(row["key"])))).map(({ key }) => key))
     .size;
-  if (name !== "module" && (equal !== expected.size || equal !== rows.length)) process.exitCode = 1;
+  if ((isComplete && equal !== expected.size) || equal !== rows.length) process.exitCode = 1;
   const [flow, readings] = [await site.flow(), rounds.flat().length];
   const parts = [
     `${readings} readings`,
@@ -160,7 +163,7 @@ async function measureQuiet(database: Postgresql): Promise<void> {
 }
 
 const cases = options.only.split(",");
-if (options.help || !cases.every((name) => /^(?:window|module|kill|failover|quiet)$/.test(name))) {
+if (options.help || !cases.every((name) => /^(?:window|cpu|module|kill|failover|quiet)$/.test(name))) {
   process.stdout.write(usage);
   process.exitCode = options.help ? 0 : 2;
 } else {

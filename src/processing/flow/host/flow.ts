@@ -496,7 +496,7 @@ export class Flow implements WaitingFlow {
 
   #receive(publication: Publication, number: number): void {
     const { clock, wallTimeOf, suspects } = this.#dependencies;
-    this.#recent.note(contentOf(publication));
+    this.#recent.note(publication);
     this.#sources?.noteTopic(publication.topic.name);
     const arrived = wallTimeOf(publication.receivedAt);
     const treatment = suspects?.treatmentOf(this.definition.name, publication, arrived) ?? "normal";

@@ -1,5 +1,6 @@
 import type { Publication } from "../../../storage/store/mod.ts";
 import { BatchWriter } from "../batch.ts";
+import { contentOf } from "../retry-envelope.ts";
 
 /** Number of messages kept. */
 const messagesMax = 10;
@@ -17,9 +18,11 @@ export class RecentMessages {
     this.#wallTimeOf = wallTimeOf;
   }
 
-  /** @param publication its bytes are valid only during the call */
-  note(publication: Publication): void {
-    if (this.#wanted === 0 || publication.payloadEnd - publication.payloadStart > payloadBytesMax) return;
+  /** @param queued its bytes are valid only during the call */
+  note(queued: Publication): void {
+    if (this.#wanted === 0) return;
+    const publication = contentOf(queued);
+    if (publication.payloadEnd - publication.payloadStart > payloadBytesMax) return;
     this.#wanted--;
     // Copy the message: the receive buffer is reused after this call.
     this.#messages = [...this.#messages.slice(1 - messagesMax), publication.keep()];
